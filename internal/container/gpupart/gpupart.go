@@ -1,0 +1,25 @@
+// Package gpupart is how a framework asks isolator-gpu to share one GPU among its tasks. Mesos's resource gpus only counts whole GPUs.
+// So one task, the holder, has that resource, and the tasks that use the GPU, its parts, name the holder in a label.
+//
+// The package imports nothing.
+package gpupart
+
+const (
+	// Attribute has the value "true" on agents that can share their GPUs. Other agents ignore the labels, or refuse the holder.
+	Attribute = "gpu_parts"
+
+	// LabelPrefix begins all of these labels.
+	LabelPrefix = "mezzo.gpu_"
+	// SharedLabel, with the value "true", marks a holder: a task with exactly one GPU, which other tasks may use.
+	SharedLabel = LabelPrefix + "shared"
+	// HolderLabel marks a part. Its value is the task ID of a holder with the same agent, framework and role.
+	HolderLabel = LabelPrefix + "holder"
+	// FractionLabel is a part's share of the GPU, as a number between 0 and 1, such as 0.25.
+	FractionLabel = LabelPrefix + "fraction"
+
+	// FractionVariable tells a part how much of the GPU's memory it should use. It has the number in FractionLabel.
+	FractionVariable = "MEZZO_GPU_FRACTION"
+
+	// HolderGone is in the message of a part that has failed because its holder has ended, or has never started.
+	HolderGone = "the task that holds the shared GPU isn't running"
+)
