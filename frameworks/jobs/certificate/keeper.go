@@ -34,7 +34,7 @@ type Keeper struct {
 
 	// hosts mirrors the stored hosts, including changes that are about to be committed.
 	hosts  map[string]host
-	orders *orders
+	orders *orderScheduler
 	// parsed caches the secrets parsed in the current pass. earlier is the previous pass's cache.
 	parsed, earlier map[secretName]parsedSecret
 	// texts has the certificates that hosts can refer to, by their digests.
@@ -75,7 +75,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 func (k *Keeper) load() {
 	stored := Read(k.State(StoreName))
-	k.hosts, k.texts, k.orders = map[string]host{}, map[string][]byte{}, newOrders(k.Log)
+	k.hosts, k.texts, k.orders = map[string]host{}, map[string][]byte{}, newOrderScheduler(k.Log)
 	for _, name := range stored.hostNames() {
 		h := stored.host(name)
 		k.hosts[name] = h

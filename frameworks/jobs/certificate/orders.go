@@ -26,8 +26,8 @@ const (
 	spareOrders   = 10
 )
 
-// The orders type decides when to order a certificate. Orders run concurrently, so that no host waits for another.
-type orders struct {
+// orderScheduler decides when to order a certificate. Orders run concurrently, so that no host waits for another.
+type orderScheduler struct {
 	log *slog.Logger
 	// issuer is nil while ACME is off. settings is a hash of the issuer's settings.
 	issuer   *issuer
@@ -46,12 +46,12 @@ type result struct {
 	err       error
 }
 
-func newOrders(log *slog.Logger) *orders {
-	return &orders{log: log, buckets: map[string]*rate.Limiter{}, running: map[string]chan result{}}
+func newOrderScheduler(log *slog.Logger) *orderScheduler {
+	return &orderScheduler{log: log, buckets: map[string]*rate.Limiter{}, running: map[string]chan result{}}
 }
 
 // configure applies the operator's ACME settings, and returns the store entries to change.
-func (o *orders) configure(d Demand, stored Stored) (map[string][]byte, error) {
+func (o *orderScheduler) configure(d Demand, stored Stored) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	if d.ACME == nil {
 		if stored.thumbprint() != "" {
@@ -93,7 +93,7 @@ func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error)
 }
 
 // review reports whether to order a host's certificate now, and counts the attempt. If the order has to wait, review records why.
-func (o *orders) review(h *host, c Claim, now time.Time) bool {
+func (o *orderScheduler) review(h *host, c Claim, now time.Time) bool {
 	h.Waiting = ""
 	if c.Secret != "" || o.running[c.Host] != nil {
 		return false
@@ -124,7 +124,7 @@ func (o *orders) review(h *host, c Claim, now time.Time) bool {
 	return false
 }
 
-func (o *orders) takeToken(team string, isRetry bool, now time.Time) bool {
+func (o *orderScheduler) takeToken(team string, isRetry bool, now time.Time) bool {
 	if o.buckets[team] == nil {
 		o.buckets[team] = rate.NewLimiter(rate.Every(orderInterval), orderBurst)
 	}
@@ -133,7 +133,7 @@ func (o *orders) takeToken(team string, isRetry bool, now time.Time) bool {
 }
 
 // start returns a function that carries out a host's order, to be run in a goroutine.
-func (o *orders) start(ctx context.Context, name string) func() {
+func (o *orderScheduler) start(ctx context.Context, name string) func() {
 	from, doors, thumbprint := o.issuer, o.doors, o.thumbprint
 	done := make(chan result, 1)
 	o.running[name] = done
@@ -149,7 +149,7 @@ func (o *orders) start(ctx context.Context, name string) func() {
 }
 
 // collect returns h updated with the result of its order, if the order has finished.
-func (o *orders) collect(name string, h host, now time.Time) host {
+func (o *orderScheduler) collect(name string, h host, now time.Time) host {
 	select {
 	case r := <-o.running[name]:
 		delete(o.running, name)

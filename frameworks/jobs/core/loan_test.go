@@ -278,11 +278,11 @@ func TestRequestHasTheUnmetGuarantee(t *testing.T) {
 	c.expect(c.request(), "3x2 3x1")
 
 	c.pass(10)
-	c.Queue.SetStanding(queue.Standing{TakingBack: true})
+	c.Queue.SetRequestStatus(queue.RequestStatus{TakingBack: true})
 	c.step()
 	c.expect([]any{c.request(), strings.HasSuffix(c.state.Job("more").Waiting, "is being taken back")}, "[3x2 3x1 true]")
 	c.pass(10)
-	c.Queue.SetStanding(queue.Standing{}) // the whole doesn't fit
+	c.Queue.SetRequestStatus(queue.RequestStatus{}) // the whole doesn't fit
 	c.step()
 	c.expect(c.request(), "3x2")
 
@@ -307,7 +307,7 @@ func TestGangCollectsOffersBeyondTheFairShare(t *testing.T) {
 	c.offer(0, "cpus:1;mem:100;gpus:1", "")
 	c.expect(len(c.answered), "1")
 
-	c.Queue.SetStanding(queue.Standing{Keeping: true, BeyondShare: true})
+	c.Queue.SetRequestStatus(queue.RequestStatus{Keeping: true, BeyondShare: true})
 	c.offer(0, "cpus:1;mem:100;gpus:1", "")
 	c.pass(19)
 	c.expect(len(c.answered), "1")
@@ -320,7 +320,7 @@ func TestGangThatIsTooLargeLetsTheNextOneAsk(t *testing.T) {
 	c.submit(batchJob("large", 2, 8, 1, ganged))
 	c.submit(batchJob("small", 2, 2, 1, ganged))
 	c.expect(c.request(), "2x8")
-	c.Queue.SetStanding(queue.Standing{BeyondShare: true, Refused: true})
+	c.Queue.SetRequestStatus(queue.RequestStatus{BeyondShare: true, Refused: true})
 	c.step()
 	c.expect(c.request(), "2x2")
 	const why = "larger than the team's fair share"
@@ -340,7 +340,7 @@ func TestRequestedGangWaitsForItsOtherOffers(t *testing.T) {
 func TestLeftoversDoNotMakeAGangGiveBackItsRoom(t *testing.T) {
 	c := newCounter(t)
 	c.submit(batchJob("train", 2, 8, 1, ganged))
-	c.Queue.SetStanding(queue.Standing{Keeping: true, BeyondShare: true})
+	c.Queue.SetRequestStatus(queue.RequestStatus{Keeping: true, BeyondShare: true})
 	c.offer(0, "cpus:8;mem:1000;gpus:8;ports:[1000-1100]", "")
 	c.offer(0, "cpus:1;mem:1000", "")
 	c.expect(len(c.answered), "0")

@@ -39,7 +39,7 @@ type State struct {
 	aliases *iradix.Tree[string]
 	// hosts has the IDs of the instances, by each of their hostKeys.
 	hosts *iradix.Tree[string]
-	meter meter
+	meter usageMeter
 }
 
 // Choice is a role and a user. Either can be empty.

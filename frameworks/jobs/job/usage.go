@@ -45,9 +45,9 @@ func (c Consumer) Compare(other Consumer) int {
 // Overflow implements ledger.Key.
 func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 
-// The meter type accumulates the resource usage of a team's instances. State.Apply updates it, so an instance's end and
+// usageMeter accumulates the resource usage of a team's instances. State.Apply updates it, so an instance's end and
 // its usage are stored together, and a failover can neither lose the usage nor count it twice.
-type meter struct {
+type usageMeter struct {
 	// until is zero before metering starts. The ledger has all usage up to until, plus the usage of instances that ended later.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
@@ -68,14 +68,14 @@ func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
 	return s.meter.ledger.Add(now, uses...)
 }
 
-func (s *State) meterAfter(c Change) meter {
+func (s *State) meterAfter(c Change) usageMeter {
 	switch {
 	case len(c.Ledger) > 0:
-		return meter{c.Metered, c.Ledger}
+		return usageMeter{c.Metered, c.Ledger}
 	case c.Owner != nil && s.Owner != "" && *c.Owner != s.Owner: // another team has taken the name, and must not see the earlier team's usage
-		return meter{}
+		return usageMeter{}
 	case c.Metered.After(s.meter.until):
-		return meter{c.Metered, s.Ledger(c.Metered)}
+		return usageMeter{c.Metered, s.Ledger(c.Metered)}
 	case c.Time.IsZero() || s.meter.until.IsZero():
 		return s.meter
 	}
@@ -86,13 +86,13 @@ func (s *State) meterAfter(c Change) meter {
 		case holds(old) && !holds(i):
 			ended = append(ended, s.useOf(old, cmp.Or(c.EndedAt[i.ID], c.Time)))
 		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // count the instance again from now, not from its launch
-			return meter{c.Time, s.Ledger(c.Time)}
+			return usageMeter{c.Time, s.Ledger(c.Time)}
 		}
 	}
 	if len(ended) == 0 {
 		return s.meter
 	}
-	return meter{s.meter.until, s.meter.ledger.Add(c.Time, ended...)}
+	return usageMeter{s.meter.until, s.meter.ledger.Add(c.Time, ended...)}
 }
 
 // instance returns an instance that hasn't ended, or nil.

@@ -20,7 +20,7 @@ import (
 // watchAgents lists the agents every second, and less often in large clusters. Offers don't tell about full or draining agents, and
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
-	var returned returns
+	var returned reconnectTracker
 	for failing := false; ; {
 		s.post(s.core.Queue.Listing)
 		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)

@@ -84,8 +84,8 @@ func (s *session) watchRequest(ctx context.Context) error {
 		if roles, err := s.team.ownRoles(ctx); err == nil {
 			s.post(func() { s.core.Queue.SetGuarantee(unmetGuarantee(roles)) })
 		}
-		standing, _ := s.team.standing(ctx)
-		s.post(func() { s.core.Queue.SetStanding(standing) })
+		status, _ := s.team.requestStatus(ctx)
+		s.post(func() { s.core.Queue.SetRequestStatus(status) })
 	}
 }
 
@@ -104,8 +104,8 @@ func unmetGuarantee(roles []roleQuota) map[string]float64 {
 	return unmet
 }
 
-// standing fetches the allocator's status for the team's request.
-func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
+// requestStatus fetches the allocator's status for the team's request.
+func (t *Team) requestStatus(ctx context.Context) (s queue.RequestStatus, _ error) {
 	var shares struct {
 		Roles []allocator.Share `json:"roles"`
 	}

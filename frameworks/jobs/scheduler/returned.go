@@ -14,9 +14,9 @@ import (
 // The minimum interval between searches for unknown tasks is searchPause, plus searchPausePerAgent for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// The returns type tracks agents that reconnect, to decide when to reconcile all of the team's tasks again (a search). The reconciliation
+// reconnectTracker tracks agents that reconnect, to decide when to reconcile all of the team's tasks again (a search). The reconciliation
 // after subscribing covers only connected agents. After a restore, other agents may return with unreported instances newer than the backup.
-type returns struct {
+type reconnectTracker struct {
 	// seen has the IDs of the agents that an earlier agent list showed as reregistered. It's nil before the first list.
 	seen map[string]bool
 	// unsearched is how many agents have come back since the last search. next is the earliest time for another search.
@@ -27,7 +27,7 @@ type returns struct {
 }
 
 // reopened returns the IDs of the agents that were closed in the previous agent list, and are open in this list.
-func (r *returns) reopened(agents []*fleet.Agent) map[string]bool {
+func (r *reconnectTracker) reopened(agents []*fleet.Agent) map[string]bool {
 	reopened, closed := map[string]bool{}, map[string]bool{}
 	for _, a := range agents {
 		if a.Closed {
@@ -41,7 +41,7 @@ func (r *returns) reopened(agents []*fleet.Agent) map[string]bool {
 }
 
 // searchDue reports whether to reconcile all tasks now, given the latest agent list.
-func (r *returns) searchDue(agents []*fleet.Agent, now time.Time) bool {
+func (r *reconnectTracker) searchDue(agents []*fleet.Agent, now time.Time) bool {
 	isFirst := r.seen == nil
 	if isFirst {
 		r.seen = map[string]bool{}
@@ -75,32 +75,32 @@ func (s *session) askAbout(tasks []step.Task) {
 	}
 }
 
-// The vanished type delays a TASK_GONE status for a volume's writer. After a restore, the agent may run a newer
+// goneFilter delays a TASK_GONE status for a volume's writer. After a restore, the agent may run a newer
 // instance that still writes, and the core must learn about that instance before starting another. An instance with
 // at_most_one counts as a writer. The zero value is ready to use.
-type vanished struct {
+type goneFilter struct {
 	// searched has the IDs of the agents that a full reconciliation has covered. held has the IDs of the tasks whose status is delayed.
 	searched, held map[string]bool
 }
 
 // holdBack returns the reconciliation calls to send instead of passing a status to the core, or nil. The master answers
 // in order: first with all tasks that it knows, and then with this status again.
-func (v *vanished) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
+func (f *goneFilter) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
 	task, agent := status.GetTaskId().GetValue(), status.GetAgentId().GetValue()
 	if status.GetState() != mesos.TaskState_TASK_GONE || status.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION {
 		return nil
 	}
-	if v.held[task] || !isWriter(state(), task) {
-		delete(v.held, task)
+	if f.held[task] || !isWriter(state(), task) {
+		delete(f.held, task)
 		return nil
 	}
-	if v.held == nil {
-		v.searched, v.held = map[string]bool{}, map[string]bool{}
+	if f.held == nil {
+		f.searched, f.held = map[string]bool{}, map[string]bool{}
 	}
-	if !v.searched[agent] {
+	if !f.searched[agent] {
 		questions = append(questions, reconcile())
 	}
-	v.searched[agent], v.held[task] = true, true
+	f.searched[agent], f.held[task] = true, true
 	return append(questions, reconcile(&calls.Call_Reconcile_Task{TaskId: status.GetTaskId(), AgentId: status.GetAgentId()}))
 }
 

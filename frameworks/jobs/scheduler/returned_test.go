@@ -13,7 +13,7 @@ import (
 func TestSearchesForTasksOfReturningAgents(t *testing.T) {
 	t.Parallel()
 	back := func(id string) *fleet.Agent { return &fleet.Agent{ID: id, Reregistered: true} }
-	var r returns
+	var r reconnectTracker
 	for _, step := range []struct {
 		what   string
 		second int64
@@ -43,7 +43,7 @@ func TestSearchesBeforeReplacingAWriter(t *testing.T) {
 		Jobs:      []*job.Job{with("db", job.Volume{Name: "data", Path: "data"}), with("web")},
 		Instances: []*job.Instance{{ID: "db.abcdefgh-1", Job: "db", Phase: job.Running}, {ID: "web.abcdefgh-2", Job: "web", Phase: job.Running}},
 	})
-	var v vanished
+	var v goneFilter
 	gone := func(task string) []*calls.Call {
 		return v.holdBack(&mesos.TaskStatus{
 			TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: new("a")},
@@ -63,7 +63,7 @@ func TestSearchesBeforeReplacingAWriter(t *testing.T) {
 
 func TestAgentIsReopenedOnce(t *testing.T) {
 	t.Parallel()
-	var r returns
+	var r reconnectTracker
 	for n, step := range []struct{ closed, want bool }{{false, false}, {true, false}, {false, true}, {false, false}} {
 		if got := r.reopened([]*fleet.Agent{{ID: "a", Closed: step.closed}})["a"]; got != step.want {
 			t.Errorf("list %d: reopened = %t, want %t", n, got, step.want)

@@ -53,10 +53,10 @@ type session struct {
 	// background has the visits and the operations on volumes. Backups take turns at repositories, by the names of their secrets.
 	background   sync.WaitGroup
 	repositories turn.Lines
-	// vanished belongs to postUpdate.
-	vanished vanished
-	tally    metrics.Tally
-	masters  masterList
+	// goneFilter belongs to postUpdate.
+	goneFilter goneFilter
+	tally      metrics.Tally
+	masters    masterList
 
 	// The rest belongs to the loop.
 	core       *core.Core
@@ -316,7 +316,7 @@ func (s *session) postUpdate(status *mesos.TaskStatus) {
 		s.framework.Acknowledge(status) // another update follows, and waits for this
 		return
 	}
-	if questions := s.vanished.holdBack(status, s.team.State); questions != nil {
+	if questions := s.goneFilter.holdBack(status, s.team.State); questions != nil {
 		for _, q := range questions {
 			s.framework.Send(q)
 		}

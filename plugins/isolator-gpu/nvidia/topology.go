@@ -35,7 +35,7 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 			return nil, fmt.Errorf("%s is a MIG device, which has no links: %w", uuid, errors.ErrUnsupported)
 		}
 	}
-	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(only{device.New(d.nvml), uuids}))
+	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(deviceFilter{device.New(d.nvml), uuids}))
 	if err != nil {
 		if strings.HasSuffix(err.Error(), nvml.ERROR_NOT_SUPPORTED.Error()) { // the library keeps only the text
 			err = errors.ErrUnsupported
@@ -59,18 +59,18 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 	return t, nil
 }
 
-// only hides all but the agent's GPUs from go-gpuallocator, which would fail if any other GPU on the machine is broken.
-type only struct {
+// deviceFilter hides all but the agent's GPUs from go-gpuallocator, which would fail if any other GPU on the machine is broken.
+type deviceFilter struct {
 	device.Interface
 
 	uuids []string
 }
 
 // GetDevices returns the GPUs.
-func (o only) GetDevices() ([]device.Device, error) {
+func (f deviceFilter) GetDevices() ([]device.Device, error) {
 	var all []device.Device
-	for _, uuid := range o.uuids {
-		one, err := o.NewDeviceByUUID(uuid)
+	for _, uuid := range f.uuids {
+		one, err := f.NewDeviceByUUID(uuid)
 		if err != nil {
 			return nil, err
 		}

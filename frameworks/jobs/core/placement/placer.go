@@ -189,7 +189,7 @@ func (p *Placer) add(at *Candidate, own *int, affinities []fleet.Rule, leaving b
 
 func (p *Placer) measure(at *Candidate) {
 	crowded := len(at.Launches) >= maxLaunches || at.Ports >= maxLaunchedPorts
-	if p.gang { // a trial adds no launches, but must give the same result as a real placement
+	if p.gang { // a simulation adds no launches, but must give the same result as a real placement
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
 	var elsewhere []int

@@ -14,7 +14,7 @@ type Demand struct {
 	Indexes []int
 	// Peers are the instances that count for constraints and spread.
 	Peers []*job.Instance
-	// Present has instances that count for max_per in a trial, besides the peers.
+	// Present has instances that count for max_per in a simulation, besides the peers.
 	Present []*job.Instance
 	// Suspects ranks the agents where the job has just failed; see package queue. Agents ranked above Tolerated are skipped.
 	Suspects  map[string]int
@@ -23,17 +23,17 @@ type Demand struct {
 	PerMachine int
 	// Returns maps each index with Keep ports to the agent that it should return to.
 	Returns map[int]Return
-	// Prospect is only for gangs.
-	Prospect prospect
+	// Admissibility is only for gangs.
+	Admissibility admissibility
 }
 
-type prospect int
+type admissibility int
 
 // A gang is waiting for resources to become free, is waiting only for offers, or can never start.
 const (
-	lacksRoom prospect = iota
+	lacksRoom admissibility = iota
 	LacksOffers
-	Hopeless
+	Inadmissible
 )
 
 // Acceptable returns the offers whose agents' rank in Suspects is no higher than Tolerated.

@@ -82,7 +82,7 @@ func (q *Queue) planQueue() {
 	q.ranked = len(q.cache.Find(func(e *cache.Entry) bool { return e.Spec().Priority < 0 && (len(e.Instances) > 0 || e.Wanting()) })) > 0
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
 		s := e.Spec()
-		return !s.Queues() && (!q.ranked || !s.CanQueue()) || e.Demands[0].Prospect == placement.Hopeless || s.Gang && e.Stalled
+		return !s.Queues() && (!q.ranked || !s.CanQueue()) || e.Demands[0].Admissibility == placement.Inadmissible || s.Gang && e.Stalled
 	})
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
 		if q.booking = q.book(e); q.booking != nil {
@@ -97,7 +97,7 @@ func (q *Queue) planQueue() {
 	case was != overtaken && before.start.After(q.Now): // otherwise, a series of slow starts could delay the head forever
 		b.start = step.Earlier(b.start, before.start)
 	}
-	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Prospect != placement.LacksOffers })
+	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Admissibility != placement.LacksOffers })
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
 		sites, _ := q.Present()
 		if d := e.Demands[0]; len(q.placers.Try(d, d.Indexes, sites, q.allowanceOf(e, &d.Version.Spec)).Missing) == 0 {

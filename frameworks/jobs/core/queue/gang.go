@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// judgeGang returns why a gang is waiting, and sets d.Prospect, which tells the queue whether to hold offers or book room.
+// judgeGang returns why a gang is waiting, and sets d.Admissibility, which tells the queue whether to hold offers or book room.
 func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	if !q.fleet.Listed {
 		return fleet.Unlisted
@@ -26,7 +26,7 @@ func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	now := q.placers.Try(d, d.Indexes, sites, quota)
 	if len(now.Missing) > 0 {
 		if why := q.NeverFits(d); why != "" {
-			d.Prospect = placement.Hopeless
+			d.Admissibility = placement.Inadmissible
 			return why
 		}
 	}
@@ -43,7 +43,7 @@ func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	case q.isHeldBack(&d.Version.Spec, size):
 		return guaranteedToOthers
 	}
-	d.Prospect = placement.LacksOffers
+	d.Admissibility = placement.LacksOffers
 	if len(d.Ranked(now.Sites, 0)) == len(now.Sites) && q.awaitsOthers(e, d) {
 		d.Tolerated = 0
 	}
@@ -74,7 +74,7 @@ func (q *Queue) NeverFits(d *placement.Demand) string {
 
 // placeGang launches a whole gang. If that fails and the gang is next in line, it holds the offers that the gang can use.
 func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
-	if len(d.Indexes) == 0 || d.Prospect == placement.Hopeless || len(e.Instances) > 0 {
+	if len(d.Indexes) == 0 || d.Admissibility == placement.Inadmissible || len(e.Instances) > 0 {
 		return
 	}
 	g, s := &q.admission, &d.Version.Spec
@@ -106,12 +106,12 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
-	if p.Unchecked() { // the trial has trusted the agents
+	if p.Unchecked() { // the simulation has trusted the agents
 		return false
 	}
 	size := cache.SizeOf([]*job.Version{d.Version}) + e.Rendering(d.Version.Revision).Size() + len(peers)*(len(e.Name)+step.ItemSize)
 	for len(d.Indexes) > 0 {
-		at := p.BestFor(d.Indexes[0]) // as in the trial
+		at := p.BestFor(d.Indexes[0]) // as in the simulation
 		i := q.launch(e, d, at, size)
 		p.Occupy(at, i)
 		peers[i.Index], at.Launches[len(at.Launches)-1].Peers = *i, peers

@@ -16,9 +16,9 @@ func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
 	case !s.CanQueue(): // it may use reservations, which no guarantee holds back
 		return fleet.Amounts{}
 	case s.Preemptible:
-		return q.standing.HeldBack
+		return q.status.HeldBack
 	}
-	return q.standing.HeldBack.Plus(q.standing.Borrowable)
+	return q.status.HeldBack.Plus(q.status.Borrowable)
 }
 
 // withoutHeldBack subtracts from quota the room that is kept for other roles' guarantees. It never subtracts the unused

@@ -55,9 +55,9 @@ type Queue struct {
 
 	admission admission
 
-	// request is what the team has asked the allocator for, and standing is the allocator's response.
-	request  request
-	standing Standing
+	// request is what the team has asked the allocator for, and status is the allocator's response.
+	request request
+	status  RequestStatus
 	// guarantee is the role's guarantee minus what other frameworks use of it. It's unlimited for resources without a guarantee.
 	guarantee fleet.Amounts
 	// collectUntil is the end of the current or latest period in which a gang may hold offers beyond the fair share.
@@ -116,7 +116,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
 	case d.Version.Spec.Gang:
 		e.Demands, e.Waiting = append(e.Demands, d), q.judgeGang(e, d)
-		e.Queued = d.Prospect != placement.Hopeless
+		e.Queued = d.Admissibility != placement.Inadmissible
 	case len(d.Suspects) == 0 && q.flowing(e, &d.Version.Spec):
 		e.Demands, e.Queued = append(e.Demands, d), true
 	default:

@@ -180,10 +180,10 @@ func TestGangTransitions(t *testing.T) {
 }
 
 // ask has the team make its request, and notes the allocator's answer.
-func (tm *team) ask(s Standing) {
+func (tm *team) ask(s RequestStatus) {
 	tm.request.noteChange(tm.Now)
 	tm.Pieces()
-	tm.SetStanding(s)
+	tm.SetRequestStatus(s)
 }
 
 func TestPreemptsBesideAnotherTeamsGuarantee(t *testing.T) {
@@ -193,7 +193,7 @@ func TestPreemptsBesideAnotherTeamsGuarantee(t *testing.T) {
 	tm.offer("a", "low@a low@a")
 	urgent := tm.submit("urgent", 1, `"priority": 10,`)
 	tm.offer("", "")
-	tm.ask(Standing{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 2})})
+	tm.ask(RequestStatus{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 2})})
 	if tm.offer("", ""); len(tm.Out.Kill) != 1 || urgent.Waiting != guaranteedToOthers {
 		t.Errorf("killed %v, want one instance; the job says %q", tm.Out.Kill, urgent.Waiting)
 	}
@@ -206,7 +206,7 @@ func TestPreemptsNothingIfTheRoomWouldGoToAGuarantee(t *testing.T) {
 	tm.offer("a", "low@a low@a")
 	tm.submit("urgent", 1, `"priority": 10,`)
 	tm.offer("", "")
-	tm.ask(Standing{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 4})})
+	tm.ask(RequestStatus{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 4})})
 	if tm.offer("", ""); len(tm.Out.Kill) != 0 {
 		t.Errorf("killed %v", tm.Out.Kill)
 	}

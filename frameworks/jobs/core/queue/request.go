@@ -82,11 +82,11 @@ func (q *Queue) Pieces() []Piece {
 		next.since = q.Now
 	}
 	if !slices.Equal(next.jobs, r.jobs) {
-		q.cache.TouchAll(func(e *cache.Entry) bool { return q.standing.explanation() != "" && e.Wanting() })
-		q.standing.BeyondShare, q.standing.Offered, q.standing.Refused = false, false, false // these flags were about other jobs
+		q.cache.TouchAll(func(e *cache.Entry) bool { return q.status.explanation() != "" && e.Wanting() })
+		q.status.BeyondShare, q.status.Offered, q.status.Refused = false, false, false // these flags were about other jobs
 	}
 	if len(next.pieces) == 0 {
-		next.most, q.standing = 0, Standing{}
+		next.most, q.status = 0, RequestStatus{}
 	}
 	*r = next
 	return r.pieces
@@ -97,7 +97,8 @@ func (q *Queue) makeRequest() request {
 		return q.undelivered()
 	}
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
-		return !e.Spec().CanQueue() || e.Demands[0].Prospect == placement.Hopeless || e.Demands[0].Version.Spec.Gang && len(e.Instances) > 0
+		d := e.Demands[0]
+		return !e.Spec().CanQueue() || d.Admissibility == placement.Inadmissible || d.Version.Spec.Gang && len(e.Instances) > 0
 	})
 	if len(waiting) == 0 || !q.fleet.Listed {
 		return request{}
@@ -194,22 +195,22 @@ func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	return all, lasting
 }
 
-// prospects is the room that the team could have if all tasks of other teams ended.
-type prospects struct {
+// potentialRoom is the room that the team could have if all tasks of other teams ended.
+type potentialRoom struct {
 	sites []*placement.Site
 	quota *placement.Allowance
 }
 
-func (q *Queue) roomBeside(staying []occupant) prospects {
+func (q *Queue) roomBeside(staying []occupant) potentialRoom {
 	sites, quota := q.project(staying)
 	for _, s := range sites {
 		s.Room.Amounts = s.Room.Amounts.Plus(q.others[s.Agent.ID])
 	}
-	return prospects{sites, quota}
+	return potentialRoom{sites, quota}
 }
 
 // fit places a whole gang, or up to n instances of another job, and returns their pieces. It subtracts their resources from room.
-func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
+func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) {
 	d := firstDemand(e)
 	indexes, need := d.Indexes, fleet.NeedOf(&d.Version.Spec.Task)
 	if !d.Version.Spec.Gang {
@@ -219,8 +220,8 @@ func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
 	if len(f.Missing) == len(indexes) || d.Version.Spec.Gang && len(f.Missing) > 0 {
 		return nil
 	}
-	choosy := f.Choosy()
-	if choosy {
+	constrained := f.Constrained()
+	if constrained {
 		sites := q.emptiestFirst(room.sites, need.Amounts)
 		try := func(last int) placement.Fit { return q.placers.Try(d, indexes, sites[:last+1], room.quota) }
 		f = try(sort.Search(len(sites)-1, func(last int) bool { return len(try(last).Missing) <= len(f.Missing) }))
@@ -232,7 +233,7 @@ func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
 			pieces = append(pieces, Piece{s.Agent.ID, need.Amounts, count})
 		}
 	}
-	if room.quota.Total = room.quota.Total.Minus(need.Amounts.Times(total)); !choosy {
+	if room.quota.Total = room.quota.Total.Minus(need.Amounts.Times(total)); !constrained {
 		return []Piece{{"", need.Amounts, total}}
 	}
 	return pieces

@@ -46,7 +46,7 @@ func (a *Allowance) Take(agent string, n *fleet.Need) {
 	}
 }
 
-// Fit is the result of a trial placement, which works on copies of the sites.
+// Fit is the result of a simulated placement, which works on copies of the sites.
 type Fit struct {
 	// Sites has the original sites whose copies the placement used.
 	Sites []*Site
@@ -122,8 +122,8 @@ func (f Fit) Counts() map[string]int {
 	return counts
 }
 
-// Choosy reports whether the instances need more from an agent than free resources, such as attributes, volumes or specific ports.
-func (f Fit) Choosy() bool {
+// Constrained reports whether the instances need more from an agent than free resources, such as attributes, volumes or specific ports.
+func (f Fit) Constrained() bool {
 	p := f.placer
 	return f.excludes || !p.Uniform() || slices.ContainsFunc(p.tallies, func(t *tally) bool { return t.Same || t.MaxPer > 0 || t.GroupBy != 0 }) ||
 		slices.ContainsFunc(p.need.Ports, func(port job.Port) bool { return port.Static != 0 || port.Keep })

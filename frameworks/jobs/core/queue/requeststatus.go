@@ -21,8 +21,8 @@ const (
 	gatherTime = 1500 * time.Millisecond
 )
 
-// Standing is the allocator's status for the team's request.
-type Standing struct {
+// RequestStatus is the allocator's status for the team's request.
+type RequestStatus struct {
 	// Keeping is set while the allocator keeps room for the request, and TakingBack while borrowers have to make room for it.
 	Keeping, TakingBack bool
 	// BeyondShare is set if the request is larger than the team's fair share, which is the most that the allocator keeps.
@@ -35,7 +35,7 @@ type Standing struct {
 
 const tooLarge = "it's larger than the team's fair share, so it may wait until other teams are idle; make it smaller, or ask an operator for a guarantee"
 
-func (s Standing) explanation() string {
+func (s RequestStatus) explanation() string {
 	switch {
 	case s.TakingBack:
 		return "room that the team has lent is being taken back"
@@ -62,8 +62,8 @@ func (q *Queue) SetGuarantee(unmet map[string]float64) {
 	}
 }
 
-// SetStanding records the allocator's latest status for the request.
-func (q *Queue) SetStanding(s Standing) {
+// SetRequestStatus records the allocator's latest status for the request.
+func (q *Queue) SetRequestStatus(s RequestStatus) {
 	r := &q.request
 	switch {
 	case len(r.pieces) == 0:
@@ -78,9 +78,9 @@ func (q *Queue) SetStanding(s Standing) {
 		r.passed = append(r.passed, r.jobs[0])
 		r.noteChange(q.Now)
 	}
-	if s != q.standing {
-		all := s.HeldBack != q.standing.HeldBack || s.Borrowable != q.standing.Borrowable
-		q.standing = s
+	if s != q.status {
+		all := s.HeldBack != q.status.HeldBack || s.Borrowable != q.status.Borrowable
+		q.status = s
 		q.cache.TouchAll(func(e *cache.Entry) bool { return all && e.Wanting() || slices.Contains(r.jobs, e) })
 	}
 }
@@ -89,7 +89,7 @@ func (q *Queue) SetStanding(s Standing) {
 func (q *Queue) ExplainRequest(e *cache.Entry) {
 	var why string
 	if slices.Contains(q.request.jobs, e) {
-		why = q.standing.explanation()
+		why = q.status.explanation()
 	} else if slices.Contains(q.request.passed, e) {
 		why = tooLarge
 	}
@@ -127,7 +127,7 @@ func (q *Queue) collect() {
 
 // collector returns the gang that may collect offers now, or nil.
 func (q *Queue) collector() *cache.Entry {
-	if e := q.requestedGang(); e != nil && (q.standing.Offered || q.collectsBeyondShare() || q.gathers(e)) {
+	if e := q.requestedGang(); e != nil && (q.status.Offered || q.collectsBeyondShare() || q.gathers(e)) {
 		return e
 	}
 	return nil
@@ -148,7 +148,7 @@ func (q *Queue) gathers(e *cache.Entry) bool {
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts
 	need[fleet.Ports] = 0 // the ports may come in another offer
 	switch {
-	case q.standing.Refused || d.Prospect == placement.LacksOffers:
+	case q.status.Refused || d.Admissibility == placement.LacksOffers:
 		q.gatherUntil = time.Time{}
 	case q.gatherUntil.IsZero():
 		if slices.ContainsFunc(q.offers, func(s *placement.Site) bool { return len(s.Launches) == 0 && s.Room.Amounts.Covers(need) }) {
@@ -163,7 +163,7 @@ func (q *Queue) gathers(e *cache.Entry) bool {
 
 // collectsBeyondShare reports whether a gang that needs more than the fair share may hold offers now.
 func (q *Queue) collectsBeyondShare() bool {
-	if !q.standing.Keeping || !q.standing.BeyondShare {
+	if !q.status.Keeping || !q.status.BeyondShare {
 		return false
 	}
 	if !q.Now.Before(q.collectUntil.Add(collectTime)) {
