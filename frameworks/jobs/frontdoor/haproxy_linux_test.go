@@ -40,7 +40,7 @@ type proxy struct {
 	script *exec.Cmd
 	output chan string
 	roots  *x509.CertPool
-	// markedDown counts how often HAProxy has begun to avoid an instance after a client's request.
+	// markedDown counts how often HAProxy has begun to avoid an instance: after a client's request, or after its one check at the start.
 	markedDown atomic.Int32
 }
 
@@ -93,7 +93,7 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 		for lines := bufio.NewScanner(output); lines.Scan(); {
 			if t.Log(lines.Text()); strings.HasPrefix(lines.Text(), "HAProxy ") {
 				p.output <- lines.Text()
-			} else if strings.Contains(lines.Text(), "is DOWN, reason: Health analyze") {
+			} else if strings.Contains(lines.Text(), " is DOWN, ") {
 				p.markedDown.Add(1)
 			}
 		}
