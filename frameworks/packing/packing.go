@@ -1,0 +1,125 @@
+// Package packing measures how much of a machine's free GPU capacity is of no use to the work that a cluster gets. A scheduler that puts
+// each task where this fragmentation grows least keeps the most capacity usable. That is Fragmentation Gradient Descent, or FGD (Weng and
+// others, USENIX ATC 2023). The package imports nothing of ours.
+package packing
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+const (
+	// WholeGPU is one GPU, in the unit of Size.
+	WholeGPU = 1000
+	// maxKinds limits the sizes in a Workload, because measuring a machine looks at each of them. The rarest sizes are left out.
+	maxKinds = 64
+
+	// A scheduler doesn't see other teams' work, nor sizes that haven't come yet. So two more kinds of task always count, with these
+	// weights beside a total of 1 for the workload: a task that needs all GPUs of a machine, and tasks that need as large a share of the
+	// machine's CPUs and memory as of its GPUs.
+	wholeMachineWeight = 0.05
+	proportionalWeight = 0.01
+)
+
+// Size is an amount of resources, each in thousandths. A task with GPUs below WholeGPU needs a part of one GPU.
+type Size struct{ CPUs, Mem, GPUs int64 }
+
+// Machine is what a machine has, and what is free there.
+type Machine struct {
+	// Free.GPUs counts only the GPUs that nobody uses.
+	Total, Free Size
+	// Shared has the free part of each GPU that is partly in use.
+	Shared []int64
+}
+
+// Workload is the mix of tasks with GPUs that a cluster gets. The zero Workload knows no tasks.
+type Workload struct{ kinds []kind }
+
+type kind struct {
+	Size
+
+	weight float64
+}
+
+// NewWorkload returns a workload, given how many tasks have each size. Only sizes with GPUs belong in it.
+func NewWorkload(counts map[Size]int) (w Workload) {
+	sizes := slices.SortedFunc(maps.Keys(counts), func(a, b Size) int {
+		return cmp.Or(counts[b]-counts[a], cmp.Compare(b.GPUs, a.GPUs), cmp.Compare(b.CPUs, a.CPUs), cmp.Compare(b.Mem, a.Mem))
+	})
+	sizes = sizes[:min(len(sizes), maxKinds)]
+	total := 0
+	for _, s := range sizes {
+		total += counts[s]
+	}
+	for _, s := range sizes {
+		w.kinds = append(w.kinds, kind{s, float64(counts[s]) / float64(total)})
+	}
+	return w
+}
+
+// Growth returns how much a machine's fragmentation grows if it gets a task, in thousandths of a GPU. The task must fit. The result is
+// negative if the task uses up fragments.
+func (w Workload) Growth(m Machine, task Size) float64 {
+	return w.fragmentation(m.with(task)) - w.fragmentation(m)
+}
+
+// fragmentation returns the free GPU capacity that a task couldn't use, as a weighted sum over the kinds of task.
+func (w Workload) fragmentation(m Machine) (sum float64) {
+	free := m.Free.GPUs + m.sharedBelow(WholeGPU)
+	if free == 0 {
+		return 0
+	}
+	for _, k := range w.kinds {
+		sum += k.weight * float64(m.fragmentsFor(k.Size, free))
+	}
+	if m.Free.GPUs < m.Total.GPUs {
+		sum += wholeMachineWeight * float64(free)
+	}
+	return sum + proportionalWeight*max(0, float64(free)-m.servedGPUs())
+}
+
+// fragmentsFor returns how much of the free capacity a task can't use: all of it if the task doesn't fit, and otherwise what is left on
+// the GPUs that have too little for it.
+func (m *Machine) fragmentsFor(task Size, free int64) int64 {
+	if task.CPUs > m.Free.CPUs || task.Mem > m.Free.Mem || task.GPUs > max(m.Free.GPUs, WholeGPU) {
+		return free
+	}
+	return m.sharedBelow(task.GPUs)
+}
+
+// sharedBelow adds up the free parts that are smaller than a limit.
+func (m *Machine) sharedBelow(limit int64) (sum int64) {
+	for _, part := range m.Shared {
+		if part < limit {
+			sum += part
+		}
+	}
+	return sum
+}
+
+// servedGPUs returns the GPU capacity that the free CPUs and memory are enough for, at the machine's own ratio of CPUs and memory to GPUs.
+func (m *Machine) servedGPUs() float64 {
+	cpus := float64(m.Free.CPUs) / float64(max(1, m.Total.CPUs))
+	mem := float64(m.Free.Mem) / float64(max(1, m.Total.Mem))
+	return min(cpus, mem) * float64(m.Total.GPUs)
+}
+
+// with returns the machine after it got a task. A part goes to the fullest shared GPU that has room, or else to a free GPU.
+func (m *Machine) with(task Size) Machine {
+	next := *m
+	next.Free.CPUs -= task.CPUs
+	next.Free.Mem -= task.Mem
+	if task.GPUs == 0 || task.GPUs >= WholeGPU {
+		next.Free.GPUs -= task.GPUs
+		return next
+	}
+	next.Shared = slices.Sorted(slices.Values(m.Shared))
+	at, _ := slices.BinarySearch(next.Shared, task.GPUs)
+	if at == len(next.Shared) {
+		next.Shared = append(next.Shared, WholeGPU)
+		next.Free.GPUs -= WholeGPU
+	}
+	next.Shared[at] -= task.GPUs
+	return next
+}
