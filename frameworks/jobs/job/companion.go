@@ -56,6 +56,7 @@ func (t *Task) SharedPath() string {
 type Request struct {
 	CPUs, Mem, Disk float64
 	GPUs            int
+	GPUFraction     float64
 	// Custom has the other resources, by name. Don't modify it.
 	Custom map[string]float64
 }
@@ -63,7 +64,7 @@ type Request struct {
 // Request returns the resources of the task, its companions and their executor together.
 func (t *Task) Request() Request {
 	if !t.HasCompanions() {
-		return Request{t.CPUs, t.Mem, t.Disk, t.GPUs, t.Resources}
+		return Request{t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, t.Resources}
 	}
 	// Round each task's amounts as the master does, so that rounding errors don't come out of the executor's resources.
 	round := func(amount float64) float64 { return math.Round(amount*1000) / 1000 }

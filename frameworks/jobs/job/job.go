@@ -262,6 +262,8 @@ type Instance struct {
 	Unrouted time.Time `json:"unrouted,omitzero"`
 	// Borrowed is set if the instance runs on room that another role has lent, and can take back.
 	Borrowed bool `json:"borrowed,omitempty"`
+	// GPU is set if the instance has a part of a GPU.
+	GPU GPUPart `json:"gpu,omitzero"`
 	// Idle is set while the instance belongs to a dispatch that its head has marked as idle.
 	Idle bool `json:"idle,omitempty"`
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,

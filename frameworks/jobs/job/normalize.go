@@ -117,6 +117,7 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeFrontDoor(p)
 	t.normalizeExposures(p)
 	t.normalize(p)
+	s.checkGPUs(p)
 	s.normalizeKeptPorts(p)
 	s.Update.normalize(p, s.Type, t.FrontDoor != nil)
 	s.Restart.normalize(p, s.Type)

@@ -152,8 +152,10 @@ type Task struct {
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
 	// Disk is the disk space, in MB.
 	Disk float64 `json:"disk,omitempty" hcl:"disk,optional"`
-	// GPUs is the number of GPUs.
+	// GPUs is the number of GPUs. In a job file, a number below 1, such as 0.25, asks for a part of one GPU. See docs/gpus.md#share-a-gpu.
 	GPUs int `json:"gpus,omitempty" hcl:"gpus,optional"`
+	// GPUFraction is a part of one GPU, from 0.001 to 0.999, instead of whole GPUs. A job file has it in `gpus`.
+	GPUFraction float64 `json:"gpu_fraction,omitempty"`
 	// Resources are other resources of the agents that the task needs, by name, as in { licenses = 1 }.
 	Resources map[string]float64 `json:"resources,omitempty" hcl:"resources,optional"`
 	// Revocable names the resources to borrow from what other tasks leave unused, as in ["cpus", "mem"]. When they are needed again, the

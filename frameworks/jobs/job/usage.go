@@ -117,7 +117,7 @@ func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	r := spec.Task.Request()
 	u.Key = Consumer{cmp.Or(spec.DispatchOf, j.Name), j.personOf(i)}
 	u.From, u.To = slices.MaxFunc([]time.Time{i.Launched, s.meter.until}, time.Time.Compare), until
-	u.Amounts = map[string]float64{"cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": float64(r.GPUs)}
+	u.Amounts = map[string]float64{"cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": r.GPUAmount()}
 	maps.Copy(u.Amounts, r.Custom)
 	return u
 }

@@ -96,6 +96,8 @@ func newBlock(parent *hclwrite.Body, name string) *hclwrite.Block {
 func fillBlock(block *hclwrite.Block, v reflect.Value) {
 	for field, value := range v.Fields() {
 		switch f := formOf(field); {
+		case field.Name == "GPUFraction" && !value.IsZero():
+			block.Body().SetAttributeRaw("gpus", tokensOf(value))
 		case f.name == "" || f.kind == blockForm:
 		case f.kind == labelForm:
 			block.SetLabels(append(block.Labels(), value.String()))

@@ -82,6 +82,8 @@ func (f *File) decodeTasks(blocks hclsyntax.Blocks, scope *hcl.EvalContext, main
 func (f *File) decodeTask(b *hclsyntax.Block, scope *hcl.EvalContext) (c job.Container, problems hcl.Diagnostics) {
 	var settings TaskBlock
 	body, problems := enabledBlocks(b.Body, scope)
+	fraction, invalid := takeGPUFraction(body, scope)
+	c.Task.GPUFraction, problems = fraction, append(problems, invalid...)
 	problems = append(problems, gohcl.DecodeBody(body, scope, &settings)...)
 	problems = append(problems, gohcl.DecodeBody(settings.Rest, scope, &c.Task)...)
 	c.Lifecycle = job.Lifecycle(settings.Lifecycle)

@@ -21,6 +21,7 @@ var withoutForm = map[string]string{
 	"Spec.HostNetwork":       `it's written as networks = ["host"]`,
 	"Task.Name":              "it's the label of the task block",
 	"Task.Containers":        "companions are further task blocks, which also do what Marathon's pods do",
+	"Task.GPUFraction":       "it's written as gpus",
 	"Task.Routed":            "it follows from the routes",
 	"Task.ClusterNetwork":    "the scheduler sets it",
 	"Task.Watch":             "only Marathon's API shows its result",

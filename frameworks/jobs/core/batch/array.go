@@ -132,7 +132,7 @@ func Resumes(e *cache.Entry, v *job.Version) bool {
 	}
 	before := e.Version(run.Version).Spec
 	t := &before.Task
-	t.CPUs, t.Mem, t.Disk, t.GPUs = next.Task.CPUs, next.Task.Mem, next.Task.Disk, next.Task.GPUs
+	t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction = next.Task.CPUs, next.Task.Mem, next.Task.Disk, next.Task.GPUs, next.Task.GPUFraction
 	return reflect.DeepEqual(*t, next.Task) && reflect.DeepEqual(before.Parameters, next.Parameters)
 }
 

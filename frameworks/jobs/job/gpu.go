@@ -1,0 +1,58 @@
+package job
+
+import (
+	"cmp"
+	"math"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
+)
+
+// GPUPart is an instance's part of a GPU that the team's tasks share.
+type GPUPart struct {
+	// Holder is the ID of the task that holds the whole GPU. A holder has no record of its own: it runs while any instance names it.
+	Holder string `json:"holder"`
+	// Fraction is the size of the part.
+	Fraction float64 `json:"fraction"`
+	// Borrowed is set if another role has lent the GPU, and can take it back.
+	Borrowed bool `json:"borrowed,omitempty"`
+}
+
+// GPUAmount returns the number of GPUs, which is below 1 for a part of a GPU.
+func (r Request) GPUAmount() float64 { return float64(r.GPUs) + r.GPUFraction }
+
+// checkGPUs checks the settings that concern parts of a GPU.
+func (s *Spec) checkGPUs(p *problems) {
+	t := &s.Task
+	checkGPULabels(p, t)
+	for n := range t.Containers {
+		other := &t.Containers[n].Task
+		checkGPULabels(p, other)
+		p.require(t.GPUFraction == 0 && other.GPUFraction == 0, "a part of a GPU doesn't work with init steps, sidecars or pods; use gpus = 1")
+	}
+	if t.GPUFraction == 0 {
+		return
+	}
+	thousandths := t.GPUFraction * 1000
+	p.require(thousandths >= 1 && thousandths <= 999 && math.Abs(thousandths-math.Round(thousandths)) < 1e-6,
+		"a part of a GPU must be between 0.001 and 0.999, with at most three decimals, not %v", t.GPUFraction)
+	p.require(t.GPUs == 0, "a task can have whole GPUs or a part of one GPU, not both; remove gpus or gpu_fraction")
+	p.require(!s.Gang && len(s.Roles)+len(t.Revocable) == 0 && !t.Resident(),
+		"a part of a GPU doesn't work with gang, roles, revocable or persistent volumes; use gpus = 1")
+}
+
+// checkGPULabels refuses the labels with which a task could use its team's shared GPUs without being counted.
+func checkGPULabels(p *problems, t *Task) {
+	var reserved string
+	for key := range t.Labels {
+		if strings.HasPrefix(key, gpupart.LabelPrefix) {
+			reserved = max(reserved, key)
+		}
+	}
+	for _, parameter := range t.DockerParameters {
+		if _, label, _ := strings.Cut(parameter, "="); strings.HasPrefix(label, gpupart.LabelPrefix) {
+			reserved = cmp.Or(reserved, label)
+		}
+	}
+	p.require(reserved == "", "only the scheduler sets the label %.60q; for a part of a GPU, write gpus = 0.25", reserved)
+}

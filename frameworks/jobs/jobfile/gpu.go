@@ -1,0 +1,26 @@
+package jobfile
+
+import (
+	"maps"
+	"math"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/gohcl"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+)
+
+// takeGPUFraction removes the attribute gpus from a task's body if it asks for a part of a GPU, and returns that part.
+// Any other value stays in the body, and is decoded as a whole number.
+func takeGPUFraction(body *hclsyntax.Body, scope *hcl.EvalContext) (float64, hcl.Diagnostics) {
+	var gpus float64
+	a := body.Attributes["gpus"]
+	if a == nil || gohcl.DecodeExpression(a.Expr, scope, &gpus).HasErrors() || gpus == math.Trunc(gpus) {
+		return 0, nil
+	}
+	body.Attributes = maps.Clone(body.Attributes)
+	delete(body.Attributes, "gpus")
+	if gpus < 0 || gpus > 1 {
+		return 0, hcl.Diagnostics{problemAt(a.Range(), "Invalid gpus", "A task gets whole GPUs, as in gpus = 2, or a part of one GPU, as in gpus = 0.25")}
+	}
+	return gpus, nil
+}
