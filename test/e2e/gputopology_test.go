@@ -106,7 +106,7 @@ func TestGPUAttributes(t *testing.T) {
 	a, f, ids := c.Agents[0], gpuUser(t, c), agentIDs(c)
 	mustHold(f, a, "0")
 	f.StepAside()
-	mustHaveGPUAttributes(c, "gpu_memory=46068 gpu_model=NVIDIA-L40S")
+	mustHaveGPUAttributes(c, "gpu_memory=46068 gpu_model=NVIDIA-L40S gpu_parts=true")
 	mustSay(t, c.Mezzo("run", "--gpus", "1", "--constraint", "gpu_model=NVIDIA-L40S", "--constraint", "gpu_memory=46068", "--", "true"), 0)
 	mustSay(t, c.Mezzo("run", "--gpus", "1", "--constraint", "gpu_model=Tesla-T4", "--", "true"), 125, "gpu_model=Tesla-T4")
 	mustSay(t, cluster.Command(t, "mezzo", "job", "--scheduler", c.StartJobs().Address, "run", cluster.Write(t, c.Dir, "job.hcl", `job "train" {
@@ -126,12 +126,12 @@ func TestGPUAttributes(t *testing.T) {
 		c.Restart(a)
 		mustHaveGPUAttributes(c, want)
 	}
-	const mixed = "gpu_memory=15360 gpu_model=NVIDIA-L40S/Tesla-T4"
+	const mixed = "gpu_memory=15360 gpu_model=NVIDIA-L40S/Tesla-T4 gpu_parts=true"
 	second.Name, second.Memory = "Tesla T4", 15360
 	restart(mixed, first, second)
 	restart(mixed, first) // the missing one may come back
 	second.Condition = "shared"
-	restart("gpu_model=NVIDIA-L40S/Tesla-T4", first, second)
+	restart("gpu_model=NVIDIA-L40S/Tesla-T4 gpu_parts=true", first, second)
 	if now := agentIDs(c); !slices.Equal(now, ids) {
 		t.Errorf("the agent's ID was %v, and is now %v", ids, now)
 	}

@@ -43,10 +43,10 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 			t.Errorf("agent %s has the attributes %q, want %q", id, got, want)
 		}
 	}
-	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4")
+	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	says(t, c.Mezzo("run", "--gpus", "1", "--constraint", "gpu_model=Tesla-T4", "--", "echo $NVIDIA_VISIBLE_DEVICES"), "GPU-1")
 	root = t.TempDir() // has no driver, so the plugin can't start
-	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4")
+	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	root = d.Root
 	if fromOldest() {
 		restart(release, "gpu_memory=plenty")

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -32,6 +33,9 @@ func attributes(gpus []GPU) map[string]string {
 	}
 	if least := slices.MinFunc(gpus, func(a, b GPU) int { return cmp.Compare(a.Memory, b.Memory) }).Memory; least > 0 {
 		all["gpu_memory"] = strconv.FormatUint(least>>20, 10)
+	}
+	if !slices.ContainsFunc(gpus, GPU.isMIG) {
+		all[gpupart.Attribute] = "true"
 	}
 	return all
 }

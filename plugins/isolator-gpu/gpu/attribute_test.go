@@ -15,11 +15,12 @@ func TestAttributes(t *testing.T) {
 		want string
 	}{
 		{nil, "map[]"},
-		{[]GPU{large, large}, "map[gpu_memory:81920 gpu_model:NVIDIA-A100-SXM4-80GB]"},
-		{[]GPU{large, small, large}, "map[gpu_memory:15360 gpu_model:NVIDIA-A100-SXM4-80GB/Tesla-T4]"},
-		{[]GPU{{Model: "{Odd}; name (1g.5gb)"}}, "map[gpu_model:Odd-name-1g.5gb]"},
-		{[]GPU{large, {Memory: 40 << 30}}, "map[gpu_memory:40960]"},
-		{[]GPU{large, {}}, "map[]"},
+		{[]GPU{large, large}, "map[gpu_memory:81920 gpu_model:NVIDIA-A100-SXM4-80GB gpu_parts:true]"},
+		{[]GPU{large, small, large}, "map[gpu_memory:15360 gpu_model:NVIDIA-A100-SXM4-80GB/Tesla-T4 gpu_parts:true]"},
+		{[]GPU{{Model: "{Odd}; name (1g.5gb)"}}, "map[gpu_model:Odd-name-1g.5gb gpu_parts:true]"},
+		{[]GPU{large, {Memory: 40 << 30}}, "map[gpu_memory:40960 gpu_parts:true]"},
+		{[]GPU{large, {}}, "map[gpu_parts:true]"},
+		{[]GPU{{UUID: "GPU-a"}, {UUID: "MIG-b"}}, "map[]"},
 	} {
 		if got := fmt.Sprint(attributes(c.gpus)); got != c.want {
 			t.Errorf("%v: got %s, want %s", c.gpus, got, c.want)

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package gpu is an isolator that gives containers whole GPUs of their own. It contributes the resource gpus to the agent.
-// The package decides who gets which GPU, and imports only the SDK; a [Driver] knows the hardware.
+// Package gpu is an isolator that gives containers whole GPUs of their own, or parts of a GPU that one framework's tasks share.
+// It contributes the resource gpus to the agent. The package decides who gets which GPU; a [Driver] knows the hardware.
 //
 // It doesn't keep containers away from other GPUs itself. It puts the container's GPUs into the plan, and isolator-cgroups
 // allows these and denies all others.
@@ -14,10 +14,13 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -69,6 +72,7 @@ type Isolator struct {
 	log     *slog.Logger
 	memory  memory
 	ledger  *ledger
+	sharing *sharing
 	monitor *monitor
 
 	attributes map[string]string
@@ -99,6 +103,7 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 		return nil, sdk.Errorf(sdk.Unavailable, "NVIDIA's driver hasn't answered for %v", startTimeout)
 	}
 	i := &Isolator{driver: driver, root: c.DriverRoot, log: host.Logger, memory: recall(host.DataDir, c.Devices), ledger: newLedger(a.found)}
+	i.sharing = newSharing(i.ledger)
 	missing := i.memory.missing(a.found)
 	if a.err != nil && len(missing) == 0 { // an agent that has had GPUs starts without them, so that it can recover its tasks
 		return nil, a.err
@@ -138,11 +143,14 @@ const handleVersion = 1
 // handle is what the plugin must know about a container after a restart.
 type handle struct {
 	GPUs []string `json:"gpus"` // UUIDs
+	// Shares is set for a holder, and Part for a part. A plugin that ignores them still knows that the GPU is in use.
+	Shares *holderName `json:"shares,omitempty"`
+	Part   *part       `json:"part,omitempty"`
 }
 
 // Recover learns from the handles which GPUs are in use. There is nothing on the machine to clean up.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
-	held := map[string][]string{}
+	held, handles := map[string][]string{}, map[string]handle{}
 	for _, c := range r.Containers {
 		if held[c.ID] = nil; len(c.Handle.Data) == 0 {
 			continue
@@ -155,49 +163,66 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 		if err := json.Unmarshal(c.Handle.Data, &h); err != nil {
 			return nil, sdk.Errorf(sdk.FailedPrecondition, "decode the handle of container %s: %w", c.ID, err)
 		}
-		held[c.ID] = h.GPUs
+		held[c.ID], handles[c.ID] = h.GPUs, h
 	}
-	i.ledger.restore(held, r.Ended)
+	orphans := i.sharing.restore(handles, r.Ended)
+	i.ledger.restore(held, slices.Concat(r.Ended, orphans))
 	if err := i.memory.save(i.ledger.all(), i.attributes); err != nil {
 		i.log.Warn("can't save the list of GPUs; after a restart, the agent won't notice if one of them is missing", "error", err)
 	}
 	return nil, nil
 }
 
-// Prepare gives the container as many GPUs as its resources say, and the driver's files if it wants them.
+// Prepare gives the container as many GPUs as its resources say, or the GPU of its holder, and the driver's files if it wants them.
 func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
-	gpus, err := i.await(ctx, s)
-	if err != nil {
-		return isolator.Plan{}, err
+	var plan isolator.Plan
+	gpus, h, err := i.acquire(ctx, s)
+	if err == nil {
+		plan, err = i.plan(gpus, h, s.Image == nil)
 	}
-	plan, err := i.plan(gpus, s.Image == nil)
 	if err == nil {
 		err = i.addDriver(&plan, s)
 	}
 	if err != nil {
-		i.ledger.release(s.Container.ID)
+		i.release(s.Container.ID)
 		return isolator.Plan{}, err
 	}
+	if h.Shares != nil {
+		i.sharing.addHolder(s.Container.ID, *h.Shares)
+	}
 	return plan, nil
+}
+
+// release forgets a container.
+func (i *Isolator) release(container string) {
+	i.ledger.release(container)
+	i.sharing.removePart(container)
 }
 
 // awaitTimeout is how long Prepare waits for GPUs. That's enough for a search that is under way and for the next one.
 const awaitTimeout = 2 * searchTimeout
 
-// await is like assign, but waits for GPUs that are still being checked after their last task. The agent may have offered them already.
-func (i *Isolator) await(ctx context.Context, s isolator.Spec) ([]GPU, error) {
-	for began := time.Now(); ; {
-		gpus, err := i.assign(s)
-		if err == nil || sdk.CodeOf(err) != sdk.ResourceExhausted ||
-			i.ledger.countFree(i.monitor.expected) < amount(s.Resources) || time.Since(began) > awaitTimeout {
-			return gpus, err
+// await is like assign, but waits for GPUs that are still being cleaned up or checked after their last task. The agent may have offered
+// them already.
+func (i *Isolator) await(ctx context.Context, s isolator.Spec) (gpus []GPU, err error) {
+	poll(ctx, awaitTimeout, func() bool {
+		gpus, err = i.assign(s)
+		if err == nil || sdk.CodeOf(err) != sdk.ResourceExhausted {
+			return true
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return nil, err
+		return len(i.ledger.abandoned())+i.ledger.countFree(i.monitor.expected) < amount(s.Resources)
+	})
+	return gpus, err
+}
+
+// poll calls done until it returns true, the timeout has passed, or ctx ends. It returns the last result.
+func poll(ctx context.Context, timeout time.Duration, done func() bool) bool {
+	for began := time.Now(); !done(); {
+		if time.Since(began) > timeout || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
+			return false
 		}
 	}
+	return true
 }
 
 // assign returns a container's GPUs. A nested container uses those of its parent. If they aren't enough, it needs cgroups of its own.
@@ -226,11 +251,10 @@ func tooFew(needed, has int) error {
 }
 
 // plan lets a container use GPUs. A container without an image has the machine's files.
-func (i *Isolator) plan(gpus []GPU, machine bool) (isolator.Plan, error) {
+func (i *Isolator) plan(gpus []GPU, h handle, machine bool) (isolator.Plan, error) {
 	if len(gpus) == 0 {
 		return isolator.Plan{}, nil
 	}
-	var h handle
 	devices, err := i.driver.Shared()
 	if err != nil {
 		return isolator.Plan{}, err
@@ -248,12 +272,12 @@ func (i *Isolator) plan(gpus []GPU, machine bool) (isolator.Plan, error) {
 			devices[n].Path = filepath.Join(i.root, devices[n].Path)
 		}
 	}
+	env := []string{"NVIDIA_VISIBLE_DEVICES=" + strings.Join(h.GPUs, ",")}
+	if h.Part != nil {
+		env = append(env, gpupart.FractionVariable+"="+strconv.FormatFloat(h.Part.Fraction, 'g', -1, 64))
+	}
 	data, err := json.Marshal(h)
-	return isolator.Plan{
-		Handle:  isolator.Handle{HandleVersion: handleVersion, Data: data},
-		Devices: devices,
-		Env:     []string{"NVIDIA_VISIBLE_DEVICES=" + strings.Join(h.GPUs, ",")},
-	}, err
+	return isolator.Plan{Handle: isolator.Handle{HandleVersion: handleVersion, Data: data}, Devices: devices, Env: env}, err
 }
 
 // amount returns how many GPUs there are among resources.
@@ -280,13 +304,20 @@ func (i *Isolator) Isolate(_ context.Context, r isolator.IsolateRequest) error {
 	return err
 }
 
-// Usage says how busy the GPUs of containers are.
+// Usage says how busy the GPUs of containers are. It leaves out holders, because their parts account for their GPUs.
 func (i *Isolator) Usage(_ context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
 	out := map[string]isolator.Usage{}
 	for _, c := range r.Containers {
-		if gpus := i.ledger.of(c.ID); len(gpus) > 0 {
-			out[c.ID] = isolator.Usage{Timestamp: time.Now(), GPUs: i.monitor.usage(gpus)}
+		gpus := i.ledger.of(c.ID)
+		if len(gpus) == 0 || i.sharing.isHolder(c.ID) {
+			continue
 		}
+		usage := i.monitor.usage(gpus)
+		if p, isPart := i.sharing.findPart(c.ID); isPart {
+			_, sum := i.sharing.partsOf(p.Holder)
+			usage[0] = p.apportion(usage[0], sum)
+		}
+		out[c.ID] = isolator.Usage{Timestamp: time.Now(), GPUs: usage}
 	}
 	return out, nil
 }
@@ -296,9 +327,10 @@ const recheckTimeout = 5 * time.Second
 
 // Cleanup takes the container's GPUs back. Nobody gets them until a check has found that it hasn't passed them on.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
+	i.endParts(ctx, r.Container.ID)
 	gpus := i.ledger.of(r.Container.ID)
 	i.monitor.withhold(gpus)
-	i.ledger.release(r.Container.ID)
+	i.release(r.Container.ID)
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	i.monitor.recheck(ctx, gpus)

@@ -16,12 +16,12 @@ type ledger struct {
 	gpus     []GPU
 	topology Topology
 	held     map[string][]string // UUIDs by container, including containers that have none
-	ended    map[string]bool     // containers that had ended or been killed before restore, until they're released
+	ended    map[string]bool     // containers that had ended or been killed before restore, and parts without a holder, until released
 	restored bool
 }
 
 func newLedger(gpus []GPU) *ledger {
-	return &ledger{gpus: slices.Clone(gpus), held: map[string][]string{}}
+	return &ledger{gpus: slices.Clone(gpus), held: map[string][]string{}, ended: map[string]bool{}}
 }
 
 // setDevices replaces a GPU's device files.
@@ -59,6 +59,17 @@ func (l *ledger) restore(held map[string][]string, ended []string) {
 	l.held, l.ended, l.restored = held, map[string]bool{}, true
 	for _, container := range ended {
 		l.ended[container] = true
+	}
+}
+
+// markEnded records that containers are being killed.
+func (l *ledger) markEnded(containers []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, container := range containers {
+		if _, known := l.held[container]; known {
+			l.ended[container] = true
+		}
 	}
 }
 

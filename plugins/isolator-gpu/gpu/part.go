@@ -1,0 +1,115 @@
+//go:build linux
+
+package gpu
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+const (
+	// holderTimeout is how long a part waits for a holder that was launched with it. The holder may itself be waiting for a GPU.
+	holderTimeout = awaitTimeout + 5*time.Second
+	// partsTimeout is how long the clean-up of a holder waits for the clean-up of its parts.
+	partsTimeout = 5 * time.Second
+)
+
+// isMIG reports whether a GPU is a MIG device.
+func (g GPU) isMIG() bool { return strings.HasPrefix(g.UUID, "MIG-") }
+
+// nameOf returns the name of a task that has the same owner as a container.
+func nameOf(task string, s isolator.Spec) holderName {
+	name := holderName{Principal: s.Principal, Framework: s.Framework, Task: task}
+	for r := range s.Resources.All() {
+		name.Role = r.Role // all of a container's resources are allocated to one role
+	}
+	return name
+}
+
+// acquire returns a container's GPUs, and a handle that says how the container shares them.
+func (i *Isolator) acquire(ctx context.Context, s isolator.Spec) (gpus []GPU, h handle, err error) {
+	_, namesHolder := s.Labels[gpupart.HolderLabel]
+	parent, inPart := i.sharing.findPart(s.Container.Parent)
+	switch {
+	case s.Labels[gpupart.SharedLabel] == "true":
+		return i.acquireToShare(ctx, s)
+	case inPart && amount(s.Resources) <= 1:
+		i.sharing.nest(s.Container.ID, parent)
+		i.ledger.share(s.Container.ID, s.Container.Parent)
+	case namesHolder:
+		err = i.awaitHolder(ctx, s)
+	default:
+		gpus, err = i.await(ctx, s)
+		return gpus, h, err
+	}
+	p, _ := i.sharing.findPart(s.Container.ID)
+	return i.ledger.of(s.Container.ID), handle{Part: &p}, err
+}
+
+// acquireToShare is acquire for a holder.
+func (i *Isolator) acquireToShare(ctx context.Context, s isolator.Spec) ([]GPU, handle, error) {
+	if !s.CommandTask || amount(s.Resources) != 1 {
+		return nil, handle{}, sdk.Errorf(sdk.InvalidArgument, "a task with the label %s needs exactly 1 GPU, and no executor", gpupart.SharedLabel)
+	}
+	gpus, err := i.await(ctx, s)
+	if slices.ContainsFunc(gpus, GPU.isMIG) {
+		err = sdk.Errorf(sdk.FailedPrecondition, "%s is a MIG device, which tasks can't share: ask for a whole one", gpus[0].UUID)
+	}
+	return gpus, handle{Shares: new(nameOf(s.Task, s))}, err
+}
+
+// awaitHolder gives a part the GPU of the holder that it names. The agent launches tasks concurrently, so the part can arrive first.
+func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
+	fraction, err := strconv.ParseFloat(s.Labels[gpupart.FractionLabel], 64)
+	switch valid := err == nil && fraction > 0 && fraction < 1; {
+	case !valid:
+		return sdk.Errorf(sdk.InvalidArgument, "the label %s must be a number between 0 and 1, such as 0.25", gpupart.FractionLabel)
+	case amount(s.Resources) > 0:
+		return sdk.Errorf(sdk.InvalidArgument, "a task with the label %s can't also have whole GPUs", gpupart.HolderLabel)
+	case s.Container.Parent != "":
+		return sdk.Errorf(sdk.InvalidArgument, "in a task group, the executor needs the label %s", gpupart.HolderLabel)
+	}
+	name := nameOf(s.Labels[gpupart.HolderLabel], s)
+	if !poll(ctx, holderTimeout, func() bool { return i.sharing.join(s.Container.ID, name, fraction) }) {
+		return sdk.Errorf(sdk.FailedPrecondition, "%s: this agent has no holder %.100q of the same framework and role", gpupart.HolderGone, name.Task)
+	}
+	if len(i.ledger.of(s.Container.ID)) == 0 {
+		return sdk.Errorf(sdk.FailedPrecondition, "the GPU of holder %q has disappeared", name.Task)
+	}
+	return nil
+}
+
+// endParts has the agent kill the parts of a holder, and waits for their clean-up. If a part takes too long, the agent stops offering the
+// GPU until that part is gone.
+func (i *Isolator) endParts(ctx context.Context, holder string) {
+	i.sharing.endHolder(holder)
+	var left []string
+	poll(ctx, partsTimeout, func() bool {
+		left, _ = i.sharing.partsOf(holder)
+		return len(left) == 0
+	})
+	i.ledger.markEnded(left)
+}
+
+// apportion turns the measurements of a shared GPU into those of one part. The driver measures only the whole GPU, so the parts split
+// its use by their fractions, whose sum is given.
+func (p part) apportion(u isolator.GPUUsage, sum float64) isolator.GPUUsage {
+	share := p.Fraction / max(sum, p.Fraction) // the sum lacks a part that has just been cleaned up
+	if u.Utilization != nil {
+		u.Utilization = new(*u.Utilization * share)
+	}
+	if u.MemUsedBytes != nil {
+		u.MemUsedBytes = new(uint64(float64(*u.MemUsedBytes) * share))
+	}
+	if u.MemTotalBytes != nil {
+		u.MemTotalBytes = new(uint64(float64(*u.MemTotalBytes) * p.Fraction))
+	}
+	return u
+}
