@@ -72,7 +72,6 @@ type Isolator struct {
 	log     *slog.Logger
 	memory  memory
 	ledger  *ledger
-	sharing *sharing
 	monitor *monitor
 
 	attributes map[string]string
@@ -103,7 +102,6 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 		return nil, sdk.Errorf(sdk.Unavailable, "NVIDIA's driver hasn't answered for %v", startTimeout)
 	}
 	i := &Isolator{driver: driver, root: c.DriverRoot, log: host.Logger, memory: recall(host.DataDir, c.Devices), ledger: newLedger(a.found)}
-	i.sharing = newSharing(i.ledger)
 	missing := i.memory.missing(a.found)
 	if a.err != nil && len(missing) == 0 { // an agent that has had GPUs starts without them, so that it can recover its tasks
 		return nil, a.err
@@ -165,8 +163,8 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 		}
 		held[c.ID], handles[c.ID] = h.GPUs, h
 	}
-	orphans := i.sharing.restore(handles, r.Ended)
-	i.ledger.restore(held, slices.Concat(r.Ended, orphans))
+	i.ledger.restore(held, r.Ended)
+	i.ledger.restoreSharing(handles)
 	if err := i.memory.save(i.ledger.all(), i.attributes); err != nil {
 		i.log.Warn("can't save the list of GPUs; after a restart, the agent won't notice if one of them is missing", "error", err)
 	}
@@ -184,19 +182,13 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		err = i.addDriver(&plan, s)
 	}
 	if err != nil {
-		i.release(s.Container.ID)
+		i.ledger.release(s.Container.ID)
 		return isolator.Plan{}, err
 	}
 	if h.Shares != nil {
-		i.sharing.addHolder(s.Container.ID, *h.Shares)
+		i.ledger.addHolder(s.Container.ID, h.Shares)
 	}
 	return plan, nil
-}
-
-// release forgets a container.
-func (i *Isolator) release(container string) {
-	i.ledger.release(container)
-	i.sharing.removePart(container)
 }
 
 // awaitTimeout is how long Prepare waits for GPUs. That's enough for a search that is under way and for the next one.
@@ -309,13 +301,13 @@ func (i *Isolator) Usage(_ context.Context, r isolator.UsageRequest) (map[string
 	out := map[string]isolator.Usage{}
 	for _, c := range r.Containers {
 		gpus := i.ledger.of(c.ID)
-		if len(gpus) == 0 || i.sharing.isHolder(c.ID) {
+		isHolder, p := i.ledger.sharing(c.ID)
+		if len(gpus) == 0 || isHolder {
 			continue
 		}
 		usage := i.monitor.usage(gpus)
-		if p, isPart := i.sharing.findPart(c.ID); isPart {
-			_, sum := i.sharing.partsOf(p.Holder)
-			usage[0] = p.apportion(usage[0], sum)
+		if p != nil {
+			usage[0] = p.apportion(usage[0], i.ledger.sumFractions(p.Holder))
 		}
 		out[c.ID] = isolator.Usage{Timestamp: time.Now(), GPUs: usage}
 	}
@@ -327,10 +319,11 @@ const recheckTimeout = 5 * time.Second
 
 // Cleanup takes the container's GPUs back. Nobody gets them until a check has found that it hasn't passed them on.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
-	i.endParts(ctx, r.Container.ID)
+	i.ledger.endHolder(r.Container.ID) // the agent now kills a holder's parts; see Watch
+	poll(ctx, partsTimeout, func() bool { return i.ledger.sumFractions(r.Container.ID) == 0 })
 	gpus := i.ledger.of(r.Container.ID)
 	i.monitor.withhold(gpus)
-	i.release(r.Container.ID)
+	i.ledger.release(r.Container.ID)
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	i.monitor.recheck(ctx, gpus)

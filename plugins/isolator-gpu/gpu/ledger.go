@@ -18,10 +18,15 @@ type ledger struct {
 	held     map[string][]string // UUIDs by container, including containers that have none
 	ended    map[string]bool     // containers that had ended or been killed before restore, and parts without a holder, until released
 	restored bool
+	holders  map[string]*holderName // by container; only running ones
+	parts    map[string]*part       // by container
 }
 
 func newLedger(gpus []GPU) *ledger {
-	return &ledger{gpus: slices.Clone(gpus), held: map[string][]string{}, ended: map[string]bool{}}
+	return &ledger{
+		gpus: slices.Clone(gpus), held: map[string][]string{}, ended: map[string]bool{},
+		holders: map[string]*holderName{}, parts: map[string]*part{},
+	}
 }
 
 // setDevices replaces a GPU's device files.
@@ -59,17 +64,6 @@ func (l *ledger) restore(held map[string][]string, ended []string) {
 	l.held, l.ended, l.restored = held, map[string]bool{}, true
 	for _, container := range ended {
 		l.ended[container] = true
-	}
-}
-
-// markEnded records that containers are being killed.
-func (l *ledger) markEnded(containers []string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, container := range containers {
-		if _, known := l.held[container]; known {
-			l.ended[container] = true
-		}
 	}
 }
 
@@ -156,6 +150,7 @@ func (l *ledger) release(container string) {
 	defer l.mu.Unlock()
 	delete(l.held, container)
 	delete(l.ended, container)
+	delete(l.parts, container)
 }
 
 // share lets a container use the GPUs of another one.
@@ -164,6 +159,9 @@ func (l *ledger) share(container, with string) {
 	defer l.mu.Unlock()
 	if uuids := l.held[with]; len(uuids) > 0 || len(l.held[container]) == 0 {
 		l.held[container] = uuids
+	}
+	if p := l.parts[with]; p != nil {
+		l.parts[container] = &part{Holder: p.Holder, Fraction: p.Fraction, Nested: true}
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 const (
 	// holderTimeout is how long a part waits for a holder that was launched with it. The holder may itself be waiting for a GPU.
 	holderTimeout = awaitTimeout + 5*time.Second
-	// partsTimeout is how long the clean-up of a holder waits for the clean-up of its parts.
+	// partsTimeout is how long the clean-up of a holder waits for the clean-up of its parts. After that, the GPU counts as abandoned.
 	partsTimeout = 5 * time.Second
 )
 
@@ -35,22 +35,18 @@ func nameOf(task string, s isolator.Spec) holderName {
 
 // acquire returns a container's GPUs, and a handle that says how the container shares them.
 func (i *Isolator) acquire(ctx context.Context, s isolator.Spec) (gpus []GPU, h handle, err error) {
-	_, namesHolder := s.Labels[gpupart.HolderLabel]
-	parent, inPart := i.sharing.findPart(s.Container.Parent)
-	switch {
-	case s.Labels[gpupart.SharedLabel] == "true":
+	if s.Labels[gpupart.SharedLabel] == "true" {
 		return i.acquireToShare(ctx, s)
-	case inPart && amount(s.Resources) <= 1:
-		i.sharing.nest(s.Container.ID, parent)
-		i.ledger.share(s.Container.ID, s.Container.Parent)
-	case namesHolder:
-		err = i.awaitHolder(ctx, s)
-	default:
-		gpus, err = i.await(ctx, s)
-		return gpus, h, err
 	}
-	p, _ := i.sharing.findPart(s.Container.ID)
-	return i.ledger.of(s.Container.ID), handle{Part: &p}, err
+	_, namesHolder := s.Labels[gpupart.HolderLabel]
+	if _, parent := i.ledger.sharing(s.Container.Parent); namesHolder && parent == nil {
+		err = i.awaitHolder(ctx, s)
+		gpus = i.ledger.of(s.Container.ID)
+	} else {
+		gpus, err = i.await(ctx, s)
+	}
+	_, h.Part = i.ledger.sharing(s.Container.ID)
+	return gpus, h, err
 }
 
 // acquireToShare is acquire for a holder.
@@ -77,25 +73,10 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 		return sdk.Errorf(sdk.InvalidArgument, "in a task group, the executor needs the label %s", gpupart.HolderLabel)
 	}
 	name := nameOf(s.Labels[gpupart.HolderLabel], s)
-	if !poll(ctx, holderTimeout, func() bool { return i.sharing.join(s.Container.ID, name, fraction) }) {
+	if !poll(ctx, holderTimeout, func() bool { return i.ledger.join(s.Container.ID, name, fraction) }) {
 		return sdk.Errorf(sdk.FailedPrecondition, "%s: this agent has no holder %.100q of the same framework and role", gpupart.HolderGone, name.Task)
 	}
-	if len(i.ledger.of(s.Container.ID)) == 0 {
-		return sdk.Errorf(sdk.FailedPrecondition, "the GPU of holder %q has disappeared", name.Task)
-	}
 	return nil
-}
-
-// endParts has the agent kill the parts of a holder, and waits for their clean-up. If a part takes too long, the agent stops offering the
-// GPU until that part is gone.
-func (i *Isolator) endParts(ctx context.Context, holder string) {
-	i.sharing.endHolder(holder)
-	var left []string
-	poll(ctx, partsTimeout, func() bool {
-		left, _ = i.sharing.partsOf(holder)
-		return len(left) == 0
-	})
-	i.ledger.markEnded(left)
 }
 
 // apportion turns the measurements of a shared GPU into those of one part. The driver measures only the whole GPU, so the parts split

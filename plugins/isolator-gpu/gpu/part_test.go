@@ -175,7 +175,7 @@ func TestPartOfMissingGPU(t *testing.T) {
 		m.fakeDriver = &measured{}
 		m.fakeDriver.gpus = []GPU{{UUID: "GPU-b"}}
 		m.restart()
-		m.mustRefuse(partTask("part", "0.5"), "has disappeared")
+		m.mustRefuse(partTask("part", "0.5"), gpupart.HolderGone)
 	})
 }
 
