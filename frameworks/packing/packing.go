@@ -6,6 +6,7 @@ package packing
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -61,7 +62,7 @@ func NewWorkload(counts map[Size]int) (w Workload) {
 // Growth returns how much a machine's fragmentation grows if it gets a task, in thousandths of a GPU. The task must fit. The result is
 // negative if the task uses up fragments.
 func (w Workload) Growth(m Machine, task Size) float64 {
-	return w.fragmentation(m.with(task)) - w.fragmentation(m)
+	return math.Round(w.fragmentation(m.with(task)) - w.fragmentation(m)) // so that equally good machines tie
 }
 
 // fragmentation returns the free GPU capacity that a task couldn't use, as a weighted sum over the kinds of task.

@@ -2,7 +2,8 @@
 // note what has happened, and Step returns what to store and what to tell the cluster.
 //
 // This package takes requests and statuses, and makes the steps. The packages below it decide. Each may import only those before it in this
-// list, package job, and the SDK's types: step, fleet, volume, placement, cache, queue, and then batch, rollout, autoscale and transfer.
+// list, the packages job, gang and packing, and the SDK's types: step, fleet, volume, placement, cache, queue, and then batch, rollout,
+// autoscale and transfer.
 package core
 
 import (
@@ -195,6 +196,7 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 	first := !c.Fleet.Listed
 	drain := c.Fleet.SetList(agents)
 	c.Queue.FindOthers()
+	c.placers.Workload = queue.Workload(c.cache)
 	c.volumes.WatchReleased(c.cache.Instances)
 	for _, e := range c.cache.Find(func(e *cache.Entry) bool { return first && !e.Settled }) {
 		c.settleOld(e)

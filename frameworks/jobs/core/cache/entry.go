@@ -39,6 +39,8 @@ type Entry struct {
 	Blocked time.Time
 	// PerMachine is the Demand.PerMachine of the latest demand for members.
 	PerMachine int
+	// Packing is the job's wait for the offer where it packs best.
+	Packing Packing
 	// Returning is when instances with kept ports began to wait for their previous agents, or zero.
 	Returning time.Time
 	// Amended is when volumes were last added for the VOLUME paths of the job's image.
@@ -53,6 +55,12 @@ type Entry struct {
 type Move struct {
 	Instance, Agent string
 	Until           time.Time
+}
+
+// Packing is when a job first had room for its missing instances, and the agent whose offer it waits for, if any.
+type Packing struct {
+	Since time.Time
+	Agent string
 }
 
 // Wanting reports whether the job needs offers.

@@ -11,14 +11,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// cost orders candidates by affinity, then by spread, and then by the instances on the agent.
+// cost orders candidates by affinity, then by spread, then by whether a service has a replica there, then by whether a task without GPUs
+// would be on a machine with GPUs, and then by the job's instances there. Batch instances on machines with GPUs are packed instead.
 func (p *Placer) cost(at *Candidate) int64 {
 	cost := -int64(at.affinity) << 44
-	switch {
-	case p.gang:
-	case p.tight:
-		cost += int64(at.Room.Amounts[fleet.GPUs].Float())
-	default:
+	if !p.batch && *at.own > 0 {
+		cost += 1 << 19
+	}
+	if at.hasGPUs() && p.size.GPUs == 0 {
+		cost += 1 << 18
+	}
+	if !p.gang && (!p.batch || !at.hasGPUs()) {
 		cost += int64(*at.own)
 	}
 	for n, t := range p.tallies {
@@ -43,6 +46,9 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	if a.misses != b.misses {
 		return a.misses < b.misses
 	}
+	if order := p.comparePacking(a, b); order != 0 {
+		return order < 0
+	}
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
@@ -56,8 +62,8 @@ func (p *Placer) objector(at *Candidate) *tally {
 	return nil
 }
 
-// best returns where the next instance should go, or nil. Ties go to the candidate that has the preferred ports, and
-// then to the candidate with the most CPUs left.
+// best returns where the next instance should go, or nil. Ties go to the candidate that has the preferred ports, then
+// to the candidate where the instance packs best, and then to the candidate with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best. If the job has claims, it takes only candidates that are allowed.
@@ -73,6 +79,9 @@ func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best
 		if cost := p.cost(at); best == nil || p.prefers(at, best, cost, bestCost) {
 			best, bestCost = at, cost
 		}
+	}
+	if best != nil && p.awaitsBetter(best) {
+		return nil
 	}
 	return best
 }

@@ -9,11 +9,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 )
 
 // Placers makes placers.
 type Placers struct {
 	*step.State
+
+	// Workload is the work for which placers keep GPUs usable.
+	Workload packing.Workload
 
 	fleet   *fleet.Fleet
 	volumes *volume.Volumes
@@ -30,8 +34,12 @@ type Placer struct {
 	pools  []fleet.Pool
 	system bool
 	listed bool
-	// With gang, candidates fill in order. With tight, those with the fewest GPUs left fill first, to keep whole agents free for gangs.
-	gang, tight bool
+	// With gang, candidates fill in order.
+	gang, batch bool
+	// size and workload are what packing needs. awaited is nil unless offers that are worse than that agent are skipped.
+	size     packing.Size
+	workload packing.Workload
+	awaited  *Awaited
 	// mismatched is set if the job's rules exclude a site.
 	mismatched bool
 	allowance  *Allowance
@@ -76,6 +84,8 @@ type Candidate struct {
 	taken int
 	// misses counts the preferred ports that the candidate lacks.
 	misses int
+	// growth is nil until Placer.growthOn needs it.
+	growth *float64
 	// Suspicion is the agent's rank in Demand.Suspects, or 0.
 	Suspicion int
 	// earlier is how many launches the site had at first.
@@ -117,6 +127,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 		ps.countMembers(p, d)
 	}
 	p.returns = d.Returns
+	p.expect(d.Awaited, sites)
 	if !p.gang { // a gang avoids them when it chooses its group of agents
 		for _, at := range p.candidates {
 			at.Suspicion = d.Suspects[at.Agent.ID]
@@ -135,7 +146,8 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	homes := ps.residencesOf(s, sites, peers, present, &byAgent)
 	p := &Placer{need: fleet.NeedOf(&s.Task), system: s.Type == job.System, listed: ps.fleet.Listed, excluded: map[string]int{}, tallies: ps.tallies(s, rules, byAgent.counts)}
 	p.claims, p.byMachine, p.rejected = claims, map[fleet.Machine][]*Candidate{}, map[fleet.Machine]string{}
-	p.pools, p.residences, p.gang, p.tight = fleet.PoolsOf(s), homes, s.Gang, s.Type == job.Batch && s.Task.GPUs > 0
+	p.pools, p.residences, p.gang, p.batch = fleet.PoolsOf(s), homes, s.Gang, s.Type == job.Batch
+	p.size, p.workload = SizeOf(p.need), ps.Workload
 	p.ports = ps.portRulesOf(s, p, rules)
 	ps.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {
@@ -196,7 +208,7 @@ func (p *Placer) measure(at *Candidate) {
 	if len(p.claims) == 0 { // otherwise, it depends on the index
 		elsewhere = p.ports.offered
 	}
-	at.misses = at.Room.Misses(at.Need)
+	at.misses, at.growth = at.Room.Misses(at.Need), nil
 	at.full = crowded || at.Room.Lacks(p.need) != "" || p.missingPort(at, elsewhere).Number != 0 || !p.allowance.Admits(at.Agent.ID, p.need)
 }
 

@@ -21,6 +21,8 @@ type Demand struct {
 	Tolerated int
 	// PerMachine, unless 0, skips the machines that already have this many members. It doesn't apply to an index with a home.
 	PerMachine int
+	// Awaited, unless nil, skips the offers that pack worse than that agent.
+	Awaited *Awaited
 	// Returns maps each index with Keep ports to the agent that it should return to.
 	Returns map[int]Return
 	// Admissibility is only for gangs.

@@ -109,7 +109,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 	d.Suspects, d.Tolerated = suspects(e, d.Version, q.Now), math.MaxInt
 	switch {
 	case len(d.Indexes) == 0:
-		e.Returning = time.Time{}
+		e.Returning, e.Packing = time.Time{}, cache.Packing{}
 	case e.Unrendered(d.Version) != "":
 		e.Waiting = e.Unrendered(d.Version)
 	case !q.cache.Due(e, e.NotBefore):
@@ -130,6 +130,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 			e.Waiting = job.WaitingForOffers
 			q.awaitBetter(e, d, p.BestFor(d.Indexes[0]))
 			q.awaitEmptier(e, d, p)
+			awaitBest(q.cache, e, d, p)
 			q.explainQueue(e, d, p)
 		} else if !e.Stalled || e.Waiting == "" {
 			e.Waiting = p.ExplainFor(d.Indexes[0]) + q.holders(e, p.TakenPorts())

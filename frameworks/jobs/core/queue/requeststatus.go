@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/gang"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -147,9 +148,14 @@ func (q *Queue) gathers(e *cache.Entry) bool {
 	d := firstDemand(e)
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts
 	need[fleet.Ports] = 0 // the ports may come in another offer
-	switch {
-	case q.status.Refused || d.Admissibility == placement.LacksOffers:
+	if q.Now.Sub(q.gatherUntil) > 2*gang.Period {
 		q.gatherUntil = time.Time{}
+	}
+	switch {
+	case q.status.Refused:
+		q.gatherUntil = time.Time{}
+	case d.Admissibility == placement.LacksOffers: // the time keeps running, or gathering and holding could alternate forever
+		return false
 	case q.gatherUntil.IsZero():
 		if slices.ContainsFunc(q.offers, func(s *placement.Site) bool { return len(s.Launches) == 0 && s.Room.Amounts.Covers(need) }) {
 			q.gatherUntil = q.Now.Add(gatherTime)

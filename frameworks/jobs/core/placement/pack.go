@@ -1,0 +1,66 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/packing"
+)
+
+// SizeOf returns the resources of a need that matter for packing.
+func SizeOf(n *fleet.Need) packing.Size { return sizeOf(n.Amounts) }
+
+func sizeOf(a fleet.Amounts) packing.Size {
+	return packing.Size{CPUs: int64(a[0]), Mem: int64(a[fleet.Mem]), GPUs: int64(a[fleet.GPUs])}
+}
+
+func (at *Candidate) hasGPUs() bool { return at.Agent.Total.Amounts[fleet.GPUs] > 0 }
+
+// growthOn returns how much an instance adds to a candidate's fragmentation. It's computed only when needed, and kept until the room changes.
+func (p *Placer) growthOn(at *Candidate) float64 {
+	if !at.hasGPUs() {
+		return 0
+	}
+	if at.growth == nil {
+		m := packing.Machine{Total: sizeOf(at.total.Amounts), Free: sizeOf(at.Room.Amounts)}
+		at.growth = new(p.workload.Growth(m, p.size))
+	}
+	return *at.growth
+}
+
+// comparePacking orders candidates by the growth of their fragmentation, and then by their free GPUs, so that empty machines stay empty.
+func (p *Placer) comparePacking(a, b *Candidate) int {
+	return cmp.Or(cmp.Compare(p.growthOn(a), p.growthOn(b)), cmp.Compare(a.Room.Amounts[fleet.GPUs], b.Room.Amounts[fleet.GPUs]))
+}
+
+// Awaited is the best agent in the list of agents, whose offer a demand waits for. An offer that is as good will do, too.
+type Awaited struct {
+	Agent string
+
+	at   *Candidate
+	cost int64
+}
+
+// Await returns a candidate as the awaited agent. It returns nil if no candidate has GPUs, because any offer is good enough then.
+func (p *Placer) Await(best *Candidate) *Awaited {
+	if best == nil || p.system || !slices.ContainsFunc(p.candidates, (*Candidate).hasGPUs) {
+		return nil
+	}
+	p.growthOn(best)
+	return &Awaited{best.Agent.ID, best, p.cost(best)}
+}
+
+// expect makes the placer pass over offers that are worse than the awaited agent. If that agent's offer has come, there's nothing to
+// wait for, even if the offer has less than the list said.
+func (p *Placer) expect(a *Awaited, offers []*Site) {
+	if a != nil && !slices.ContainsFunc(offers, func(s *Site) bool { return s.Agent.ID == a.Agent }) {
+		p.awaited = a
+	}
+}
+
+// awaitsBetter reports whether a candidate is worse than the awaited agent.
+func (p *Placer) awaitsBetter(at *Candidate) bool {
+	a := p.awaited
+	return a != nil && cmp.Or(cmp.Compare(p.cost(at), a.cost), p.comparePacking(at, a.at)) > 0
+}
