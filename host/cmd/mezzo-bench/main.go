@@ -38,7 +38,7 @@ in the same run.`,
 	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin), newPull(r, bin))
 	root.AddCommand(newNomad(r, bin), newDocker(r, bin))
 	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin), newAllocator(r, bin))
-	root.AddCommand(newPlacement(r, bin), newArray(r, bin))
+	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
 	root.AddCommand(newSim(r))
 	return root
 }

@@ -44,6 +44,8 @@ type masters struct {
 	defaults bool
 	settings []string
 	secret   string // of all principals
+	// timeout replaces the usual limit on how long the benchmark may take.
+	timeout time.Duration
 
 	crowd crowd.Crowd
 	// fail ends the benchmark.
@@ -82,7 +84,7 @@ func (m *masters) command(r *report, bin *string, name, short string, measure fu
 		}
 		debug.SetGCPercent(200)                          // leave the CPUs to the masters
 		length, _ := cmd.Flags().GetDuration("duration") // not all have one
-		ctx, cancel := context.WithTimeout(cmd.Context(), 15*time.Minute+3*length)
+		ctx, cancel := context.WithTimeout(cmd.Context(), cmp.Or(m.timeout, 15*time.Minute)+3*length)
 		defer cancel()
 		ctx, m.fail = context.WithCancelCause(ctx)
 		if err := m.configure(ctx, programs, dir); err != nil {

@@ -156,6 +156,9 @@ func (t *task) running() bool {
 func (a *agent) run(r *linkv1.RunTask) {
 	f, info := a.framework(r.GetFrameworkInfo()), &mesos.TaskInfo{}
 	_ = proto.Unmarshal(r.GetTaskInfo(), info) // the master has checked it
+	if a.crowd.OnLaunch != nil {
+		a.crowd.OnLaunch(a.info.GetHostname(), info)
+	}
 	id := info.GetTaskId().GetValue()
 	t := &task{id: id, report: &linkv1.Task{FrameworkId: f.id, TaskInfo: r.GetTaskInfo(), ExecutorId: id, Proof: r.GetProof()}}
 	f.tasks[id] = t

@@ -26,6 +26,9 @@ import (
 // Crowd is a group of simulated agents. The zero value has none. Only one goroutine may add agents; all other methods are
 // safe for concurrent use.
 type Crowd struct {
+	// OnLaunch, if set, gets each task that an agent launches, with the agent's host name. Agents call it concurrently.
+	OnLaunch func(host string, task *mesos.TaskInfo)
+
 	running sync.WaitGroup
 	size    atomic.Int64
 	tasks   atomic.Int64
