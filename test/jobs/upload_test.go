@@ -70,7 +70,7 @@ func startUploadSite(t *testing.T) (*cluster.Cluster, []*cluster.Jobs, map[strin
 	files := fmt.Sprintf("cert_file = \"%s/cert.pem\"\nkey_file = \"%[1]s/key.pem\"\nca_file = \"%[1]s/ca.pem\"\n", filepath.Join(dir, "here"))
 	logins, entries := map[string]leader.Login{}, []string{}
 	settings := files + fmt.Sprintf("admins = [\"operator\"]\nencryption_key_file = %q\n", cluster.RaftKey(t, t.TempDir()))
-	for name, principal := range map[string]string{"operator": "operator", "ml": "web", "shop": "shop"} { // the shipped policies know web
+	for name, principal := range map[string]string{"operator": "operator", "ml": "web", "shop": "shop"} {
 		logins[name] = leader.Login{Principal: principal, SecretFile: cluster.Write(t, dir, name, name+"-secret"), CAFile: filepath.Join(dir, "here", "ca.pem")}
 		entries = append(entries, fmt.Sprintf(`{"principal": %q, "secret": "%s-secret"}`, principal, name))
 		if name != "operator" {
@@ -80,6 +80,9 @@ func startUploadSite(t *testing.T) (*cluster.Cluster, []*cluster.Jobs, map[strin
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [`+strings.Join(entries, ",")+`]}`)
 	secure := fmt.Sprintf("tls {\n%s}\nauthentication \"basic\" { credentials_file = %q }\n", files, credentials)
 	c := newCluster(t, cluster.Site{Master: secure + fmt.Sprintf("agent_listen = %q", cluster.FreeAddress(t)), Agent: secure})
+	cluster.Write(t, c.Site.Policies, "data.json", `{"admins": ["operator"], "teams": {
+		"web": {"roles": ["eng/web"], "users": ["web", "nobody"], "volumes": ["local/web-"]},
+		"shop": {"roles": ["shop"], "users": ["nobody"]}}}`)
 	t.Cleanup(func() {
 		c.Agents[0].End(syscall.SIGUSR1)
 		c.Master.End(syscall.SIGTERM)
