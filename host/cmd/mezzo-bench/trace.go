@@ -28,12 +28,12 @@ const finalDemand, lightDemand = 130, 80
 type replay struct {
 	masters
 
-	every, teams    int
-	seed            uint64
-	services        bool
-	curveFile       string
-	machines, tasks []traceSize
-	launches        launchLog
+	every, teams      int
+	seed              uint64
+	services, roundUp bool
+	curveFile         string
+	machines, tasks   []traceSize
+	launches          launchLog
 }
 
 type placedTask struct {
@@ -61,6 +61,7 @@ and gpu. TASKS needs cpu_milli, memory_mib, num_gpu and gpu_milli (thousandths o
 	countFlag(cmd, &p.teams, "teams", 1, "number of teams that the tasks are dealt to; a team can have 2,000 jobs")
 	cmd.Flags().Uint64Var(&p.seed, "seed", 1, "seed for drawing the tasks")
 	cmd.Flags().BoolVar(&p.services, "services", false, "submit services instead of batch jobs")
+	cmd.Flags().BoolVar(&p.roundUp, "whole-gpus", false, "give a whole GPU to each task that asks for a part; it still counts as the part")
 	cmd.Flags().StringVar(&p.curveFile, "curve", os.DevNull, "CSV file that gets the demand and the allocation after each task")
 	return cmd
 }
@@ -156,6 +157,9 @@ func (p *replay) specOf(n int, task traceSize) job.Spec {
 	spec := job.Spec{Name: fmt.Sprint("task-", n), Type: job.Batch, Task: job.Task{
 		Command: "serve", CPUs: float64(task.milliCPUs) / 1000, Mem: float64(task.memMiB), GPUs: (task.milliGPUs + wholeGPU - 1) / wholeGPU,
 	}}
+	if task.milliGPUs < wholeGPU && !p.roundUp {
+		spec.Task.GPUs, spec.Task.GPUFraction = 0, float64(task.milliGPUs)/wholeGPU
+	}
 	if p.services {
 		spec.Type, spec.Update = job.Service, &job.Update{HealthyFor: "0s"}
 	}
