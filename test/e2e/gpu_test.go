@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/nvml"
@@ -219,7 +220,7 @@ func TestGPUsAfterRestarts(t *testing.T) {
 	}
 }
 
-// A GPU that fails shrinks the agent until it works again. Tasks aren't given it.
+// A GPU that fails shrinks the agent until it works again. Its task ends, and other tasks aren't given it.
 func TestBrokenGPU(t *testing.T) {
 	t.Parallel()
 	s, d := withGPUs(t, twoGPUs...)
@@ -227,7 +228,18 @@ func TestBrokenGPU(t *testing.T) {
 	a, f := c.Agents[0], gpuUser(t, c)
 	mustOffer(f, 2)
 	for _, condition := range []string{"lost", "reset"} {
+		id, g := "on-"+condition, newGate(t)
+		if err := f.Accept(f.WholeOffer(4), cluster.Shell(id, g.wait()+"exit 1", gpus(1))); err != nil {
+			t.Fatal(err)
+		}
+		f.Await(id, mesos.TaskState_TASK_RUNNING)
 		d.Set(nvml.GPU{UUID: "GPU-aaaa", Condition: condition}, twoGPUs[1])
+		if condition == "lost" {
+			g.open(t) // the program crashes before the plugin's next check
+		}
+		if s := f.End(id, "STARTING RUNNING FAILED"); !strings.HasPrefix(s.GetMessage(), gpupart.GPUFailed+"GPU-aaaa: ") {
+			t.Errorf("%s has ended with %v", id, s)
+		}
 		mustOffer(f, 1)
 		mustSee(f, a, "with-"+condition, "GPU-bbbb")
 		d.Set(twoGPUs...)

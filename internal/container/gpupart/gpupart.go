@@ -22,4 +22,6 @@ const (
 
 	// HolderGone is in the message of a part that has failed because its holder has ended, or has never started.
 	HolderGone = "the task that holds the shared GPU isn't running"
+	// GPUFailed begins the message of any task, with a whole GPU or a part, whose GPU is lost or needs a reset.
+	GPUFailed = "the task's GPU has failed: "
 )

@@ -53,7 +53,7 @@ type Driver interface {
 	Topology(uuids []string) (Topology, error)
 	// Devices returns a GPU's device files. It makes missing ones, also those of Shared, and returns an error if it can't.
 	Devices(uuid string) ([]isolator.Device, error)
-	// Check measures a GPU. It returns an error if the GPU doesn't work.
+	// Check measures a GPU. It returns an error if no new task should get the GPU, and a [FailedError] if the GPU's task must end.
 	Check(uuid string) (isolator.GPUUsage, error)
 	// Users returns the processes that use a GPU, as far as the driver knows.
 	Users(uuid string) Users
@@ -73,6 +73,7 @@ type Isolator struct {
 	memory  memory
 	ledger  *ledger
 	monitor *monitor
+	watches watches
 
 	attributes map[string]string
 }
@@ -319,6 +320,7 @@ const recheckTimeout = 5 * time.Second
 
 // Cleanup takes the container's GPUs back. Nobody gets them until a check has found that it hasn't passed them on.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
+	defer i.watches.end(r.Container.ID)
 	i.ledger.endHolder(r.Container.ID) // the agent now kills a holder's parts; see Watch
 	poll(ctx, partsTimeout, func() bool { return i.ledger.sumFractions(r.Container.ID) == 0 })
 	gpus := i.ledger.of(r.Container.ID)

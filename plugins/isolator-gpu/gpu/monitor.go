@@ -32,6 +32,8 @@ type monitor struct {
 	gpus    []GPU
 	missing []string
 	absence string // what the health says about the missing ones
+	// failing wakes Resources after a check has failed, so that the agent doesn't offer a GPU whose task has just ended because of it.
+	failing chan struct{}
 
 	mu    sync.Mutex
 	state map[string]*state // by UUID
@@ -52,9 +54,14 @@ type state struct {
 
 var errUnknown = errors.New("the driver hasn't answered yet")
 
+// FailedError means that the driver reports a GPU as lost or in need of a reset, so that the GPU's task can't go on.
+type FailedError struct{ Cause error }
+
+func (e FailedError) Error() string { return e.Cause.Error() }
+
 // newMonitor returns when every GPU was checked, or when ctx ends.
 func newMonitor(ctx context.Context, check checker, gpus []GPU, missing []string) *monitor {
-	m := &monitor{check: check, gpus: gpus, missing: missing, state: map[string]*state{}}
+	m := &monitor{check: check, gpus: gpus, missing: missing, failing: make(chan struct{}, 1), state: map[string]*state{}}
 	for _, g := range gpus {
 		m.state[g.UUID] = &state{broken: errUnknown, wake: make(chan struct{}, 1)}
 	}
@@ -89,6 +96,9 @@ func (m *monitor) follow(uuid string, checked func()) {
 		s.usage, s.broken, s.asked = usage, err, time.Time{}
 		s.withheld -= len(waiting)
 		m.mu.Unlock()
+		if err != nil {
+			signal(m.failing)
+		}
 		for _, done := range waiting {
 			close(done)
 		}
@@ -99,6 +109,14 @@ func (m *monitor) follow(uuid string, checked func()) {
 		case <-time.After(checkInterval):
 		case <-s.wake:
 		}
+	}
+}
+
+// signal wakes the reader of a channel with a buffer, unless the reader has yet to take an earlier signal.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -118,10 +136,7 @@ func (m *monitor) recheck(ctx context.Context, gpus []GPU) {
 	for _, g := range gpus {
 		s, done := m.state[g.UUID], make(chan struct{})
 		s.waiting, all = append(s.waiting, done), append(all, done)
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		signal(s.wake)
 	}
 	m.mu.Unlock()
 	for _, done := range all {
@@ -167,6 +182,18 @@ func (m *monitor) problem(uuid string) error {
 		return fmt.Errorf("the driver hasn't answered for more than %v", patience)
 	}
 	return s.broken
+}
+
+// failure returns an error if the last check of one of the GPUs has returned a FailedError.
+func (m *monitor) failure(gpus []GPU) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range gpus {
+		if err := m.state[g.UUID].broken; errors.As(err, new(FailedError)) {
+			return fmt.Errorf("%s: %w", g.UUID, err)
+		}
+	}
+	return nil
 }
 
 // contribution returns all GPUs, and which of them tasks can't get. abandoned is the result of ledger.abandoned.
@@ -215,6 +242,7 @@ func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, e
 		}
 		select {
 		case <-look.C:
+		case <-i.monitor.failing:
 		case <-ctx.Done():
 			return nil
 		}

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
@@ -104,7 +105,7 @@ nvidia-smi=/usr/bin/nvidia-smi:utility` {
 	gpus[0].Condition, gpus[1].Condition = "reset", "lost"
 	stand.Set(gpus...)
 	for uuid, want := range map[string]string{"GPU-whole": "must be reset", "MIG-second": "GPU is lost"} {
-		if _, err := d.Check(uuid); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := d.Check(uuid); !errors.As(err, new(gpu.FailedError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", uuid, err, want)
 		}
 	}

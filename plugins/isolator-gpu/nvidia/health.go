@@ -22,6 +22,14 @@ import (
 // Check implements gpu.Driver. Newer drivers say whether a GPU has to be reset. With older ones, a GPU counts as broken after
 // an error of the hardware, until the plugin is restarted.
 func (d *Driver) Check(uuid string) (isolator.GPUUsage, error) {
+	usage, err := d.measure(uuid)
+	if errors.Is(err, nvml.ERROR_GPU_IS_LOST) || errors.Is(err, nvml.ERROR_RESET_REQUIRED) {
+		err = gpu.FailedError{Cause: err}
+	}
+	return usage, err
+}
+
+func (d *Driver) measure(uuid string) (isolator.GPUUsage, error) {
 	device, err := d.handle(uuid)
 	if err != nil {
 		return isolator.GPUUsage{}, err
@@ -38,7 +46,7 @@ func (d *Driver) Check(uuid string) (isolator.GPUUsage, error) {
 		usage.Utilization = &share
 	}
 	_, mismatch := d.describer()
-	return usage, cmp.Or(mismatch, d.problem(device, uuid))
+	return usage, cmp.Or(d.problem(device, uuid), mismatch)
 }
 
 // handle finds a GPU, unless it has been repartitioned since the plugin's start.
@@ -92,16 +100,19 @@ func (d *Driver) problem(device nvml.Device, uuid string) error {
 }
 
 // recoveryErrors say what the driver wants to be done. Actions that only concern traffic between GPUs leave a GPU usable.
+// DRAIN_AND_RESET lets the work that is running finish.
 var recoveryErrors = map[nvml.DeviceGpuRecoveryAction]error{
-	nvml.GPU_RECOVERY_ACTION_GPU_RESET:           fmt.Errorf("it must be reset: stop the agent, then run `nvidia-smi --gpu-reset`"),
-	nvml.GPU_RECOVERY_ACTION_NODE_REBOOT:         fmt.Errorf("the machine must be restarted"),
+	nvml.GPU_RECOVERY_ACTION_GPU_RESET:           failed("it must be reset: stop the agent, then run `nvidia-smi --gpu-reset`"),
+	nvml.GPU_RECOVERY_ACTION_NODE_REBOOT:         failed("the machine must be restarted"),
 	nvml.GPU_RECOVERY_ACTION_DRAIN_AND_RESET:     fmt.Errorf("it must be reset when no task uses it any more"),
-	nvml.GPU_RECOVERY_ACTION_BUS_RESET:           fmt.Errorf("its PCIe bus must be reset"),
-	nvml.GPU_RECOVERY_ACTION_SYSTEM_REBOOT:       errors.New("the whole system must be restarted"),
+	nvml.GPU_RECOVERY_ACTION_BUS_RESET:           failed("its PCIe bus must be reset"),
+	nvml.GPU_RECOVERY_ACTION_SYSTEM_REBOOT:       failed("the whole system must be restarted"),
 	nvml.GPU_RECOVERY_ACTION_NONE:                nil,
 	nvml.GPU_RECOVERY_ACTION_DRAIN_P2P:           nil,
 	nvml.GPU_RECOVERY_ACTION_RECOVER_IMEX_DOMAIN: nil,
 }
+
+func failed(why string) error { return gpu.FailedError{Cause: errors.New(why)} }
 
 // recovery returns what must be done about a GPU, unless the driver is too old to know.
 func recovery(device nvml.Device) (nvml.DeviceGpuRecoveryAction, bool) {
