@@ -17,6 +17,7 @@ func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidat
 		Run: e.LastRun().Number, Index: d.Indexes[0], Agent: s.Agent.ID, Host: s.Agent.Host, Address: s.Agent.Address,
 		Phase: job.Starting, TaskState: "TASK_STAGING", Launched: c.Now, Since: c.Now, Trial: e.Deployment.Trial && v == e.Current(),
 	}
+	assignGPU(i, v, s)
 	i.Borrowed = s.Borrow(s.Need)
 	i.Ports, i.Standby = s.Room.Take(s.Need, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !c.Rollouts.InPlace(e)
 	s.Ports += len(i.Ports)

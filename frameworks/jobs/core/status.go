@@ -19,6 +19,9 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
 	}
+	if isHolder := c.noteHolders(s); isHolder {
+		return
+	}
 	c.noteKill(s)
 	c.noteTakeBack(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {

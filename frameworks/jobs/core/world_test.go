@@ -172,7 +172,7 @@ func (w *world) list() (all []*fleet.Agent) {
 	}
 	for _, p := range w.tasks {
 		t := p.Version.Spec.Task
-		t.Ports = nil
+		t.Ports, t.GPUFraction = nil, 0 // a part's holder is a task of its own
 		for _, port := range p.Instance.Ports {
 			t.Ports = append(t.Ports, job.Port{Static: port.Number})
 		}

@@ -56,3 +56,35 @@ func checkGPULabels(p *problems, t *Task) {
 	}
 	p.require(reserved == "", "only the scheduler sets the label %.60q; for a part of a GPU, write gpus = 0.25", reserved)
 }
+
+// The resources of a holder, besides its GPU.
+const (
+	HolderCPUs = 0.01
+	HolderMem  = 32
+)
+
+// holderName is the name of every holder. No job can have this name, because it has capital letters.
+const holderName = "GPU-holder"
+
+// NewHolderID returns the task ID for a holder that is launched for the instance with an ID.
+func NewHolderID(instance string) string {
+	return holderName + "." + instance[strings.LastIndexByte(instance, '.')+1:]
+}
+
+// IsHolder reports whether a task ID is that of a holder.
+func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".") }
+
+// HolderOf describes the holder of an instance's GPU as if the holder were an instance. The holder joins the networks
+// of its first part, because policies may not allow the team any others.
+func HolderOf(part *Instance, v *Version) (Instance, *Version) {
+	t := &v.Spec.Task
+	task := Task{
+		Args: []string{"sleep", "2147483647"}, CPUs: HolderCPUs, Mem: HolderMem, GPUs: 1, KillTimeout: "1s",
+		Labels:   map[string]string{gpupart.SharedLabel: "true"},
+		Networks: t.Networks, ClusterNetwork: t.ClusterNetwork, NetworkLabels: t.NetworkLabels,
+	}
+	holder := Instance{
+		ID: part.GPU.Holder, Job: holderName, Agent: part.Agent, Host: part.Host, Address: part.Address, Borrowed: part.GPU.Borrowed,
+	}
+	return holder, &Version{Time: v.Time, Spec: Spec{Name: holderName, Type: Batch, Preemptible: part.GPU.Borrowed, Task: task}}
+}

@@ -43,12 +43,15 @@ func (s *session) answer(answers []placement.Answer) {
 
 func borrows(l placement.Launch) bool { return l.Instance.Borrowed }
 
+// launchOrder puts the tasks that borrow last, and keeps each part of a borrowed GPU after its holder.
+func launchOrder(l placement.Launch) int { return step.Rank(borrows(l) || l.Instance.GPU.Borrowed) }
+
 // operations returns what an answer does with the offered resources. Borrowers come last, so that they leave the ordinary offer to the others.
 func (s *session) operations(a placement.Answer, left resource.Resources) (ops []*mesos.Offer_Operation) {
 	for _, reservation := range a.Release {
 		ops = append(ops, giveUp(s.team.inPool(left, reservation))...)
 	}
-	slices.SortStableFunc(a.Launches, func(x, y placement.Launch) int { return step.Rank(borrows(x)) - step.Rank(borrows(y)) })
+	slices.SortStableFunc(a.Launches, func(x, y placement.Launch) int { return launchOrder(x) - launchOrder(y) })
 	var tasks []*mesos.TaskInfo
 	flush := func() {
 		if len(tasks) > 0 {

@@ -83,6 +83,9 @@ func newSession(t *Team, commit store.Commit) *session {
 	}
 	f := framework.New(t.Masters, framework.Config{Info: info, Suppressed: info.Roles, ExplicitAcknowledgements: true, Log: t.Log})
 	for _, i := range state.Export().Instances {
+		if i.GPU.Holder != "" {
+			f.Track(i.GPU.Holder, i.Agent)
+		}
 		for _, id := range i.TaskIDs() {
 			if f.Track(id, i.Agent); i.Phase == job.Killing {
 				f.Kill(id, i.Agent)

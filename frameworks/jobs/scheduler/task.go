@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/container/tokenfile"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
@@ -92,6 +93,9 @@ func (t task) labels() map[string]string {
 	}
 	if t.version.Spec.Preemptible {
 		added[lending.PreemptibleLabel] = "true"
+	}
+	if t.GPUFraction > 0 {
+		added[gpupart.HolderLabel], added[gpupart.FractionLabel] = t.instance.GPU.Holder, strconv.FormatFloat(t.GPUFraction, 'f', -1, 64)
 	}
 	if t.FrontDoor != nil {
 		added[clusternet.FrontDoorLabel] = "true" // policies see only a container's ordinary labels when somebody enters it

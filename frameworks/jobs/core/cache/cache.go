@@ -54,6 +54,10 @@ func (c *Cache) Load(j *job.Job, instances []*job.Instance) *Entry {
 		c.Instances[i.ID] = new(*i)
 		e.Instances = append(e.Instances, c.Instances[i.ID])
 		c.volumes.AddWriter(c.Instances[i.ID], j.VersionOf(i))
+		if i.GPU.Holder != "" {
+			c.fleet.Holders.Add(c.Instances[i.ID])
+			c.fleet.Holders.SetUnaccounted(i.GPU.Holder, i.Agent, true)
+		}
 	}
 	c.volumes.LoadHolds(&e.Job, e.Instances)
 	c.Jobs[j.Name] = e

@@ -31,6 +31,9 @@ var instanceTransitions = map[job.Phase][]job.Phase{
 func (c *Cache) Add(e *Entry, i *job.Instance) {
 	c.Instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.Now, Job: e.Name, Instance: i}
 	e.Instances, e.Revived = append(e.Instances, i), false
+	if i.GPU.Holder != "" {
+		c.fleet.Holders.Add(i)
+	}
 	c.Touch(e)
 }
 
@@ -50,6 +53,7 @@ func (c *Cache) Enter(i *job.Instance, phase job.Phase) {
 	c.Edit(i)
 	c.passOnReplaced(i, phase)
 	i.Phase, i.Since = phase, c.Now
+	c.updateHolder(i)
 	c.noteReady(i)
 }
 

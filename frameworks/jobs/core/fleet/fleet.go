@@ -58,7 +58,8 @@ type Fleet struct {
 	// Connected is when the connection to the master began, or zero if there is none.
 	Connected time.Time
 	// Rights changes through SetRights.
-	Rights PortRights
+	Rights  PortRights
+	Holders Holders
 
 	region string // of the masters
 	// machines has the listed agents; see indexMachines.
@@ -77,7 +78,10 @@ type Fleet struct {
 
 // New returns a fleet without agents. clones is job.State.Clones.
 func New(s *step.State, clones map[string]string) *Fleet {
-	return &Fleet{State: s, Agents: map[string]*Agent{}, clones: clones, refusals: map[string]refusal{}, notices: map[string]*notice{}}
+	return &Fleet{
+		State: s, Agents: map[string]*Agent{}, clones: clones, refusals: map[string]refusal{}, notices: map[string]*notice{},
+		Holders: Holders{ByID: map[string]*Holder{}, unaccounted: map[string]string{}},
+	}
 }
 
 // SetList replaces the list of agents. It returns whether any has begun or stopped draining.

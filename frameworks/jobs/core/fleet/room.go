@@ -82,6 +82,8 @@ type Room struct {
 	Volumes int   // the number of persistent volumes
 	// Custom has the other scalar resources. Copies of a Room share the map, so it's replaced, never modified.
 	Custom map[string]resource.Scalar
+	// Shared has the GPUs of the team's holders, in no order. They aren't in Amounts. Like Custom, the list is never modified.
+	Shared []SharedGPU
 }
 
 // NewRoom converts resources to a Room.
@@ -107,6 +109,11 @@ type Need struct {
 	Ports   []job.Port
 	// Withheld reports whether a port without Static should avoid a number, even if the number is free. It can be nil.
 	Withheld func(number int, protocol string) bool
+	// Part is the part of a GPU that the task needs, or 0. Amounts has no GPU then. Holder is empty until a GPU is chosen; see On.
+	Part   resource.Scalar
+	Holder string
+	// Preemptible allows a part of a borrowed GPU.
+	Preemptible bool
 
 	custom    []customAmount // by name
 	revocable []string
@@ -121,7 +128,7 @@ func NeedOf(t *job.Task) *Need {
 		}
 	}
 	r := t.Request()
-	n.custom, n.revocable = customAmounts(r.Custom), t.Revocable
+	n.custom, n.revocable, n.Part = customAmounts(r.Custom), t.Revocable, sizeOf(r.GPUFraction)
 	for i, amount := range []float64{r.CPUs, r.Mem, r.Disk + t.PersistentSize(), float64(r.GPUs), float64(ports)} {
 		n.Amounts[i], _ = resource.ParseScalar(amount) // the task is valid
 	}
@@ -143,7 +150,10 @@ func (n *Need) Beyond(reserved *Room) *Need {
 
 // Lacks describes the first resource that the room has too little of, such as "4 cpus". It returns "" if the task fits.
 func (r *Room) Lacks(n *Need) string {
-	for i, amount := range n.Amounts {
+	if r.Amounts[GPUs] < WholeGPU && r.NeedsHolder(n) {
+		return n.Part.String() + " of a GPU"
+	}
+	for i, amount := range r.Cost(n) {
 		if r.Amounts[i] < amount {
 			return n.describe(amount, AmountNames[i])
 		}
@@ -180,6 +190,7 @@ func (r *Room) Misses(n *Need) (count int) {
 
 // Take subtracts a task's need from the room, and returns the assigned ports. Dynamic port numbers are derived from a
 // hash of id. That makes it unlikely that a port is reused right after it's freed, when it may still get requests.
+// A part of a GPU needs TakePart, too.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -239,6 +250,7 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 		r.Amounts[at] += amount
 	}
 	r.addCustom(n.custom, 1)
+	r.putBackPart(i.GPU)
 }
 
 // Pool is a part of an agent's resources. Pools can overlap. The zero Pool is what the team's role can use, which is Agent.Total.

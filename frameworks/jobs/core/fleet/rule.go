@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 )
 
 // Rule is a constraint or an affinity.
@@ -33,8 +34,13 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	if s.Task.OnCluster() {
 		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: clusternet.Attribute, Is: "true"}, broken: withoutNetwork})
 	}
+	if s.Task.GPUFraction > 0 {
+		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: gpupart.Attribute, Is: "true"}, broken: withoutParts})
+	}
 	return rules
 }
+
+const withoutParts = "that can't share a GPU (it has no GPUs, has MIG devices, or runs an older release)"
 
 const withoutNetwork = `without the network "cluster" (its plugin is isolator-cluster; networks = ["host"] needs none)`
 

@@ -148,6 +148,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	p.claims, p.byMachine, p.rejected = claims, map[fleet.Machine][]*Candidate{}, map[fleet.Machine]string{}
 	p.pools, p.residences, p.gang, p.batch = fleet.PoolsOf(s), homes, s.Gang, s.Type == job.Batch
 	p.size, p.workload = SizeOf(p.need), ps.Workload
+	p.need.Preemptible = s.Preemptible
 	p.ports = ps.portRulesOf(s, p, rules)
 	ps.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {
@@ -209,7 +210,8 @@ func (p *Placer) measure(at *Candidate) {
 		elsewhere = p.ports.offered
 	}
 	at.misses, at.growth = at.Room.Misses(at.Need), nil
-	at.full = crowded || at.Room.Lacks(p.need) != "" || p.missingPort(at, elsewhere).Number != 0 || !p.allowance.Admits(at.Agent.ID, p.need)
+	allowed := p.allowance == nil || p.allowance.Admits(at.Agent.ID, p.need.On(at.Room.PartFor(p.need, "").Holder))
+	at.full = crowded || at.Room.Lacks(p.need) != "" || p.missingPort(at, elsewhere).Number != 0 || !allowed
 }
 
 // Trusting makes the placer assume that the agents still have their volumes. It must not be used for launches.
@@ -239,7 +241,7 @@ func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
 	if at.members != nil && p.Homeless(i.Index) {
 		*at.members++
 	}
-	p.allowance.Take(at.Agent.ID, p.need)
+	p.allowance.Take(at.Agent.ID, p.need.On(i.GPU.Holder))
 	for _, cl := range p.claims {
 		cl.Take(i, at.Agent.Machine())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // Allowance limits how much of the free resources a job may take. A nil Allowance has no limit.
@@ -16,6 +17,8 @@ type Allowance struct {
 	Total fleet.Amounts
 	// byAgent has the per-agent limits. Agents without an entry have no limit.
 	byAgent map[string]fleet.Amounts
+	// shared has the free part of each GPU whose holder has been deducted already, by holder.
+	shared map[string]resource.Scalar
 }
 
 // Clone returns an independent copy.
@@ -23,7 +26,7 @@ func (a *Allowance) Clone() *Allowance {
 	if a == nil {
 		return nil
 	}
-	return &Allowance{a.Total, maps.Clone(a.byAgent)}
+	return &Allowance{a.Total, maps.Clone(a.byAgent), maps.Clone(a.shared)}
 }
 
 // Admits reports whether the allowance covers a task on an agent. If agent is "", only the total is checked.
@@ -31,8 +34,27 @@ func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
 	if a == nil {
 		return true
 	}
+	if free, held := a.shared[n.Holder]; held && free < n.Part {
+		return false
+	}
 	left, limited := a.byAgent[agent]
-	return a.Total.Covers(n.Amounts) && (!limited || left.Covers(n.Amounts))
+	cost := a.cost(n)
+	return a.Total.Covers(cost) && (!limited || left.Covers(cost))
+}
+
+// cost returns a task's amounts. For the first part of a GPU, it adds the holder's. A part without a GPU yet may get any that has room.
+func (a *Allowance) cost(n *fleet.Need) fleet.Amounts {
+	if _, held := a.shared[n.Holder]; held || n.Part == 0 {
+		return n.Amounts
+	}
+	if n.Holder == "" {
+		for _, free := range a.shared {
+			if free >= n.Part {
+				return n.Amounts
+			}
+		}
+	}
+	return n.Amounts.Plus(fleet.HolderAmounts())
 }
 
 // Take subtracts a task's need from the allowance.
@@ -40,9 +62,17 @@ func (a *Allowance) Take(agent string, n *fleet.Need) {
 	if a == nil {
 		return
 	}
-	a.Total = a.Total.Minus(n.Amounts)
+	cost := a.cost(n)
+	a.Total = a.Total.Minus(cost)
 	if left, limited := a.byAgent[agent]; limited {
-		a.byAgent[agent] = left.Minus(n.Amounts)
+		a.byAgent[agent] = left.Minus(cost)
+	}
+	if n.Holder != "" {
+		free, held := a.shared[n.Holder]
+		if !held {
+			free = fleet.WholeGPU
+		}
+		a.shared = step.Union(a.shared, map[string]resource.Scalar{n.Holder: free - n.Part})
 	}
 }
 
@@ -96,6 +126,8 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 			continue
 		}
 		i := &job.Instance{ID: fmt.Sprint("instance ", index), Job: s.Name, Index: index, Phase: job.Starting}
+		i.GPU = at.Room.PartFor(at.Need, fmt.Sprint(len(at.Room.Shared), " on ", at.Agent.ID))
+		at.Room.TakePart(i.GPU)
 		at.Room.Take(at.Need, i.ID)
 		p.Occupy(at, i)
 	}
@@ -104,7 +136,7 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 
 // Spare returns what is left for other jobs after a placement.
 func (f Fit) Spare() *Allowance {
-	left := &Allowance{f.placer.allowance.Total, map[string]fleet.Amounts{}}
+	left := &Allowance{f.placer.allowance.Total, map[string]fleet.Amounts{}, maps.Clone(f.placer.allowance.shared)}
 	for _, at := range f.placer.candidates {
 		if at.chosen {
 			left.byAgent[at.Agent.ID] = at.Room.Amounts
@@ -130,7 +162,7 @@ func (f Fit) Constrained() bool {
 }
 
 // LacksQuota reports whether the allowance has no room for another instance.
-func (f Fit) LacksQuota() bool { return !f.placer.allowance.Total.Covers(f.placer.need.Amounts) }
+func (f Fit) LacksQuota() bool { return !f.placer.allowance.Admits("", f.placer.need) }
 
 // Explain says why the first missing index doesn't fit.
 func (f Fit) Explain() string { return f.placer.ExplainFor(f.Missing[0]) }

@@ -98,8 +98,10 @@ type Site struct {
 
 // Vacancies returns a site for each agent, as if all of the agent's free resources were offered.
 func (ps *Placers) Vacancies() (sites []*Site) {
+	shared := ps.fleet.Holders.SharedGPUs()
 	for _, a := range step.Sorted(ps.fleet.Agents) {
-		sites = append(sites, &Site{Agent: a, Room: a.Free, Stock: a.Pools})
+		s := &Site{Agent: a, Room: a.Free, Stock: a.Pools}
+		s.Room.Shared, sites = shared[a.ID], append(sites, s)
 	}
 	return sites
 }

@@ -28,15 +28,13 @@ func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []
 	if held == (fleet.Amounts{}) {
 		return
 	}
-	var free, used fleet.Amounts
+	var free fleet.Amounts
 	for _, at := range sites {
 		if q.fleet.Usable(at.Agent.ID) {
 			free = free.Plus(at.Room.Amounts)
 		}
 	}
-	for _, o := range staying {
-		used = used.Plus(o.need.Amounts)
-	}
+	used := usedBy(staying)
 	for n, unlimited := range fleet.Unlimited() {
 		room := max(free[n]-held[n], 0)
 		if q.guarantee[n] != unlimited {

@@ -78,6 +78,7 @@ func (q *Queue) useOffers() {
 		q.deliver()
 		q.turns = q.waitingInOrder()
 	}
+	q.addSharedGPUs()
 	for ; len(q.turns) > 0; q.turns = step.WithoutFirst(q.turns) {
 		e := q.turns[0]
 		if q.validity == overtaken && q.behind(e) {
@@ -100,7 +101,10 @@ func (q *Queue) useOffers() {
 
 func (q *Queue) answer(s *placement.Site) {
 	// Drop the launches that were killed meanwhile. They end when the master says that it doesn't know their tasks.
-	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool { i := q.cache.Instances[l.Instance.ID]; return i == nil || !job.Live(i) })
+	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool {
+		i := q.cache.Instances[l.Instance.ID]
+		return (i == nil || !job.Live(i)) && !q.fleet.Holders.ByID[l.Instance.ID].InUse()
+	})
 	s.Release = q.volumes.ReleasableIn(s.Stock)
 	q.answers = append(q.answers, s.Answer)
 }

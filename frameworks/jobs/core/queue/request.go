@@ -140,10 +140,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 	if q.guarantee == fleet.Unlimited() {
 		return r
 	}
-	unmet, room, left := q.guarantee, q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
-	for _, o := range own {
-		unmet = unmet.Minus(o.need.Amounts)
-	}
+	unmet, room, left := q.guarantee.Minus(usedBy(own)), q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
 	for _, e := range waiting {
 		d := firstDemand(e)
 		need, gang := fleet.NeedOf(&d.Version.Spec.Task).Amounts, d.Version.Spec.Gang

@@ -30,6 +30,7 @@ func occupantsOf(e *cache.Entry, instances []*job.Instance) (all []occupant) {
 			o.need = fleet.NeedOf(&o.spec.Task)
 		}
 		if previous = o; len(o.spec.Roles)+len(o.spec.Task.Revocable) == 0 && i.Reservation == "" {
+			o.need = o.need.On(i.GPU.Holder)
 			all = append(all, o)
 		}
 	}
@@ -60,6 +61,9 @@ func (q *Queue) FindOthers() {
 			q.freed[o.Agent] = q.freed[o.Agent].Plus(o.need.Amounts)
 		}
 	}
+	for _, h := range q.fleet.Holders.ByID {
+		q.NoteHolderFreed(h)
+	}
 	left := q.unused
 	for _, own := range q.freed {
 		left = left.Plus(own)
@@ -84,6 +88,7 @@ func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allow
 			continue
 		}
 		s.Room.Amounts = s.Room.Amounts.Minus(o.need.Amounts)
+		s.Room.TakePart(o.GPU)
 		for _, p := range o.need.Ports {
 			if p.Static != 0 {
 				s.Room.Taken = append(s.Room.Taken, p.Static)

@@ -1,0 +1,94 @@
+package fleet
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Holder is a task that holds a whole GPU for the instances that have parts of that GPU.
+type Holder struct {
+	ID, Agent string
+	Borrowed  bool
+	// Parts has the instances that haven't ended. A holder without parts is being killed.
+	Parts []*job.Instance
+}
+
+// InUse reports whether any part is meant to keep running. Other holders get no new parts, so that their GPUs become free.
+func (h *Holder) InUse() bool { return h != nil && slices.ContainsFunc(h.Parts, job.Live) }
+
+// Holders indexes the team's holders. It's derived from the instances, so nothing else has to be stored.
+type Holders struct {
+	// ByID has the holders that haven't ended.
+	ByID map[string]*Holder
+	// shared caches the result of SharedGPUs.
+	shared map[string][]SharedGPU
+	// unaccounted maps task IDs to their agents; see SetUnaccounted.
+	unaccounted map[string]string
+}
+
+// Add notes a new instance that has a part of a GPU.
+func (hs *Holders) Add(i *job.Instance) {
+	h := hs.ByID[i.GPU.Holder]
+	if h == nil {
+		h = &Holder{ID: i.GPU.Holder, Agent: i.Agent, Borrowed: i.GPU.Borrowed}
+		hs.ByID[h.ID] = h
+	}
+	h.Parts, hs.shared = append(h.Parts, i), nil
+}
+
+// Update notes that an instance has entered a phase. It reports whether the last part of a holder has ended.
+func (hs *Holders) Update(i *job.Instance) (last bool) {
+	h := hs.ByID[i.GPU.Holder]
+	if h == nil {
+		return false
+	}
+	h.Parts, hs.shared = slices.DeleteFunc(h.Parts, func(part *job.Instance) bool { return !part.Phase.Active() }), nil
+	return len(h.Parts) == 0
+}
+
+// Remove forgets a holder that has ended.
+func (hs *Holders) Remove(h *Holder) {
+	delete(hs.ByID, h.ID)
+	hs.shared = nil
+}
+
+// SharedGPUs returns the GPUs of the holders that are in use, by agent. The caller must not modify the result.
+func (hs *Holders) SharedGPUs() map[string][]SharedGPU {
+	if hs.shared != nil {
+		return hs.shared
+	}
+	hs.shared = map[string][]SharedGPU{}
+	for _, h := range hs.ByID {
+		gpu := SharedGPU{h.ID, WholeGPU, h.Borrowed}
+		for _, i := range h.Parts {
+			gpu.Free -= sizeOf(i.GPU.Fraction)
+		}
+		if h.InUse() {
+			hs.shared[h.Agent] = append(hs.shared[h.Agent], gpu)
+		}
+	}
+	return hs.shared
+}
+
+// SetUnaccounted notes whether a task puts the free room of its agent's shared GPUs in doubt. After a failover, a holder does until the
+// master confirms that it runs. After a restore, an unknown task does until it has been killed, because it may have a part.
+// SetUnaccounted reports whether a doubt has ended.
+func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled bool) {
+	if unaccounted {
+		hs.unaccounted[task] = agent
+		return false
+	}
+	_, settled = hs.unaccounted[task]
+	delete(hs.unaccounted, task)
+	return settled
+}
+
+// InDoubt returns the agents whose shared GPUs must get no new parts; see SetUnaccounted.
+func (hs *Holders) InDoubt() map[string]bool {
+	agents := map[string]bool{}
+	for _, agent := range hs.unaccounted {
+		agents[agent] = true
+	}
+	return agents
+}

@@ -1,0 +1,104 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// WholeGPU is one GPU. A Scalar counts thousandths.
+const WholeGPU resource.Scalar = 1000
+
+// HolderAmounts returns the resources of the task that holds a shared GPU.
+func HolderAmounts() Amounts {
+	return Amounts{0: job.HolderCPUs * 1000, Mem: job.HolderMem * 1000, GPUs: WholeGPU}
+}
+
+// SharedGPU is a GPU that a holder has, and of which instances have parts.
+type SharedGPU struct {
+	Holder string
+	Free   resource.Scalar
+	// Borrowed is set if another role can take the GPU back. Only preemptible jobs get parts of such a GPU.
+	Borrowed bool
+}
+
+func sizeOf(fraction float64) resource.Scalar {
+	size, _ := resource.ParseScalar(fraction) // the task is valid
+	return size
+}
+
+// chooseGPU returns the index of the fullest shared GPU that has room for a part, or -1 if the part needs a new holder.
+func (r *Room) chooseGPU(n *Need) int {
+	best := -1
+	for at, gpu := range r.Shared {
+		if gpu.Free < n.Part || gpu.Borrowed && !n.Preemptible {
+			continue
+		}
+		if best < 0 || cmp.Or(cmp.Compare(gpu.Free, r.Shared[best].Free), cmp.Compare(gpu.Holder, r.Shared[best].Holder)) < 0 {
+			best = at
+		}
+	}
+	return best
+}
+
+// NeedsHolder reports whether a task needs a part of a GPU, and fits on none of the shared GPUs.
+func (r *Room) NeedsHolder(n *Need) bool { return n.Part > 0 && r.chooseGPU(n) < 0 }
+
+// Cost returns what a task would take from the room's Amounts. That includes a new holder, if the task needs one.
+func (r *Room) Cost(n *Need) Amounts {
+	if r.NeedsHolder(n) {
+		return n.Amounts.Plus(HolderAmounts())
+	}
+	return n.Amounts
+}
+
+// PartFor returns the part of a GPU that the instance with an ID would get. It's zero if the instance needs no part.
+func (r *Room) PartFor(n *Need, id string) job.GPUPart {
+	if n.Part == 0 {
+		return job.GPUPart{}
+	}
+	if at := r.chooseGPU(n); at >= 0 {
+		return job.GPUPart{Holder: r.Shared[at].Holder, Fraction: n.Part.Float(), Borrowed: r.Shared[at].Borrowed}
+	}
+	return job.GPUPart{Holder: job.NewHolderID(id), Fraction: n.Part.Float()}
+}
+
+// TakePart subtracts a part from its shared GPU. For the GPU's first part, it also subtracts the holder's resources.
+func (r *Room) TakePart(p job.GPUPart) {
+	if p.Holder == "" {
+		return
+	}
+	r.Shared = slices.Clone(r.Shared)
+	size := sizeOf(p.Fraction)
+	if at := slices.IndexFunc(r.Shared, func(gpu SharedGPU) bool { return gpu.Holder == p.Holder }); at >= 0 {
+		r.Shared[at].Free -= size
+		return
+	}
+	r.Amounts = r.Amounts.Minus(HolderAmounts())
+	r.Shared = append(r.Shared, SharedGPU{p.Holder, WholeGPU - size, p.Borrowed})
+}
+
+// putBackPart undoes TakePart.
+func (r *Room) putBackPart(p job.GPUPart) {
+	at := slices.IndexFunc(r.Shared, func(gpu SharedGPU) bool { return gpu.Holder == p.Holder })
+	if at < 0 {
+		return
+	}
+	r.Shared = slices.Clone(r.Shared)
+	r.Shared[at].Free += sizeOf(p.Fraction)
+	if r.Shared[at].Free == WholeGPU {
+		r.Amounts, r.Shared = r.Amounts.Plus(HolderAmounts()), slices.Delete(r.Shared, at, at+1)
+	}
+}
+
+// On returns the need of a task that has its part on a holder's GPU.
+func (n *Need) On(holder string) *Need {
+	if n.Part == 0 {
+		return n
+	}
+	placed := *n
+	placed.Holder = holder
+	return &placed
+}

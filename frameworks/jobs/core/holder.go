@@ -1,0 +1,63 @@
+package core
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// assignGPU gives a new instance its part of a GPU, if it needs a part. If no shared GPU has room, it launches a holder first.
+func assignGPU(i *job.Instance, v *job.Version, at *placement.Candidate) {
+	i.GPU = at.Room.PartFor(at.Need, i.ID)
+	if at.Room.NeedsHolder(at.Need) {
+		i.GPU.Borrowed = at.Borrow(&fleet.Need{Amounts: fleet.HolderAmounts()})
+		holder, version := job.HolderOf(i, v)
+		at.Launches = append(at.Launches, placement.Launch{Instance: holder, Version: version, HasPort53: at.Agent.HasPort53})
+	}
+	at.Room.TakePart(i.GPU)
+}
+
+// noteHolders notes what a task's status says about shared GPUs. It reports whether the task is a known holder.
+func (c *Core) noteHolders(s *mesos.TaskStatus) bool {
+	holders, id, phase := &c.Fleet.Holders, s.GetTaskId().GetValue(), phaseOf(s)
+	i := c.cache.Instances[id]
+	pod, _ := c.containerOf(id)
+	stranger := i == nil && pod == nil && !job.IsHolder(id) && phase.Active() && phase != job.Unreachable
+	if settled := holders.SetUnaccounted(id, s.GetAgentId().GetValue(), stranger); settled && len(holders.ByID) > 0 {
+		c.Out.Revive = true
+	}
+	// The agent usually reports the end of the parts before the end of their holder.
+	if i != nil && holders.ByID[i.GPU.Holder] != nil && strings.Contains(s.GetMessage(), gpupart.HolderGone) {
+		c.cache.DismissParts(holders.ByID[i.GPU.Holder], gpupart.HolderGone)
+	}
+	h := holders.ByID[id]
+	if h != nil {
+		c.updateHolder(h, s)
+	}
+	return h != nil
+}
+
+// updateHolder ends the parts of a holder that is ending.
+func (c *Core) updateHolder(h *fleet.Holder, s *mesos.TaskStatus) {
+	phase, cause := phaseOf(s), cmp.Or(s.GetMessage(), s.GetState().String())
+	notLaunched := s.GetState() == mesos.TaskState_TASK_ERROR || s.GetReason() == mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED
+	switch {
+	case phase.Active() && phase != job.Killing:
+	case phase == job.Failed && notLaunched:
+		c.cache.FailParts(h, job.Shorten("the task that would hold the shared GPU couldn't start: "+cause))
+	case s.GetReason() == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED:
+		c.cache.DismissParts(h, queue.TakenBack)
+	default:
+		c.cache.DismissParts(h, job.Shorten(gpupart.HolderGone+": "+cause))
+	}
+	if !phase.Active() || phase == job.Unreachable && len(h.Parts) == 0 {
+		c.Fleet.Holders.Remove(h)
+		c.Queue.NoteHolderFreed(h)
+	}
+}

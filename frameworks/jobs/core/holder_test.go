@@ -1,0 +1,256 @@
+package core
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// sharingWorld is a world whose agents can share their GPUs. After each step, it checks that no GPU is overfilled.
+type sharingWorld struct{ *world }
+
+// newSharingWorld has an agent for each number of GPUs.
+func newSharingWorld(t rapid.TB, gpus ...int) sharingWorld {
+	w := sharingWorld{newWorld(t, slices.Repeat([]string{"rack"}, len(gpus))...)}
+	for n, count := range gpus {
+		w.machines[n].Total.Amounts[fleet.GPUs] = resource.Scalar(count) * fleet.WholeGPU
+		w.machines[n].Attributes[gpupart.Attribute] = "true"
+	}
+	w.always = func() {
+		for holder, used := range w.fill() {
+			if used > 1000 {
+				w.Fatalf("%s has parts of %d thousandths", holder, used)
+			}
+		}
+	}
+	w.SetAgents(w.list())
+	return w
+}
+
+// fill returns the thousandths that tasks use, by holder.
+func (w sharingWorld) fill() map[string]int {
+	used := map[string]int{}
+	for id, p := range w.tasks {
+		if job.IsHolder(id) {
+			used[id] += 0
+		} else if gpu := p.Instance.GPU; gpu.Holder != "" {
+			used[gpu.Holder] += int(gpu.Fraction*1000 + 0.5)
+		}
+	}
+	return used
+}
+
+// wantFill checks the thousandths in use on each shared GPU, in ascending order.
+func (w sharingWorld) wantFill(want ...int) {
+	w.Helper()
+	if got := slices.Sorted(maps.Values(w.fill())); !slices.Equal(got, want) {
+		w.Fatalf("the shared GPUs have %v thousandths in use, want %v", got, want)
+	}
+}
+
+func (w sharingWorld) run(name string, count int, gpus float64, more string) {
+	w.Helper()
+	w.submit(`job %q { count = %d; task { command = "serve"; gpus = %v } %s }`, name, count, gpus, more)
+	w.pass(3)
+}
+
+func (w sharingWorld) stopJobs(names ...string) {
+	w.done(w.Submit(job.Submission{Stop: names, Purge: true}))
+	w.pass(3)
+}
+
+func (w sharingWorld) holderOf(name string) string { return w.state.Instances(name)[0].GPU.Holder }
+
+func (w sharingWorld) send(id string, state mesos.TaskState, message string) {
+	agent := w.tasks[id].Instance.Agent
+	s := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agent}, State: &state, Message: &message}
+	if w.Update(s); !phaseOf(s).Active() {
+		delete(w.tasks, id)
+	}
+}
+
+// killHolder does what the agent does when a holder dies. The statuses can come in either order.
+func (w sharingWorld) killHolder(holder string, partsFirst bool) {
+	if !partsFirst {
+		w.send(holder, mesos.TaskState_TASK_FAILED, "killed by a signal")
+	}
+	for _, p := range step.Sorted(w.tasks) {
+		if p.Instance.GPU.Holder == holder {
+			w.send(p.Instance.ID, mesos.TaskState_TASK_FAILED, gpupart.HolderGone)
+		}
+	}
+	if partsFirst {
+		w.send(holder, mesos.TaskState_TASK_FAILED, "killed by a signal")
+	}
+}
+
+// reconcile reports all tasks that run, as the master does for a new leader.
+func (w sharingWorld) reconcile() {
+	for _, p := range step.Sorted(w.tasks) {
+		w.send(p.Instance.ID, mesos.TaskState_TASK_RUNNING, "")
+	}
+	for _, h := range step.Sorted(w.Fleet.Holders.ByID) {
+		if w.tasks[h.ID] == nil {
+			w.report(h.ID, mesos.TaskState_TASK_GONE, nil)
+		}
+	}
+}
+
+func (w sharingWorld) taskIDs() []string { return slices.Sorted(maps.Keys(w.tasks)) }
+
+const typeBatch = `type = "batch"`
+
+func TestPartsGoToTheFullestGPUAndHoldersEndWithTheirLastPart(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 2)
+	w.run("a", 1, 0.5, "")
+	w.run("b", 1, 0.7, typeBatch)
+	w.run("c", 2, 0.15, "")
+	w.wantFill(500, 1000)
+	w.run("d", 1, 0.6, "")
+	w.contains(w.state.Job("d").Waiting, "1 without 0.6 of a GPU free")
+	w.stopJobs("a")
+	w.pass(2)
+	w.wantFill(600, 1000)
+	w.stopJobs("b", "c", "d")
+	w.equal(len(w.tasks)+len(w.Fleet.Holders.ByID), "0")
+}
+
+func TestAnAgentThatCannotShareGetsNoParts(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 2)
+	delete(w.machines[0].Attributes, gpupart.Attribute)
+	w.run("a", 1, 0.5, "")
+	w.wantFill()
+	w.contains(w.state.Job("a").Waiting, "1 that can't share a GPU")
+}
+
+func TestPartsOfAKilledHolderUseNoRetry(t *testing.T) {
+	t.Parallel()
+	for _, partsFirst := range []bool{false, true} {
+		w := newSharingWorld(t, 1)
+		w.run("a", 2, 0.25, typeBatch)
+		w.killHolder(w.holderOf("a"), partsFirst)
+		w.pass(3)
+		w.wantFill(500)
+		if run := w.state.Job("a").LastRun(); run.Phase != job.Running || slices.Max(run.Attempts) > 0 {
+			t.Errorf("the run is %s, with the failures %v", run.Phase, run.Attempts)
+		}
+		for range 3 {
+			if w.pass(1); len(w.tasks) > 0 {
+				w.killHolder(w.holderOf("a"), partsFirst)
+				w.step()
+			}
+		}
+		w.contains(w.state.Job("a").Waiting, "pausing after repeated failures: "+gpupart.HolderGone)
+	}
+}
+
+func TestAHolderThatIsDeniedFailsItsPart(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1)
+	w.submit(`job "a" { type = "batch"; task { command = "serve"; gpus = 0.5 } }`)
+	w.pass(1)
+	w.send(w.holderOf("a"), mesos.TaskState_TASK_ERROR, "your team may not use GPUs")
+	w.step()
+	w.pass(2)
+	w.wantFill()
+	w.contains(w.state.Job("a").LastRun().Message, "couldn't start: your team may not use GPUs")
+}
+
+func TestANewLeaderKeepsHoldersAndFillsThem(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1)
+	w.run("a", 3, 0.25, "")
+	before := w.taskIDs()
+	w.compact()
+	w.restart()
+	w.run("b", 2, 0.25, "")
+	w.wantFill(750) // the holder may have ended meanwhile
+	w.reconcile()
+	w.pass(2)
+	w.wantFill(1000)
+	for _, id := range before {
+		if w.tasks[id] == nil {
+			t.Errorf("%s has ended", id)
+		}
+	}
+}
+
+func TestARestoreEndsNewerPartsBeforeItReusesTheirRoom(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 2)
+	w.run("a", 1, 0.5, "")
+	backup := w.state
+	w.run("b", 2, 0.5, "")
+	w.wantFill(500, 1000)
+	w.state = backup
+	w.restart()
+	w.reconcile()
+	for _, p := range w.tasks {
+		p.away = true // they are slow to end
+	}
+	w.run("c", 1, 0.5, "")
+	for _, p := range w.tasks {
+		p.away = false
+	}
+	w.pass(3)
+	w.wantFill(1000)
+}
+
+// Whatever happens, no GPU is overfilled, all parts run in the end, no batch job fails, and no holder is left behind.
+func TestPartsConverge(t *testing.T) {
+	t.Parallel()
+	names := []string{"a", "b", "c"}
+	rapid.Check(t, func(t *rapid.T) {
+		w := newSharingWorld(t, 2, 1, 3)
+		t.Repeat(map[string]func(*rapid.T){
+			"service": func(t *rapid.T) { w.run(pick(t, "a", "b"), pick(t, 1, 3), pick(t, 0.1, 0.5, 0.7, 1), "") },
+			"batch": func(t *rapid.T) {
+				w.run("c", pick(t, 1, 4), pick(t, 0.25, 0.6, 1), fmt.Sprintf(`%s; preemptible = true; priority = %d`, typeBatch, pick(t, -1, 0, 1)))
+			},
+			"stop":    func(t *rapid.T) { _, _ = w.Submit(job.Submission{Stop: []string{pick(t, names...)}}) },
+			"restart": func(*rapid.T) { w.compact(); w.restart(); w.reconcile() },
+			"drain":   func(t *rapid.T) { a := &w.machines[pick(t, 0, 2)]; a.Draining, a.Closed = !a.Closed, !a.Closed },
+			"kill a holder": func(t *rapid.T) {
+				if holders := slices.DeleteFunc(w.taskIDs(), func(id string) bool { return !job.IsHolder(id) }); len(holders) > 0 {
+					w.killHolder(pick(t, holders...), pick(t, false, true))
+				}
+			},
+			"lose an agent": func(t *rapid.T) {
+				agent := pick(t, "a0", "a1")
+				for _, id := range rapid.Permutation(w.taskIDs()).Draw(t, "order") {
+					if w.tasks[id].Instance.Agent == agent {
+						w.send(id, mesos.TaskState_TASK_GONE, "")
+					}
+				}
+			},
+			"": func(t *rapid.T) {
+				w.step()
+				w.pass(pick(t, 0, 1, 8))
+				w.checkStore()
+				if c := w.state.Job("c"); c != nil && c.LastRun().Phase == job.Failed {
+					t.Fatal(c.LastRun().Message)
+				}
+			},
+		})
+		for n := range w.machines {
+			w.machines[n].Draining, w.machines[n].Closed = false, false
+		}
+		w.stopJobs(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return w.state.Job(name) == nil })...)
+		w.equal(len(w.tasks)+len(w.Fleet.Holders.ByID), "0")
+		w.run("last", 12, 0.5, "")
+		w.wantFill(slices.Repeat([]int{1000}, 6)...)
+		w.checkCommitted()
+	})
+}
