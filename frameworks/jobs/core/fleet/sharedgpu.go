@@ -24,6 +24,9 @@ type SharedGPU struct {
 	Borrowed bool
 }
 
+// Suits reports whether a task may have a part of the GPU.
+func (gpu SharedGPU) Suits(n *Need) bool { return n.Preemptible || !gpu.Borrowed }
+
 func sizeOf(fraction float64) resource.Scalar {
 	size, _ := resource.ParseScalar(fraction) // the task is valid
 	return size
@@ -33,7 +36,7 @@ func sizeOf(fraction float64) resource.Scalar {
 func (r *Room) chooseGPU(n *Need) int {
 	best := -1
 	for at, gpu := range r.Shared {
-		if gpu.Free < n.Part || gpu.Borrowed && !n.Preemptible {
+		if gpu.Free < n.Part || !gpu.Suits(n) {
 			continue
 		}
 		if best < 0 || cmp.Or(cmp.Compare(gpu.Free, r.Shared[best].Free), cmp.Compare(gpu.Holder, r.Shared[best].Holder)) < 0 {

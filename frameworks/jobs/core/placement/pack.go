@@ -9,7 +9,11 @@ import (
 )
 
 // SizeOf returns the resources of a need that matter for packing.
-func SizeOf(n *fleet.Need) packing.Size { return sizeOf(n.Amounts) }
+func SizeOf(n *fleet.Need) packing.Size {
+	size := sizeOf(n.Amounts)
+	size.GPUs += int64(n.Part)
+	return size
+}
 
 func sizeOf(a fleet.Amounts) packing.Size {
 	return packing.Size{CPUs: int64(a[0]), Mem: int64(a[fleet.Mem]), GPUs: int64(a[fleet.GPUs])}
@@ -24,6 +28,11 @@ func (p *Placer) growthOn(at *Candidate) float64 {
 	}
 	if at.growth == nil {
 		m := packing.Machine{Total: sizeOf(at.total.Amounts), Free: sizeOf(at.Room.Amounts)}
+		for _, gpu := range at.Room.Shared {
+			if gpu.Suits(p.need) {
+				m.Shared = append(m.Shared, int64(gpu.Free))
+			}
+		}
 		at.growth = new(p.workload.Growth(m, p.size))
 	}
 	return *at.growth

@@ -17,7 +17,7 @@ const packPatience = time.Second
 func Workload(c *cache.Cache) packing.Workload {
 	counts := map[packing.Size]int{}
 	for _, e := range c.Jobs {
-		if t := &e.Spec().Task; t.GPUs > 0 {
+		if t := &e.Spec().Task; t.GPUs > 0 || t.GPUFraction > 0 {
 			counts[placement.SizeOf(fleet.NeedOf(t))] += max(1, len(e.Instances))
 		}
 	}
