@@ -301,6 +301,7 @@ func TestGangRestartsTogether(t *testing.T) {
 	end(mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED)
 	m.expect(team.state.Job("train").LastRun().Phase, "running")
 	end(mesos.TaskState_TASK_FAILED)
+	m.pass(15) // the other instances could still report a lost GPU
 	m.expect(team.state.Job("train").LastRun().Phase, "failed")
 }
 

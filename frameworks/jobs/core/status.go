@@ -24,6 +24,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 	c.noteKill(s)
 	c.noteTakeBack(s)
+	c.noteGPUFailure(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
 		c.updateContainer(pod, n, s)
 		return

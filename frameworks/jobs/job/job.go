@@ -269,7 +269,7 @@ type Instance struct {
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,
 	// and such an instance is never Starting or Running again.
 	Dismissed bool `json:"dismissed,omitempty"`
-	// Killed is set if the instance is being killed for one of the KillReasons. It's only for the metrics, and isn't stored.
+	// Killed is set if the instance is being killed for one of the KillReasons. It isn't stored.
 	Killed KillReason `json:"-"`
 }
 

@@ -10,9 +10,10 @@ const (
 	Unhealthy   KillReason = "health_check"
 	TimedOut    KillReason = "timeout"
 	Preempted   KillReason = "preempted"
+	GPUFailed   KillReason = "gpu"
 )
 
 // KillReasons returns all reasons.
 func KillReasons() []KillReason {
-	return []KillReason{OutOfMemory, OutOfDisk, Unhealthy, TimedOut, Preempted}
+	return []KillReason{OutOfMemory, OutOfDisk, Unhealthy, TimedOut, Preempted, GPUFailed}
 }

@@ -38,7 +38,7 @@ var (
 	gpusUsed      = jobGauge("gpus_used", "The sum of the fractions of time that the GPUs of the job's running instances are busy.")
 	failures      = jobGauge("failures_total", "Instances of the job that have failed. A lost machine or a preemption isn't a failure.")
 	kills         = jobGauge("kills_total",
-		"Instances of the job that were killed. The reason is memory, disk, health_check, timeout or preempted.", "reason")
+		"Instances of the job that were killed. The reason is memory, disk, health_check, timeout, preempted or gpu.", "reason")
 
 	backupFailed  = volumeGauge("volume_backup_failed", "1 if the volume's latest backup has failed, until one succeeds.")
 	backupOverdue = volumeGauge("volume_backup_overdue", "1 if a scheduled backup of the volume is over an hour late, until one succeeds.")

@@ -162,11 +162,25 @@ func (rs *Runs) reviewGang(e *cache.Entry, v *job.Version, own []*job.Instance) 
 	if job.Count(own, job.Live)+run.Succeeded == size {
 		return
 	}
+	if run.Failures > e.Spec().Restart.RetryLimit() {
+		rs.failGang(e, v, own)
+		return
+	}
 	for _, i := range own {
 		rs.cache.Dismiss(i, restarting)
 	}
 	run.Succeeded, e.Wanted = 0, size
 	rs.queue.Request(e, &placement.Demand{Version: v, Indexes: job.FreeIndexes(nil, 0, size, nil)})
+}
+
+// failGang ends the run of a gang that has used up its retries. A gang with GPUs first waits for its other instances to end, because one
+// of them may yet report that its GPU was the cause.
+func (rs *Runs) failGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
+	if len(own) > 0 && v.Spec.Task.GPUs > 0 {
+		return
+	}
+	i := e.LastFailure
+	rs.End(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", e.LastRun().Failures, i.Index, i.Message))
 }
 
 // countMember records how an instance of a gang ended. The other instances usually fail with it, and their failures don't count.
@@ -177,8 +191,12 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 		return
 	}
 	run.Failures += step.Rank(i.Phase == job.Failed)
-	why, over := restarting, i.Phase == job.Failed && run.Failures > e.Spec().Restart.RetryLimit()
-	if over {
+	if i.Phase == job.Stopped && i.Killed == job.GPUFailed && peerHasFailed(e, i) {
+		run.Failures--
+		e.LastFailure = e.Ended[len(e.Ended)-1]
+	}
+	why := restarting
+	if run.Failures > e.Spec().Restart.RetryLimit() {
 		why = "its gang has failed"
 	}
 	for _, other := range e.Instances {
@@ -189,7 +207,10 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 			other.Dismissed = true
 		}
 	}
-	if over {
-		rs.End(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", run.Failures, i.Index, i.Message))
-	}
+}
+
+// peerHasFailed reports whether the gang's current attempt, which includes i, has already been counted as a failure.
+func peerHasFailed(e *cache.Entry, i *job.Instance) bool {
+	last := e.LastFailure
+	return last != nil && last.Phase == job.Failed && last.Run == i.Run && last.Since.After(i.Launched)
 }

@@ -44,7 +44,7 @@ function Use({ title, day, series, name, text }) {
 
 const reasons = {
   memory: 'out of memory', disk: 'out of disk space', health_check: 'killed by a health check', timeout: 'timed out',
-  preempted: 'preempted',
+  preempted: 'preempted', gpu: 'on a failed GPU',
 };
 
 function Failures({ day, series }) {
