@@ -197,6 +197,7 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 	drain := c.Fleet.SetList(agents)
 	c.Queue.FindOthers()
 	c.placers.Workload = queue.Workload(c.cache)
+	c.placers.GPUUsers = queue.GPUUsers(c.cache)
 	c.volumes.WatchReleased(c.cache.Instances)
 	for _, e := range c.cache.Find(func(e *cache.Entry) bool { return first && !e.Settled }) {
 		c.settleOld(e)

@@ -35,6 +35,7 @@ func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidat
 		i.Unmet |= job.Ready
 	}
 	c.cache.Add(e, i)
+	c.placers.GPUUsers.Add(i, &v.Spec.Task)
 	d.Indexes, d.Peers = d.Indexes[1:], append(d.Peers, i)
 	s.Launches = append(s.Launches, placement.Launch{
 		Instance: *i, Version: v, Size: size, Pool: s.Pool, HasPort53: s.Agent.HasPort53, VolumeIDs: c.volumes.Records.Expected(i, &v.Spec.Task),

@@ -348,3 +348,50 @@ func TestLeftoversDoNotMakeAGangGiveBackItsRoom(t *testing.T) {
 	c.offer(1, "cpus:4;mem:1000;gpus:4", "")
 	c.expect(len(c.answered), "2") // to get them as one
 }
+
+// offerAll offers GPUs of several agents at once, with all of their CPUs and memory.
+func (c *counter) offerAll(borrowed bool, gpus ...int) {
+	for n, free := range gpus {
+		a := c.agents[n]
+		a.Free = roomOf(fmt.Sprint("cpus:64;mem:100000;gpus:", free))
+		c.Queue.Offered(fleet.Offer{ID: a.ID, Agent: a, Borrowed: borrowed})
+	}
+	c.step()
+}
+
+func TestBorrowersAndOtherInstancesKeepApart(t *testing.T) {
+	c := newCounter(t)
+	start := func(name string, borrowed bool, gpus []int, want string) {
+		t.Helper()
+		c.submit(batchJob(name, 1, 1, 1, preemptible))
+		c.offerAll(borrowed, gpus...)
+		if i := c.state.Instances(name); len(i) != 1 || i[0].Agent != want || i[0].Borrowed != borrowed {
+			t.Fatalf("job %s has the instances %+v, want one on %s with Borrowed = %t", name, i, want, borrowed)
+		}
+	}
+	start("own1", false, []int{8}, "a0")
+	start("lent1", true, []int{7, 8}, "a1")
+	start("lent2", true, []int{7, 7, 8}, "a1")
+	c.failOver(c.Now)
+	start("own2", false, []int{7, 6, 8}, "a0")
+	start("own3", false, []int{0, 6, 8}, "a2")
+	start("own4", false, []int{0, 6, 0}, "a1") // mixing is better than waiting
+}
+
+func TestInstancesOfOneRoundKeepApart(t *testing.T) {
+	c := newCounter(t)
+	c.submit(batchJob("loose", 3, 1, 1, preemptible))
+	for n, offered := range []string{"gpus:1", "gpus:0"} {
+		a := c.agents[n]
+		a.Free = roomOf("cpus:64;mem:100000;" + offered)
+		c.Queue.Offered(fleet.Offer{ID: a.ID, Agent: a})
+		a.Free = roomOf(fmt.Sprint("gpus:", 7+n))
+		c.Queue.Offered(fleet.Offer{ID: a.ID + " loan", Agent: a, Borrowed: true})
+	}
+	c.step()
+	borrowers := map[string]int{}
+	for _, i := range c.state.Instances("loose") {
+		borrowers[i.Agent] += step.Rank(i.Borrowed)
+	}
+	c.expect(borrowers, "map[a0:0 a1:2]")
+}

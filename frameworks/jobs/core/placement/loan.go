@@ -1,6 +1,9 @@
 package placement
 
-import "github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+import (
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
 
 // Loan is an offer of resources that another role lends. Only preemptible jobs may use it. A loan may contain only
 // GPUs, so it's combined with the agent's ordinary offer.
@@ -48,4 +51,35 @@ func (s *Site) Borrow(n *fleet.Need) bool {
 	}
 	s.Loan.Room.Amounts = s.Loan.Room.Amounts.Minus(n.Amounts)
 	return true
+}
+
+// GPUUsers has the agents on which the team's instances use GPUs. The zero value has none.
+type GPUUsers struct{ borrowing, ordinary map[string]bool }
+
+// Add notes an instance, if its task has GPUs.
+func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
+	if t.GPUs == 0 && t.GPUFraction == 0 {
+		return
+	}
+	if u.borrowing == nil {
+		u.borrowing, u.ordinary = map[string]bool{}, map[string]bool{}
+	}
+	if i.Borrowed {
+		u.borrowing[i.Agent] = true
+	} else {
+		u.ordinary[i.Agent] = true
+	}
+}
+
+// mixes reports whether an instance with whole GPUs would borrow beside instances that don't, or the other way around. An owner can take
+// a whole machine back only if all tasks with GPUs there borrow. Loans are opened only for instances that fit into no ordinary offer.
+func (p *Placer) mixes(at *Candidate) bool {
+	switch {
+	case p.need.Amounts[fleet.GPUs] == 0:
+		return false
+	case at.Loan.open:
+		return p.gpuUsers.ordinary[at.Agent.ID]
+	default:
+		return p.gpuUsers.borrowing[at.Agent.ID]
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 )
 
@@ -39,7 +40,11 @@ func (p *Placer) growthOn(at *Candidate) float64 {
 }
 
 // comparePacking orders candidates by the growth of their fragmentation, and then by their free GPUs, so that empty machines stay empty.
+// Keeping borrowers apart from other instances comes first.
 func (p *Placer) comparePacking(a, b *Candidate) int {
+	if order := step.Rank(p.mixes(a)) - step.Rank(p.mixes(b)); order != 0 {
+		return order
+	}
 	return cmp.Or(cmp.Compare(p.growthOn(a), p.growthOn(b)), cmp.Compare(a.Room.Amounts[fleet.GPUs], b.Room.Amounts[fleet.GPUs]))
 }
 

@@ -18,6 +18,8 @@ type Placers struct {
 
 	// Workload is the work for which placers keep GPUs usable.
 	Workload packing.Workload
+	// GPUUsers keeps instances that borrow apart from the others. An instance that has ended counts until the next list of agents.
+	GPUUsers GPUUsers
 
 	fleet   *fleet.Fleet
 	volumes *volume.Volumes
@@ -40,6 +42,7 @@ type Placer struct {
 	size     packing.Size
 	workload packing.Workload
 	awaited  *Awaited
+	gpuUsers *GPUUsers
 	// mismatched is set if the job's rules exclude a site.
 	mismatched bool
 	allowance  *Allowance
@@ -149,6 +152,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	p.pools, p.residences, p.gang, p.batch = fleet.PoolsOf(s), homes, s.Gang, s.Type == job.Batch
 	p.size, p.workload = SizeOf(p.need), ps.Workload
 	p.need.Preemptible = s.Preemptible
+	p.gpuUsers = &ps.GPUUsers
 	p.ports = ps.portRulesOf(s, p, rules)
 	ps.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {

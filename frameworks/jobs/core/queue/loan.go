@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -54,4 +55,12 @@ func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 		}
 	}
 	return usable
+}
+
+// GPUUsers returns where the team's instances use GPUs.
+func GPUUsers(c *cache.Cache) (users placement.GPUUsers) {
+	for _, i := range c.Instances {
+		users.Add(i, c.Jobs[i.Job].TaskOf(i))
+	}
+	return users
 }
