@@ -18,8 +18,9 @@ const (
 
 	// A scheduler doesn't see other teams' work, nor sizes that haven't come yet. So two more kinds of task always count, with these
 	// weights beside a total of 1 for the workload: a task that needs all GPUs of a machine, and tasks that need as large a share of the
-	// machine's CPUs and memory as of its GPUs.
-	wholeMachineWeight = 0.05
+	// machine's CPUs and memory as of its GPUs. The first weight is for each CPU of the machine, so that the largest machines stay whole
+	// longest: some tasks fit only there.
+	wholeMachineWeight = 0.0005
 	proportionalWeight = 0.01
 )
 
@@ -75,7 +76,8 @@ func (w Workload) fragmentation(m Machine) (sum float64) {
 		sum += k.weight * float64(m.fragmentsFor(k.Size, free))
 	}
 	if m.Free.GPUs < m.Total.GPUs {
-		sum += wholeMachineWeight * float64(free)
+		cpus := float64(m.Total.CPUs) / 1000
+		sum += wholeMachineWeight * cpus * float64(free)
 	}
 	return sum + proportionalWeight*max(0, float64(free)-m.servedGPUs())
 }

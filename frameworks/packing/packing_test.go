@@ -14,12 +14,15 @@ func machine(cpus, gpus float64, shared ...int64) Machine {
 
 func TestGrowth(t *testing.T) {
 	t.Parallel()
+	large := machine(128, 8)
+	large.Total = large.Free
 	for name, c := range map[string]struct {
 		workload      map[Size]int
 		task          Size
 		better, worse Machine
 	}{
 		"an empty machine stays whole, even without a workload": {nil, size(4, 1), machine(60, 7), machine(64, 8)},
+		"the largest machine stays whole longest":               {nil, size(4, 1), machine(64, 8), large},
 		"room for the usual size stays":                         {map[Size]int{size(4, 4): 1}, size(4, 1), machine(52, 5), machine(48, 4)},
 		"a part fills a gap that others can't use":              {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 300), machine(40, 4, 600)},
 		"a part leaves room for the usual part":                 {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 800), machine(40, 4, 600)},
