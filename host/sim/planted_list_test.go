@@ -177,23 +177,23 @@ var plantedBugs = []planted{
 		"if f.hasRequested {", "if f.hasRequested && false {",
 	},
 	{
-		"the allocator gives borrowers no time", drf + "takeback.go",
-		"d.now.Add(d.terms.notice(o.client.role))", "d.now",
+		"the allocator gives borrowers no time", drf + "preemption/preemptor.go",
+		"sim.now.Add(sim.cluster.Terms.Notice(o.Client.Role))", "sim.now",
 	},
 	{
-		"a role lends more than its terms say", drf + "terms.go",
-		"min(int64(amount), one.guarantee.get(name))", "one.guarantee.get(name)",
+		"a role lends more than its terms say", drf + "quota/lending.go",
+		"min(int64(amount), one.Guarantee.Get(name))", "one.Guarantee.Get(name)",
 	},
 	{
-		"nothing is kept for a request", drf + "keep.go",
-		"if s.taken.isZero() {", "if true {",
+		"nothing is kept for a request", drf + "request/keep.go",
+		"if s.taken.IsZero() {", "if true {",
 	},
 	{
-		"a request keeps more than its fair share", drf + "fairshare.go",
-		"n.parent != nil && !r.pinned;", "n.parent != nil && r.pinned;",
+		"a request keeps more than its fair share", drf + "request/queue.go",
+		"n.Parent != nil && !r.pinned;", "n.Parent != nil && r.pinned;",
 	},
 	{
-		"a request that can't fit keeps its share for good", drf + "backoff.go",
-		"case r.state != requestAtShare:", "case true:",
+		"a request that can't fit keeps its share for good", drf + "request/backoff.go",
+		"case r.State != atShare:", "case true:",
 	},
 }

@@ -42,13 +42,15 @@ func TestBudgets(t *testing.T) {
 	checkBudget(t, "lines in the repository", total, maxRepositoryLines)
 	checkBudget(t, "lines in the daemon", daemonLines(t, sources), maxDaemonLines)
 	checkBudget(t, "folders in internal", countFolders(t, "../../internal"), maxInternalFolders)
-	largest := ""
-	for name, n := range methods {
-		if below(name, "frameworks") && n > methods[largest] {
-			largest = name
+	for _, folder := range []string{"frameworks", "plugins"} {
+		largest := ""
+		for name, n := range methods {
+			if below(name, folder) && n > methods[largest] {
+				largest = name
+			}
 		}
+		checkBudget(t, "methods of "+largest, methods[largest], maxMethods)
 	}
-	checkBudget(t, "methods of "+largest, methods[largest], maxMethods)
 }
 
 func checkBudget(t *testing.T, what string, n, budget int) {

@@ -1,74 +1,45 @@
 package drf
 
 import (
-	"fmt"
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/offer"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/preemption"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/usage"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // Allocator implements allocator.Allocator. Create it with NewAllocator.
 type Allocator struct {
-	config   Config
-	settings settings
-	random   *rand.Rand
+	config Config
 
-	documents  documents
-	accounting accounting
-	terms      terms
-	lending    lendingState
+	cluster   *cluster.State
+	offers    *offer.Offerer
+	requests  *request.Queue
+	preemptor *preemption.Preemptor
 
-	names      *names
-	tree       *tree
-	quotas     *quotas
-	frameworks map[string]*framework
-	agents     map[string]*agent
-	// constrained are the clients for which it's known which agents satisfy their constraints.
-	constrained map[*client]bool
-	efforts     map[string]*effort // by principal
-	waiting     []*effort          // those that have run out
-	reorder     bool               // waiting has changed since the tree was last sorted
-	slots       slots
-	list        []*agent // in a reproducible order, unlike the map
-
-	candidates []*agent  // marked for the next cycle
-	prompt     []*agent  // marked for the next cycle, even if that comes before the interval is over
-	held       []*agent  // agents with resources that a quota didn't allow to offer
-	urgent     bool      // the next cycle doesn't have to wait for the interval
-	lastCycle  time.Time // the last full one
-	lastPrompt time.Time // the last cycle of any kind
-	guarantees bool      // a client that wants offers may have less than its guarantee
-	sweep      sweep
-	recovery   recovery
-	requests   requests
-	cycle      *cycle // in progress, or nil
-	expiries   expiries
-	compactAt  int       // number of expiries at which to call compact
-	recounted  time.Time // when a principal at its limit last caused a compact
-	expires    uint64    // number of calls of expire
-
-	proposed map[uint64]proposal // by ID, until answered
-	orphans  map[string][]uint64 // IDs of uncounted proposals, by agent, for agents that were removed
-	lastID   uint64
-	visits   uint64
-	asked    int // number of clients that the current call of Allocate has asked
-	numbers  uint64
-	scratch  vector
+	recovery      recovery
+	documents     documents
+	accounting    accounting
+	termsDocument []byte       // the last one that was read
+	log           *slog.Logger // for what is wrong with that document; may be nil
 }
 
-// proposal is an allocation that the host hasn't answered yet.
-type proposal struct {
-	agent     *agent
-	client    *client
-	resources resource.Resources
-	lentOn    *agent // the agent whose loans include it; nil unless it's borrowed
-	uncounted bool   // no longer counted as allocated; see orphan.go
-}
-
-var _ allocator.Allocator = (*Allocator)(nil)
+var (
+	_ allocator.Allocator     = (*Allocator)(nil)
+	_ allocator.Lender        = (*Allocator)(nil)
+	_ allocator.Rescinder     = (*Allocator)(nil)
+	_ allocator.ShareReporter = (*Allocator)(nil)
+)
 
 // NewAllocator returns an allocator that doesn't know any agents or frameworks yet. Unlike New, it uses a
 // seed of 0 as it is.
@@ -77,8 +48,9 @@ func NewAllocator(c Config) (*Allocator, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Allocator{config: c, settings: s, random: rand.New(rand.NewPCG(c.Seed, c.Seed))} // needn't be secure
-	a.requests.pauses = make(map[pauseKey]time.Time)
+	state := &cluster.State{Settings: s, Random: rand.New(rand.NewPCG(c.Seed, c.Seed))} // needn't be secure
+	a := &Allocator{config: c, cluster: state, offers: offer.NewOfferer(state)}
+	a.requests = request.NewQueue(state, a.offers)
 	a.accounting.recorder = newRecorder(c, "")
 	a.Reset()
 	return a, nil
@@ -88,139 +60,83 @@ func NewAllocator(c Config) (*Allocator, error) {
 // accepted one of them, it reports that as Allocated.
 func (a *Allocator) Reset() {
 	a.record((*usage.Recorder).Reset)
-	a.names = newNames()
-	excluded := make(map[int]bool)
-	for _, name := range a.config.FairnessExclude {
-		excluded[a.names.of(name)] = true
-	}
-	a.tree = newTree(excluded)
-	a.tree.random, a.tree.randomRoles, a.tree.randomFrameworks = a.random, a.config.RoleSorter == "random", a.config.FrameworkSorter == "random"
-	a.prompt, a.sweep, a.recovery = nil, sweep{}, recovery{}
-	a.quotas, a.lending = &quotas{}, newLendingState(a.lending.pauses)
-	a.requests = requests{changed: make(map[*agent]resource.Resources), backlogs: make(map[string]*backlog), pauses: a.requests.pauses}
-	a.frameworks = make(map[string]*framework)
-	a.agents = make(map[string]*agent)
-	a.constrained, a.efforts = make(map[*client]bool), make(map[string]*effort)
-	a.list, a.waiting, a.slots = nil, nil, slots{}
-	a.candidates, a.held, a.cycle, a.expiries = nil, nil, nil, nil
-	a.urgent, a.compactAt = true, leastCompact
-	a.proposed, a.orphans = make(map[uint64]proposal), make(map[string][]uint64)
+	a.cluster.Reset()
+	a.offers.Reset()
+	a.requests.Reset()
+	a.preemptor = preemption.New(a.cluster, a.requests)
+	a.recovery = recovery{}
 }
 
 // Answer implements allocator.Allocator.
 func (a *Allocator) Answer(r allocator.AnswerRequest) error {
 	for _, answer := range r.Answers {
-		p, found := a.proposed[answer.ID]
-		if !found {
-			continue
+		freed, err := a.cluster.Answer(r.Now, answer)
+		if err != nil {
+			return err
 		}
-		delete(a.proposed, answer.ID)
-		a.answerBorrowed(p, answer)
-		if p.uncounted {
-			if err := a.answerUncounted(p, answer); err != nil {
-				return err
-			}
-			continue
-		}
-		if answer.Accepted() {
-			continue
-		}
-		if err := a.free(p.agent, p.client, p.resources); err != nil {
-			return fmt.Errorf("undo allocation %d: %w", answer.ID, err)
-		}
-		a.requests.stale = true
-		// An update with the cause of the refusal is on its way. Without the filter, the same proposal
-		// would be made, and refused, again until it arrives.
-		if p.client.subscribed { // a filter that holds must have a client in the tree
-			a.filterFor(r.Now, p.agent, p.client, p.resources, 0)
-		}
-		// A tenant can cause refusals on purpose. Like an unused offer, each one makes others wait for this agent.
-		if e := p.client.framework.effort; e != nil {
-			p.agent.wasted(r.Now, e.principal, time.Nanosecond)
-		}
-		a.mark(p.agent)
-		a.drop(p.client)
+		a.requests.Stale = a.requests.Stale || freed
 	}
 	return nil
 }
 
-// mark makes the next cycle look at the agent.
-func (a *Allocator) mark(ag *agent) {
-	if !ag.candidate {
-		ag.candidate = true
-		a.candidates = append(a.candidates, ag)
+// Allocate implements allocator.Allocator. Owners come first, then requests, and what is left goes into ordinary offers.
+func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) ([]allocator.Allocation, time.Time, error) {
+	a.followUsage(r.Now)
+	a.readTerms(r.Now)
+	if a.paused(r.Now) {
+		return nil, a.recovery.until, nil
 	}
+	a.cluster.Resume(r.Now)
+	a.cluster.Expire(r.Now)
+	a.preemptor.Run(r.Now)
+	a.offers.Prepare(r.Now)
+	out, err := a.requests.ServeIfDue(r.Now, r.Max)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	out, err = a.offers.Run(ctx, r.Now, out, r.Max)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	return out, a.preemptor.Next(a.requests.Next(r.Now, a.offers.Next(r.Now))), nil
 }
 
-// markAll makes the next cycle look at all agents, without waiting for the interval. It's called if a
-// framework wants offers that it didn't want before.
-func (a *Allocator) markAll() {
-	a.urgent = true
-	for _, ag := range a.list {
-		a.mark(ag)
-	}
+// TakeBack implements allocator.Lender.
+func (a *Allocator) TakeBack(_ context.Context, r allocator.TakeBackRequest) ([]allocator.Notice, error) {
+	return a.preemptor.Notices(r.Max), nil
 }
 
-// grant counts resources of the agent as allocated to the client.
-func (a *Allocator) grant(ag *agent, c *client, r resource.Resources) error {
-	shared := a.sharedUses(ag, r)
-	if err := ag.take(c, r); err != nil {
-		return err
-	}
-	a.charge(ag, c, r, shared, 1)
-	return nil
+// Rescind implements allocator.Rescinder.
+func (a *Allocator) Rescind(_ context.Context, r allocator.RescindRequest) ([]allocator.Rescission, error) {
+	return a.preemptor.Rescissions(r.Max), nil
 }
 
-// free undoes grant.
-func (a *Allocator) free(ag *agent, c *client, r resource.Resources) error {
-	shared := a.sharedUses(ag, r)
-	if err := ag.release(c, r); err != nil {
-		return err
+// Available returns the resources that are free on an agent, without shared volumes, and whether the agent
+// is known. Tests and tools compare it with the host's accounting.
+func (a *Allocator) Available(agent string) (free resource.Resources, known bool) {
+	ag := a.cluster.Agents[agent]
+	if ag == nil {
+		return free, false
 	}
-	a.charge(ag, c, r, shared, -1)
-	return nil
+	return ag.Total.NonShared().Minus(ag.Used), true
 }
 
-func (a *Allocator) charge(ag *agent, c *client, r resource.Resources, shared []sharedUse, sign int64) {
-	a.scratch.reset()
-	a.scratch.scalars(a.names, r)
-	a.tree.charge(c.node, a.scratch, shared, sign)
-	if a.quotas.isEmpty() {
-		return
+// New returns an allocator with the plugin's configuration. It replaces a seed of 0 with a random one.
+func New(_ context.Context, host sdk.Host, c Config) (*Allocator, error) {
+	if c.Seed == 0 {
+		c.Seed = rand.Uint64() // needn't be secure
 	}
-	a.quotas.countUse(a.names, ag, c, r, sign)
-	if sign < 0 {
-		a.releaseHeld()
+	a, err := NewAllocator(c)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// sharedUses returns the shared volumes among the resources, once for each copy.
-func (a *Allocator) sharedUses(ag *agent, r resource.Resources) []sharedUse {
-	var uses []sharedUse
-	for x := range r.Shared().All() {
-		uses = append(uses, sharedUse{
-			key: ag.ID + "\x00" + x.Disk.Persistence.ID + "\x00" + x.ReservationRole(), name: a.names.of(x.Name), amount: int64(x.Scalar),
-		})
+	a.accounting = accounting{writer: host.Documents, log: cmp.Or(host.Logger, slog.Default()), recorder: newRecorder(c, host.Instance)}
+	a.log = host.Logger
+	if c.RecordUsage && host.Documents == nil && !host.ToolsOnly {
+		host.Warn(errors.New("this daemon has no shared documents for the plugin, so usage is lost when the plugin ends"), "record_usage")
 	}
-	return uses
-}
-
-// releaseHeld marks the agents that quotas have kept from being offered. It's called when there may be more
-// room.
-func (a *Allocator) releaseHeld() {
-	for _, ag := range a.held {
-		ag.held = false
-		if !ag.gone {
-			a.mark(ag)
-		}
+	if host.Logger != nil {
+		host.Logger.Debug("allocator configured", "allocation_interval", c.AllocationInterval, "seed", c.Seed)
 	}
-	a.held = a.held[:0]
-}
-
-// hold remembers that a quota keeps some of the agent's resources from being offered.
-func (a *Allocator) hold(ag *agent) {
-	if !ag.held {
-		ag.held = true
-		a.held = append(a.held, ag)
-	}
+	return a, nil
 }

@@ -187,9 +187,9 @@ func benchFiltered(b *testing.B, cluster []allocator.Update) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		a.markAll()
-		for _, e := range a.efforts {
-			e.spent = 0 // otherwise, the allocator would soon stop asking
+		a.cluster.MarkAll()
+		for _, e := range a.cluster.Efforts {
+			e.Spent = 0 // otherwise, the allocator would soon stop asking
 		}
 		if rest := drain(b, a, now); len(rest) > 0 {
 			b.Fatalf("got %d allocations, want none: everything is filtered", len(rest))
@@ -213,8 +213,8 @@ func BenchmarkManyRoles(b *testing.B) {
 		if err := a.Update(allocator.UpdateRequest{Now: start, Updates: []allocator.Update{allocator.FrameworkChanged{Framework: many}}}); err != nil {
 			b.Fatal(err)
 		}
-		for i, ag := range a.list {
-			a.slots.pass(ag, a.frameworks["many"].clients[i%1000])
+		for i, ag := range a.cluster.AgentList {
+			a.cluster.Slots.Pass(ag, a.cluster.Frameworks["many"].Clients[i%1000])
 		}
 		began := time.Now()
 		if err := a.Update(allocator.UpdateRequest{Now: start, Updates: []allocator.Update{allocator.FrameworkChanged{Framework: few}}}); err != nil {

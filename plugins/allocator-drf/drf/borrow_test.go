@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
@@ -128,7 +129,7 @@ func TestTermsFromTheDocument(t *testing.T) {
 			w.addAgents(1, gpuAgent)
 			w.quota("owner", "gpus:4", "")
 			var log strings.Builder
-			w.a.terms.log = slog.New(slog.NewTextHandler(&log, nil))
+			w.a.log = slog.New(slog.NewTextHandler(&log, nil))
 			borrower := w.team("borrower", allocator.BorrowingWanted)
 			w.want(borrower, 20, gpuTask)
 			w.run(3)
@@ -178,7 +179,7 @@ func TestUnusedBorrowedRoomKeepsThePlaceInLine(t *testing.T) {
 	w.request(team, 5, gpuTask)
 	team.holds = true
 	w.run(15)
-	if got := w.share("team").Waiters[0]; got.Code != reasonKeeping {
+	if got := w.share("team").Waiters[0]; got.Code != request.ReasonKeeping {
 		t.Errorf("got %+v, want the request to be in line", got)
 	}
 }

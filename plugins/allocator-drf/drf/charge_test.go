@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -23,7 +24,7 @@ func (w *world) tenant(id string) {
 
 // refuses makes a tenant decline resources of an agent, whether or not it would be offered them.
 func (w *world) refuses(id, agent string, r resource.Resources, refuse time.Duration) {
-	w.a.filterFor(w.now, w.a.agents[agent], w.a.client(id, id), r, refuse)
+	w.a.cluster.FilterFor(w.now, w.a.cluster.Agents[agent], w.a.cluster.Client(id, id), r, refuse)
 }
 
 // scraps returns a part of largeAgent with that many port ranges. It neither contains nor shares memory with that for another n.
@@ -54,7 +55,7 @@ func TestMemoryOfFiltersIsLimited(t *testing.T) { //nolint:paralleltest // it me
 			w.tenant("g")
 			w.refuses("g", agent, r, year)
 			w.now = w.now.Add(time.Second)
-			w.a.expire(w.now)
+			w.a.cluster.Expire(w.now)
 		}},
 		"of removed frameworks": {800, 10_000, func(w *world, agent string, r resource.Resources) {
 			long(w, agent, r)
@@ -72,7 +73,7 @@ func TestMemoryOfFiltersIsLimited(t *testing.T) { //nolint:paralleltest // it me
 		for i := range tc.filters {
 			tc.decline(w, fmt.Sprint(i%agents), scraps(t, i, tc.ranges))
 		}
-		w.a.expire(w.now.Add(time.Second))
+		w.a.cluster.Expire(w.now.Add(time.Second))
 		if got := (heapSize() - before) >> 20; got > 100 {
 			t.Errorf("%s: filters take %d MiB, want at most 100", name, got)
 		}
@@ -91,13 +92,13 @@ func TestFiltersLeaveRoomForConstraints(t *testing.T) { //nolint:paralleltest //
 		w.agent(fmt.Sprint(i), largeAgent)
 	}
 	before := heapSize()
-	for i := range maxFilters / inARow {
+	for i := range cluster.MaxFilters / inARow {
 		r := scraps(t, i, 1)
 		for j := range inARow {
 			w.refuses(fmt.Sprint((i/agents*inARow+j)%frameworks), fmt.Sprint(i%agents), r, time.Hour)
 		}
 	}
-	w.a.expire(w.now.Add(2 * time.Second))
+	w.a.cluster.Expire(w.now.Add(2 * time.Second))
 	if got := (heapSize() - before) >> 20; got > 40 {
 		t.Errorf("filters take %d MiB, want at most 40", got)
 	}
@@ -119,14 +120,14 @@ func TestOrdinaryFiltersFitLargeClusters(t *testing.T) {
 			w.refuses(fmt.Sprint("f", n), fmt.Sprint(i), r, time.Hour)
 		}
 	}
-	w.a.expire(start.Add(time.Minute))
-	for _, ag := range w.a.list {
-		if w.a.visits++; len(ag.filters) != frameworks {
-			t.Fatalf("agent %s has %d filters, want %d", ag.ID, len(ag.filters), frameworks)
+	w.a.cluster.Expire(start.Add(time.Minute))
+	for _, ag := range w.a.cluster.AgentList {
+		if w.a.cluster.Visits++; len(ag.Filters) != frameworks {
+			t.Fatalf("agent %s has %d filters, want %d", ag.ID, len(ag.Filters), frameworks)
 		}
-		w.a.skipDecliners(start, ag)
+		w.a.offers.SkipDecliners(start, ag)
 	}
-	if spent := w.a.efforts["team"].spent; spent != 0 {
+	if spent := w.a.cluster.Efforts["team"].Spent; spent != 0 {
 		t.Errorf("the filters cost an effort of %d, want none", spent)
 	}
 }
@@ -141,11 +142,11 @@ func TestComparingManyFiltersTakesEffort(t *testing.T) {
 	}
 	w.framework("bystander", "b")
 	for range 1000 {
-		w.a.visits++
-		w.a.skipDecliners(start, w.a.agents["x"])
+		w.a.cluster.Visits++
+		w.a.offers.SkipDecliners(start, w.a.cluster.Agents["x"])
 	}
-	if spent := w.a.efforts["team"].spent; spent < maxEffort || spent > maxEffort+1000 {
-		t.Errorf("got an effort of %d, want it to stop at %d", spent, maxEffort)
+	if spent := w.a.cluster.Efforts["team"].Spent; spent < cluster.MaxEffort || spent > cluster.MaxEffort+1000 {
+		t.Errorf("got an effort of %d, want it to stop at %d", spent, cluster.MaxEffort)
 	}
 	if got := w.one(); got.Framework != "bystander" {
 		t.Errorf("got an offer to %s, want one to the bystander", got.Framework)
@@ -157,17 +158,17 @@ func TestClearedFiltersAreRefunded(t *testing.T) {
 	w := newWorld(t)
 	w.tenant("f")
 	w.agent("x", largeAgent)
-	team := w.a.efforts["team"]
+	team := w.a.cluster.Efforts["team"]
 	w.refuses("f", "x", scraps(t, 0, 1000), time.Hour)
-	others := maxRefused - team.refused
-	team.refused += others
+	others := cluster.MaxRefused - team.Refused
+	team.Refused += others
 	w.update(allocator.FrameworkRemoved{ID: "f"})
 	w.tenant("g")
 	w.decline(w.one(), time.Hour)
 	w.none("the filter of the removed framework has made room")
 	w.update(allocator.FrameworkRemoved{ID: "g"})
-	if w.until(time.Hour); team.refused != others || len(w.a.efforts) != 0 {
-		t.Errorf("got %d bytes and %d principals, want none", team.refused-others, len(w.a.efforts))
+	if w.until(time.Hour); team.Refused != others || len(w.a.cluster.Efforts) != 0 {
+		t.Errorf("got %d bytes and %d principals, want none", team.Refused-others, len(w.a.cluster.Efforts))
 	}
 }
 
@@ -178,17 +179,17 @@ func TestManyFiltersEndTogether(t *testing.T) {
 	for name, end := range map[string]func(w *world){
 		"expired": func(w *world) {
 			later := w.now.Add(time.Hour)
-			w.a.expire(later)
-			w.a.expires-- // continue the same call
-			heap.Push(&w.a.expiries, expiry{agent: w.a.agents["x"]})
-			w.a.agents["x"].filters[0].until = later // a second pass would remove it
-			w.a.expire(later)
+			w.a.cluster.Expire(later)
+			w.a.cluster.Expires-- // continue the same call
+			heap.Push(&w.a.cluster.Expiries, cluster.Expiry{Agent: w.a.cluster.Agents["x"]})
+			w.a.cluster.Agents["x"].Filters[0].Until = later // a second pass would remove it
+			w.a.cluster.Expire(later)
 		},
 		"cleared": func(w *world) {
 			for n := range frameworks {
 				w.update(allocator.Revived{Framework: fmt.Sprint("f", n)})
 			}
-			w.a.compact()
+			w.a.cluster.Compact()
 		},
 	} {
 		w := newWorld(t)
@@ -197,8 +198,8 @@ func TestManyFiltersEndTogether(t *testing.T) {
 			w.tenant(fmt.Sprint("f", n))
 			w.refuses(fmt.Sprint("f", n), "x", scraps(t, 0, 1), time.Duration(1+n/frameworks)*time.Hour)
 		}
-		if end(w); len(w.a.agents["x"].filters) != frameworks || len(w.a.expiries) != frameworks {
-			t.Errorf("%s: %d filters and %d expiries are left, want %d", name, len(w.a.agents["x"].filters), len(w.a.expiries), frameworks)
+		if end(w); len(w.a.cluster.Agents["x"].Filters) != frameworks || len(w.a.cluster.Expiries) != frameworks {
+			t.Errorf("%s: %d filters and %d expiries are left, want %d", name, len(w.a.cluster.Agents["x"].Filters), len(w.a.cluster.Expiries), frameworks)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -39,15 +40,9 @@ func DefaultConfig() Config {
 	}
 }
 
-// settings is a validated Config.
-type settings struct {
-	interval       time.Duration
-	minAllocatable []resource.Quantities
-	filterGPU      bool
-}
-
-func (c Config) settings() (settings, error) {
-	s := settings{interval: c.AllocationInterval, filterGPU: c.FilterGPUResources}
+func (c Config) settings() (cluster.Settings, error) {
+	s := cluster.Settings{Interval: c.AllocationInterval, FilterGPU: c.FilterGPUResources, FairnessExclude: c.FairnessExclude}
+	s.RandomRoles, s.RandomFrameworks = c.RoleSorter == "random", c.FrameworkSorter == "random"
 	if c.AllocationInterval <= 0 {
 		return s, sdk.ConfigError(fmt.Errorf("must be greater than 0, not %s", c.AllocationInterval), "allocation_interval")
 	}
@@ -57,7 +52,7 @@ func (c Config) settings() (settings, error) {
 		}
 	}
 	var err error
-	if s.minAllocatable, err = parseMinimum(c.MinAllocatable); err != nil {
+	if s.MinAllocatable, err = parseMinimum(c.MinAllocatable); err != nil {
 		return s, sdk.ConfigError(err, "min_allocatable")
 	}
 	return s, c.checkUsage()
@@ -99,37 +94,4 @@ func parseMinimum(text string) ([]resource.Quantities, error) {
 		sets = append(sets, q)
 	}
 	return sets, nil
-}
-
-// fewSets is the largest number of sets that the function enough compares one by one.
-const fewSets = 4
-
-// enough reports whether the resources reach one of the sets. If there are no sets, anything is enough. With a few
-// sets, it doesn't allocate.
-func enough(sets []resource.Quantities, r resource.Resources) bool {
-	if len(sets) > fewSets { // count the ports only once, because there can be thousands of ranges
-		return slices.ContainsFunc(sets, r.Cardinalities().Contains)
-	}
-	return len(sets) == 0 || slices.ContainsFunc(sets, func(set resource.Quantities) bool { return covers(r, set) })
-}
-
-// countsRanges reports whether the function enough may have to count ranges for these sets.
-func countsRanges(sets []resource.Quantities) bool {
-	for _, set := range sets {
-		for name := range set.All() {
-			if name != "cpus" && name != "mem" && name != "disk" && name != "gpus" {
-				return true
-			}
-		}
-	}
-	return len(sets) > fewSets
-}
-
-func covers(r resource.Resources, q resource.Quantities) bool {
-	for name, amount := range q.All() {
-		if r.Amount(name) < amount {
-			return false
-		}
-	}
-	return true
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -53,8 +54,8 @@ func TestSlowConstraintsDelayOnlyTheirPrincipal(t *testing.T) {
 	if got := len(w.allocate()); got != agents {
 		t.Errorf("the victim got offers of %d agents in the first cycle, want %d", got, agents)
 	}
-	if spent := w.a.efforts["slow"].spent; spent > 2*maxEffort {
-		t.Errorf("%d steps were spent on the constraints of one principal, want at most %d", spent, 2*maxEffort)
+	if spent := w.a.cluster.Efforts["slow"].Spent; spent > 2*cluster.MaxEffort {
+		t.Errorf("%d steps were spent on the constraints of one principal, want at most %d", spent, 2*cluster.MaxEffort)
 	}
 }
 
@@ -72,18 +73,18 @@ func TestManyChoosyRolesDelayOnlyTheirPrincipal(t *testing.T) {
 	calls, got := 0, 0
 	for ; got < agents && calls < 1000; calls++ {
 		got += len(w.allocate())
-		if w.a.asked > maxAsked+roles+1 {
-			t.Fatalf("one call asked %d clients, want at most %d", w.a.asked, maxAsked)
+		if w.a.cluster.Asked > cluster.MaxAsked+roles+1 {
+			t.Fatalf("one call asked %d clients, want at most %d", w.a.cluster.Asked, cluster.MaxAsked)
 		}
 	}
 	if got != agents {
 		t.Errorf("the victim got offers of %d agents, want %d", got, agents)
 	}
-	if spent := w.a.efforts["choosy"].spent; spent > maxEffort+fitEffort {
-		t.Errorf("%d steps were spent on one principal, want at most %d", spent, maxEffort)
+	if spent := w.a.cluster.Efforts["choosy"].Spent; spent > cluster.MaxEffort+cluster.FitEffort {
+		t.Errorf("%d steps were spent on one principal, want at most %d", spent, cluster.MaxEffort)
 	}
 	w.update(allocator.FrameworkRemoved{ID: "choosy"})
-	if w.a.efforts["choosy"] != nil {
+	if w.a.cluster.Efforts["choosy"] != nil {
 		t.Error("the principal isn't forgotten")
 	}
 }
@@ -122,12 +123,12 @@ func TestConstraintsAreCheckedOnce(t *testing.T) {
 	}
 	w.update(allocator.Revived{Framework: "f"})
 	w.allocate()
-	if spent := w.a.efforts["p"].spent; spent > 100*fitEffort {
+	if spent := w.a.cluster.Efforts["p"].Spent; spent > 100*cluster.FitEffort {
 		t.Errorf("agents are checked again, with %d steps", spent)
 	}
 	// The last agent takes the place of one that leaves.
 	w.update(allocator.AgentRemoved{ID: "a00"})
-	changed := w.a.agents["a50"].Agent
+	changed := w.a.cluster.Agents["a50"].Agent
 	changed.Hostname = "new"
 	w.update(allocator.AgentChanged{Agent: changed})
 	w.now = w.now.Add(time.Second)
@@ -140,15 +141,15 @@ func TestConstraintsAreCheckedOnce(t *testing.T) {
 	}
 }
 
-// BenchmarkSlowConstraints shows what maxEffort means in time.
+// BenchmarkSlowConstraints shows what MaxEffort means in time.
 func BenchmarkSlowConstraints(b *testing.B) {
 	f := matching(b, "f", "p", slowExpressions(100)...)
-	c := newConstraints(f.Constraints["*"])
+	c := cluster.NewConstraints(f.Constraints["*"])
 	a := &allocator.Agent{Hostname: "a001.example.com"}
 	for b.Loop() {
 		c.Match(a)
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(c.steps*(len(a.Hostname)+1))*maxEffort/1e6, "ms/interval")
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(c.Steps*(len(a.Hostname)+1))*cluster.MaxEffort/1e6, "ms/interval")
 }
 
 // A long list of minimums takes long to compare with an agent, so it counts as more work.
@@ -159,7 +160,7 @@ func TestManyMinimumsCountAsMoreWork(t *testing.T) {
 	w.agent("x", "cpus:1;mem:1024")
 	w.update(allocator.FrameworkAdded{Framework: f})
 	w.allocate()
-	if spent := w.a.efforts["choosy"].spent; spent < 100*fitEffort {
+	if spent := w.a.cluster.Efforts["choosy"].Spent; spent < 100*cluster.FitEffort {
 		t.Errorf("400 minimums count as %d steps", spent)
 	}
 }

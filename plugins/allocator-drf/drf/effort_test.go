@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // inOrder counts the clients that a search may have to go through.
 func (w *world) inOrder() (n int) {
-	w.a.tree.root.each(func(*client) bool {
+	w.a.cluster.Tree.Root.Each(func(*cluster.Client) bool {
 		n++
 		return true
 	})
@@ -35,7 +36,7 @@ func TestWaitingPrincipalLeavesTheOrder(t *testing.T) {
 	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)}, allocator.FrameworkAdded{Framework: modest})
 	got := 0
 	finish := func() {
-		for got += len(w.tick()); w.a.cycle != nil; {
+		for got += len(w.tick()); w.a.offers.InCycle(); {
 			got += len(w.allocate())
 		}
 	}
@@ -58,7 +59,7 @@ func TestLonePrincipalDoesNotWait(t *testing.T) {
 	modest.Principal = "choosy"
 	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)}, allocator.FrameworkAdded{Framework: modest})
 	got := len(w.tick())
-	for w.a.cycle != nil {
+	for w.a.offers.InCycle() {
 		got += len(w.allocate())
 	}
 	if got < agents-1 { // the agent at which its effort ran out waits for the next cycle
@@ -72,11 +73,11 @@ func TestSkippingTakesEffort(t *testing.T) {
 	const roles = 1000
 	w := newWorld(t)
 	w.agent("x", "cpus:1;mem:1024")
-	w.a.agents["x"].wasted(w.now, "choosy", time.Minute)
+	w.a.cluster.Agents["x"].Wasted(w.now, "choosy", time.Minute)
 	w.update(allocator.FrameworkAdded{Framework: choosy(t, roles)})
 	w.framework("victim", "z")
 	w.one()
-	if spent, want := w.a.efforts["choosy"].spent, (roles-freeSkips)*skipEffort; spent != want {
+	if spent, want := w.a.cluster.Efforts["choosy"].Spent, (roles-cluster.FreeSkips)*cluster.SkipEffort; spent != want {
 		t.Errorf("skipping counts as %d steps, want %d", spent, want)
 	}
 }
@@ -90,7 +91,7 @@ func TestManyReservationsCountAsMoreWork(t *testing.T) {
 	w.agent("x", total)
 	w.update(allocator.FrameworkAdded{Framework: choosy(t, 1)})
 	w.allocate()
-	if spent := w.a.efforts["choosy"].spent; spent < 50*fitEffort {
+	if spent := w.a.cluster.Efforts["choosy"].Spent; spent < 50*cluster.FitEffort {
 		t.Errorf("an agent with 400 reservations counts as %d steps", spent)
 	}
 }
@@ -110,7 +111,7 @@ func BenchmarkManyMinimums(b *testing.B) {
 		sets := append(slices.Repeat([]resource.Quantities{more}, minimums), ports.Cardinalities())
 		b.Run(fmt.Sprint(minimums), func(b *testing.B) {
 			for b.Loop() {
-				if enough(sets[:minimums], ports) || !enough(sets, ports) {
+				if cluster.Enough(sets[:minimums], ports) || !cluster.Enough(sets, ports) {
 					b.Fatal("wrong answer")
 				}
 			}
@@ -149,15 +150,15 @@ func TestSlotsAreReusedClean(t *testing.T) {
 	w := newWorld(t)
 	w.agent("x", "cpus:1;mem:1024")
 	w.agent("y", "cpus:1;mem:1024")
-	x, y := w.a.agents["x"], w.a.agents["y"]
+	x, y := w.a.cluster.Agents["x"], w.a.cluster.Agents["y"]
 	w.framework("old", "a")
 	w.framework("new", "a")
-	old, other := w.a.client("old", "a"), w.a.client("new", "a")
-	w.a.slots.pass(x, old)
+	old, other := w.a.cluster.Client("old", "a"), w.a.cluster.Client("new", "a")
+	w.a.cluster.Slots.Pass(x, old)
 	w.update(allocator.FrameworkRemoved{ID: "old"})
-	w.a.slots.pass(y, other)
-	if len(w.a.slots.clients) != 1 || x.passed.has(other.slot) || !y.passed.has(other.slot) {
-		t.Errorf("got %d slots, and the bits %b and %b", len(w.a.slots.clients), x.passed, y.passed)
+	w.a.cluster.Slots.Pass(y, other)
+	if len(w.a.cluster.Slots.Clients) != 1 || x.Passed.Has(other.Slot) || !y.Passed.Has(other.Slot) {
+		t.Errorf("got %d slots, and the bits %b and %b", len(w.a.cluster.Slots.Clients), x.Passed, y.Passed)
 	}
 }
 
@@ -175,19 +176,19 @@ func spentOnPorts(t *testing.T, ranges int, limits, minimum string) int {
 	f.MinAllocatable["r000"][0] = quotaOf(t, minimum, "").Guarantees
 	w.update(allocator.FrameworkAdded{Framework: f})
 	w.allocate()
-	return w.a.efforts["choosy"].spent
+	return w.a.cluster.Efforts["choosy"].Spent
 }
 
 // A task that takes every other port leaves thousands of ranges.
 func TestRangesAndQuotasCountAsMoreWork(t *testing.T) {
 	t.Parallel()
-	if spent := spentOnPorts(t, 10_000, "cpus:10", "cpus:3"); spent != fitEffort {
+	if spent := spentOnPorts(t, 10_000, "cpus:10", "cpus:3"); spent != cluster.FitEffort {
 		t.Errorf("an agent whose ranges aren't read counts as %d steps", spent)
 	}
-	if spent := spentOnPorts(t, 10_000, "cpus:10", "ports:70000"); spent < 100*fitEffort {
+	if spent := spentOnPorts(t, 10_000, "cpus:10", "ports:70000"); spent < 100*cluster.FitEffort {
 		t.Errorf("an agent with 10,000 ranges counts as %d steps", spent)
 	}
-	if spent := spentOnPorts(t, 20, "cpus:1", "cpus:3"); spent <= fitEffort {
+	if spent := spentOnPorts(t, 20, "cpus:1", "cpus:3"); spent <= cluster.FitEffort {
 		t.Errorf("an offer that a quota reduces counts as %d steps", spent)
 	}
 }
@@ -196,7 +197,7 @@ func TestQuotasDontCopyRanges(t *testing.T) {
 	t.Parallel()
 	w, free := newWorld(t), parse(t, "cpus:2;mem:1024;ports:[1-1,3-3]")
 	w.quota("a", "", "cpus:1")
-	cut, _, err := w.a.quotas.fit(w.a.names, w.a.quotas.of("a"), free)
+	cut, _, err := w.a.cluster.Quotas.Reduce(w.a.cluster.Names, w.a.cluster.Quotas.Of("a"), free, false)
 	if err != nil || !cut.Equal(parse(t, "cpus:1;mem:1024;ports:[1-1,3-3]")) {
 		t.Fatalf("got %s and %v", cut, err)
 	}
@@ -221,7 +222,7 @@ func TestFrameworksShareTheWorkForTheirQuota(t *testing.T) {
 	if got := w.allocate(); len(got) != 1 || !got[0].Resources.Equal(parse(t, "cpus:2;mem:1024")) {
 		t.Errorf("the framework without a limit should get the whole agent, got %v", got)
 	}
-	if spent, want := w.a.efforts["choosy"].spent, frameworks*fitEffort+cutEffort; spent != want {
+	if spent, want := w.a.cluster.Efforts["choosy"].Spent, frameworks*cluster.FitEffort+cluster.CutEffort; spent != want {
 		t.Errorf("got %d steps, want %d", spent, want)
 	}
 }

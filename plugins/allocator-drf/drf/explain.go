@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/offer"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -16,19 +18,19 @@ const reasonMoreRoles allocator.ReasonCode = "more_roles"
 // Explain implements allocator.Allocator.
 func (a *Allocator) Explain(r allocator.ExplainRequest) (allocator.Explanation, error) {
 	out := allocator.Explanation{Framework: r.Framework}
-	f := a.frameworks[r.Framework]
+	f := a.cluster.Frameworks[r.Framework]
 	switch {
-	case f == nil || !f.known:
+	case f == nil || !f.Known:
 		out.Reasons = []allocator.Reason{{Code: allocator.ReasonUnknownFramework, Text: fmt.Sprintf("Framework %s hasn't subscribed.", r.Framework)}}
 		return out, nil
 	case !f.Active:
 		out.Reasons = append(out.Reasons, allocator.Reason{Code: allocator.ReasonInactive, Text: "The framework is disconnected."})
 	}
-	if len(a.list) == 0 {
+	if len(a.cluster.AgentList) == 0 {
 		out.Reasons = append(out.Reasons, allocator.Reason{Code: allocator.ReasonNoAgents, Text: "No agents are registered."})
 	}
-	a.resume(r.Now)
-	a.tree.freshen()
+	a.cluster.Resume(r.Now)
+	a.cluster.Tree.Freshen()
 	if a.paused(r.Now) {
 		out.Reasons = append(out.Reasons, allocator.Reason{Code: allocator.ReasonPaused, Until: a.recovery.until, Text: fmt.Sprintf(
 			"The master is new, and quotas need to know what's running: offers wait until %.0f%% of the agents are back. Still missing: %d.",
@@ -36,12 +38,12 @@ func (a *Allocator) Explain(r allocator.ExplainRequest) (allocator.Explanation, 
 		return out, nil
 	}
 	some := a.explainable(f)
-	for _, c := range f.clients[:some] {
-		if c.subscribed {
+	for _, c := range f.Clients[:some] {
+		if c.Subscribed {
 			out.Reasons = append(out.Reasons, a.explainRole(r.Now, c)...)
 		}
 	}
-	if more := len(f.clients) - some; more > 0 {
+	if more := len(f.Clients) - some; more > 0 {
 		out.Reasons = append(out.Reasons, allocator.Reason{
 			Code: reasonMoreRoles, Text: fmt.Sprintf("%d more roles of the framework aren't explained: that would delay everybody's offers.", more),
 		})
@@ -62,16 +64,16 @@ const maxWithExamples = 100
 const maxExplained = 100_000
 
 // explainable returns how many of a framework's roles there is time to explain, which is at least one.
-func (a *Allocator) explainable(f *framework) int {
+func (a *Allocator) explainable(f *cluster.Framework) int {
 	each := 1 // the work for one role
-	for _, ag := range a.list {
-		each += 1 + ag.availableBytes()/fitBytes
+	for _, ag := range a.cluster.AgentList {
+		each += 1 + ag.AvailableBytes()/cluster.FitBytes
 	}
-	a.tree.root.each(func(*client) bool {
+	a.cluster.Tree.Root.Each(func(*cluster.Client) bool {
 		each++
 		return true
 	})
-	return min(len(f.clients), max(1, maxExplained/each))
+	return min(len(f.Clients), max(1, maxExplained/each))
 }
 
 // priority sorts reasons that prevent all offers first, then those that concern some agents.
@@ -94,38 +96,38 @@ type tally struct {
 }
 
 // explainRole returns what keeps agents from being offered to the framework in one of its roles.
-func (a *Allocator) explainRole(now time.Time, c *client) []allocator.Reason {
+func (a *Allocator) explainRole(now time.Time, c *cluster.Client) []allocator.Reason {
 	var out []allocator.Reason
-	if c.suppressed {
+	if c.Suppressed {
 		out = append(out, allocator.Reason{
-			Code: allocator.ReasonSuppressed, Role: c.role,
-			Text: fmt.Sprintf("The framework has suppressed offers in role %s. It gets none until it revives the role.", c.role),
+			Code: allocator.ReasonSuppressed, Role: c.Role,
+			Text: fmt.Sprintf("The framework has suppressed offers in role %s. It gets none until it revives the role.", c.Role),
 		})
 	}
-	if c.request != nil {
-		code, text := a.whyWaiting(now, c.request)
-		out = append(out, allocator.Reason{Code: code, Role: c.role, Text: text})
+	if r := a.requests.Of(c); r != nil {
+		code, text := a.requests.WhyWaiting(now, r)
+		out = append(out, allocator.Reason{Code: code, Role: c.Role, Text: text})
 	}
 	tallies := make(map[allocator.ReasonCode]*tally)
-	for _, ag := range a.list {
-		v := a.fit(now, c, ag, &reduction{})
-		code := v.reason
+	for _, ag := range a.cluster.AgentList {
+		v := a.offers.Fit(now, c, ag, &offer.Reduction{})
+		code := v.Reason
 		if code == "" {
 			code = allocator.ReasonShare // it could be offered, but others come first or the next cycle hasn't started
 		}
-		if !ag.kept.IsEmpty() && (code == allocator.ReasonNothingFree || code == allocator.ReasonTooSmall) {
+		if !ag.Kept.IsEmpty() && (code == allocator.ReasonNothingFree || code == allocator.ReasonTooSmall) {
 			code = allocator.ReasonKept
 		}
 		t := tallies[code]
 		if t == nil {
-			t = &tally{until: v.until}
+			t = &tally{until: v.Until}
 			tallies[code] = t
 		}
 		if t.agents++; t.agents <= allocator.MaxExamples {
 			t.first = append(t.first, ag.ID)
 		}
-		if v.until.Before(t.until) {
-			t.until = v.until
+		if v.Until.Before(t.until) {
+			t.until = v.Until
 		}
 	}
 	for code, t := range tallies {
@@ -136,8 +138,8 @@ func (a *Allocator) explainRole(now time.Time, c *client) []allocator.Reason {
 	return a.explainShare(c, tallies, out)
 }
 
-func (a *Allocator) reason(code allocator.ReasonCode, c *client, t *tally) allocator.Reason {
-	r := allocator.Reason{Code: code, Role: c.role, Agents: t.agents, Examples: t.first, Until: t.until}
+func (a *Allocator) reason(code allocator.ReasonCode, c *cluster.Client, t *tally) allocator.Reason {
+	r := allocator.Reason{Code: code, Role: c.Role, Agents: t.agents, Examples: t.first, Until: t.until}
 	if t.agents == 1 {
 		r.Agent = t.first[0]
 	}
@@ -145,7 +147,7 @@ func (a *Allocator) reason(code allocator.ReasonCode, c *client, t *tally) alloc
 	return r
 }
 
-func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
+func (a *Allocator) words(code allocator.ReasonCode, c *cluster.Client) string {
 	switch code {
 	case allocator.ReasonAgentInactive:
 		return "Disconnected, draining, deactivated, or refusing new tasks."
@@ -161,17 +163,17 @@ func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
 	case allocator.ReasonKept:
 		return "What's free is kept for a request that doesn't fit yet."
 	case allocator.ReasonReserved:
-		return fmt.Sprintf("What's free, or nearly all of it, is reserved for roles other than %s and its ancestors.", c.role)
+		return fmt.Sprintf("What's free, or nearly all of it, is reserved for roles other than %s and its ancestors.", c.Role)
 	case allocator.ReasonTooSmall:
-		if c.countsRanges && c.limited() {
+		if c.CountsRanges && c.Limited() {
 			return fmt.Sprintf("Less is free than the minimum for an offer (%s). A role with a limit must leave up to %d ports to others.",
-				minimumText(a, c), maxSparePorts)
+				minimumText(a, c), cluster.MaxSparePorts)
 		}
 		return "Less is free than the minimum for an offer (" + minimumText(a, c) + ")."
 	case allocator.ReasonFiltered:
 		return "The framework has declined what's free. It gets new offers when its filters expire."
 	case allocator.ReasonQuotaLimit:
-		return fmt.Sprintf("A quota limit is reached: with offers, %.1000s.", strings.Join(c.node.quota.figures(a.names), ", "))
+		return fmt.Sprintf("A quota limit is reached: with offers, %.1000s.", strings.Join(c.Node.Quota.DescribeLimits(a.cluster.Names), ", "))
 	case allocator.ReasonQuotaHeadroom:
 		return "What's free is kept for the quota guarantees of other roles."
 	default:
@@ -179,30 +181,30 @@ func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
 	}
 }
 
-func minimumText(a *Allocator, c *client) string {
+func minimumText(a *Allocator, c *cluster.Client) string {
 	var sets []string
-	for _, q := range a.minimum(c) {
+	for _, q := range a.cluster.Minimum(c) {
 		sets = append(sets, q.String())
 	}
 	return strings.Join(sets, " or ")
 }
 
 // explainShare adds the client's place in the order, if others getting offers first is a reason.
-func (a *Allocator) explainShare(c *client, tallies map[allocator.ReasonCode]*tally, out []allocator.Reason) []allocator.Reason {
+func (a *Allocator) explainShare(c *cluster.Client, tallies map[allocator.ReasonCode]*tally, out []allocator.Reason) []allocator.Reason {
 	t := tallies[allocator.ReasonShare]
-	if !c.wants() || (t == nil && tallies[allocator.ReasonNothingFree] == nil) {
+	if !c.Wants() || (t == nil && tallies[allocator.ReasonNothingFree] == nil) {
 		return out
 	}
 	before := 0
-	a.tree.root.each(func(other *client) bool {
+	a.cluster.Tree.Root.Each(func(other *cluster.Client) bool {
 		if other == c {
 			return false
 		}
 		before++
 		return true
 	})
-	role := a.tree.roles[c.role]
-	r := allocator.Reason{Code: allocator.ReasonShare, Role: c.role}
+	role := a.cluster.Tree.Roles[c.Role]
+	r := allocator.Reason{Code: allocator.ReasonShare, Role: c.Role}
 	if t != nil {
 		r.Agents, r.Examples = t.agents, t.first
 		r.Text = "Can be offered in the next cycle. "
@@ -210,6 +212,6 @@ func (a *Allocator) explainShare(c *client, tallies map[allocator.ReasonCode]*ta
 		return out // nobody is ahead of it; it just has to wait until something is free
 	}
 	r.Text += fmt.Sprintf("Frameworks with a higher priority: %d. Share of role %s: %.4f (weight %g), of the framework: %.4f.",
-		before, c.role, role.share*role.weight, role.weight, c.node.share)
+		before, c.Role, role.Share*role.Weight, role.Weight, c.Node.Share)
 	return append(out, r)
 }

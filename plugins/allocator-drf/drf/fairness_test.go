@@ -198,7 +198,7 @@ func TestInactiveFrameworksCountButGetNoOffers(t *testing.T) {
 	if got := cpusBy(w.allocate(), byFramework); got["f2"] != 2 {
 		t.Errorf("got %v, want 2 cpus for f2", got)
 	}
-	if share := w.a.tree.roles["a"].share; share < 0.33 || share > 0.34 {
+	if share := w.a.cluster.Tree.Roles["a"].Share; share < 0.33 || share > 0.34 {
 		t.Errorf("inactive framework: got share %v, want 1/3", share)
 	}
 	gone.Active = true
@@ -220,17 +220,17 @@ func TestSharedVolumesCountOncePerAgent(t *testing.T) {
 	for range 3 {
 		w.update(allocator.Allocated{Framework: "f1", Agent: "x", Resources: one})
 	}
-	if got := w.a.tree.roles["a"].share; got != 1 {
+	if got := w.a.cluster.Tree.Roles["a"].Share; got != 1 {
 		t.Errorf("three uses: got share %v, want 1", got)
 	}
 	for range 2 {
 		w.update(allocator.Recovered{Framework: "f1", Agent: "x", Resources: one})
 	}
-	if got := w.a.tree.roles["a"].share; got != 1 {
+	if got := w.a.cluster.Tree.Roles["a"].Share; got != 1 {
 		t.Errorf("one use: got share %v, want 1", got)
 	}
 	w.update(allocator.Recovered{Framework: "f1", Agent: "x", Resources: one})
-	if got := w.a.tree.roles["a"].share; got != 0 {
+	if got := w.a.cluster.Tree.Roles["a"].Share; got != 0 {
 		t.Errorf("no use: got share %v, want 0", got)
 	}
 }
@@ -242,13 +242,13 @@ func TestSharesFollowTheTotal(t *testing.T) {
 	w.agent("x", "cpus:4;mem:64", func(a *allocator.Agent) { a.Active = false })
 	w.update(allocator.Allocated{Framework: "f", Agent: "x", Resources: parse(t, "cpus:2").Allocate("a")})
 	share := func() float64 {
-		w.a.tree.freshen()
-		return w.a.tree.roles["a"].share
+		w.a.cluster.Tree.Freshen()
+		return w.a.cluster.Tree.Roles["a"].Share
 	}
 	if got := share(); got != 0.5 {
 		t.Errorf("2 of 4 cpus: got share %v, want 0.5", got)
 	}
-	bigger := w.a.agents["x"].Agent
+	bigger := w.a.cluster.Agents["x"].Agent
 	bigger.Total = parse(t, "cpus:8;mem:64")
 	w.update(allocator.AgentChanged{Agent: bigger})
 	if got := share(); got != 0.25 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -69,19 +70,19 @@ func TestFiltersOfAPrincipalAreLimited(t *testing.T) {
 	f.Principal = "team"
 	w.update(allocator.FrameworkAdded{Framework: f})
 	w.agent("x", "cpus:1;mem:64")
-	team := w.a.efforts["team"]
-	team.expiries = maxFilters
+	team := w.a.cluster.Efforts["team"]
+	team.Expiries = cluster.MaxFilters
 	w.decline(w.one(), time.Hour)
 	again := w.tick()
-	if len(again) != 1 || team.expiries != maxFilters {
-		t.Fatalf("at the limit: got %v and %d expiries, want one allocation and %d", again, team.expiries, maxFilters)
+	if len(again) != 1 || team.Expiries != cluster.MaxFilters {
+		t.Fatalf("at the limit: got %v and %d expiries, want one allocation and %d", again, team.Expiries, cluster.MaxFilters)
 	}
-	team.expiries--
+	team.Expiries--
 	w.decline(again[0], time.Hour)
 	w.none("below the limit")
-	w.a.client("f", "a").generation++
-	if w.a.compact(); team.expiries != maxFilters-1 {
-		t.Errorf("a cleared filter still counts: got %d expiries, want %d", team.expiries, maxFilters-1)
+	w.a.cluster.Client("f", "a").Generation++
+	if w.a.cluster.Compact(); team.Expiries != cluster.MaxFilters-1 {
+		t.Errorf("a cleared filter still counts: got %d expiries, want %d", team.Expiries, cluster.MaxFilters-1)
 	}
 }
 
@@ -133,9 +134,9 @@ func TestWhatClearsFilters(t *testing.T) {
 		{"revive of the role", func(w *world) { w.update(allocator.Revived{Framework: "f", Roles: []string{"a"}}) }, true},
 		{"revive of another role", func(w *world) { w.update(allocator.Revived{Framework: "f", Roles: []string{"c"}}) }, false},
 		{"changed attributes", func(w *world) {
-			w.update(allocator.AgentChanged{Agent: w.a.agents["x"].Agent, ClearFilters: true})
+			w.update(allocator.AgentChanged{Agent: w.a.cluster.Agents["x"].Agent, ClearFilters: true})
 		}, true},
-		{"changed agent", func(w *world) { w.update(allocator.AgentChanged{Agent: w.a.agents["x"].Agent}) }, false},
+		{"changed agent", func(w *world) { w.update(allocator.AgentChanged{Agent: w.a.cluster.Agents["x"].Agent}) }, false},
 		{"unsuppressed", func(w *world) {
 			f := scheduler("f", "a", "b")
 			f.Suppressed = []string{"a", "b"}
@@ -147,7 +148,7 @@ func TestWhatClearsFilters(t *testing.T) {
 			w.update(allocator.FrameworkChanged{Framework: scheduler("f")}, allocator.FrameworkChanged{Framework: scheduler("f", "a")})
 		}, true},
 		{"agent removed and added", func(w *world) {
-			a := w.a.agents["x"].Agent
+			a := w.a.cluster.Agents["x"].Agent
 			w.update(allocator.AgentRemoved{ID: "x"}, allocator.AgentAdded{Agent: a})
 		}, true},
 		{"framework removed and added", func(w *world) {
@@ -213,7 +214,7 @@ func TestRefusedProposalsAreRepeatedAfterAnInterval(t *testing.T) {
 	if got := w.allocate(); len(got) > 0 {
 		t.Fatalf("immediately: got %v, want nothing", got)
 	}
-	if !w.a.agents["x"].available().Equal(w.a.agents["x"].Total) || w.a.tree.roles["a"].share != 0 {
+	if !w.a.cluster.Agents["x"].Available().Equal(w.a.cluster.Agents["x"].Total) || w.a.cluster.Tree.Roles["a"].Share != 0 {
 		t.Error("refused resources still count as allocated")
 	}
 	if got := w.tick(); len(got) != 1 {
@@ -226,14 +227,14 @@ func TestExpiriesAreCompacted(t *testing.T) {
 	w := newWorld(t)
 	w.framework("f", "a")
 	w.agent("x", "cpus:1;mem:64")
-	for range 10 * leastCompact {
+	for range 10 * cluster.LeastCompact {
 		w.decline(w.one(), 365*24*time.Hour)
 		w.update(allocator.Revived{Framework: "f"})
 	}
-	if n := len(w.a.expiries); n > 2*leastCompact {
-		t.Errorf("got %d expiries for one filter, want at most %d", n, 2*leastCompact)
+	if n := len(w.a.cluster.Expiries); n > 2*cluster.LeastCompact {
+		t.Errorf("got %d expiries for one filter, want at most %d", n, 2*cluster.LeastCompact)
 	}
-	if n := len(w.a.agents["x"].filters); n > 1 {
+	if n := len(w.a.cluster.Agents["x"].Filters); n > 1 {
 		t.Errorf("got %d filters, want at most 1", n)
 	}
 }
@@ -244,21 +245,21 @@ func TestNext(t *testing.T) {
 	w := newWorld(t)
 	expect := func(what string, want time.Time) {
 		t.Helper()
-		if got := w.a.next(w.now); !got.Equal(want) {
+		if got := w.a.offers.Next(w.now); !got.Equal(want) {
 			t.Errorf("%s: got next %s, want %s", what, got, want)
 		}
 	}
 	expect("nothing known", time.Time{})
 	w.framework("f", "a")
 	w.agent("x", "cpus:1;mem:64")
-	if !w.a.due(w.now) {
+	if !w.a.offers.Due(w.now) {
 		t.Error("a new agent doesn't start a cycle immediately")
 	}
 	p := w.one()
 	expect("all allocated", time.Time{})
 	w.now = w.now.Add(100 * time.Millisecond)
 	w.recover(p, parse(t, "cpus:0.5"), nil)
-	expect("some recovered", start.Add(promptInterval))
+	expect("some recovered", start.Add(cluster.PromptInterval))
 	p = w.tick()[0]
 	w.decline(p, 10*time.Second)
 	w.tick()
@@ -336,7 +337,7 @@ func TestPromptOffers(t *testing.T) {
 	p := w.one()
 	expect := func(after, want string) {
 		t.Helper()
-		w.now = w.now.Add(promptInterval)
+		w.now = w.now.Add(cluster.PromptInterval)
 		got := ""
 		for _, p = range w.allocate() {
 			got += p.Framework
@@ -351,11 +352,11 @@ func TestPromptOffers(t *testing.T) {
 	expect("a decline", "")
 	w.recover(p, parse(t, "cpus:1"), nil)
 	expect("a task's end", "f")
-	for i := range promptDeclines + 1 {
+	for i := range cluster.PromptDeclines + 1 {
 		w.framework(fmt.Sprint("idle", i), "b")
 	}
 	w.allocate()
-	for i := range promptDeclines {
+	for i := range cluster.PromptDeclines {
 		w.decline(p, 0)
 		expect("one of the first declines", fmt.Sprint("idle", i))
 	}

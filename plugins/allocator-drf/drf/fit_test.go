@@ -229,7 +229,7 @@ func TestResetForgetsEverything(t *testing.T) {
 	if err != nil || len(old) != 1 {
 		t.Fatalf("got %v, %v, want one allocation", old, err)
 	}
-	half, agent := parse(t, "cpus:1;mem:32"), w.a.agents["x"].Agent
+	half, agent := parse(t, "cpus:1;mem:32"), w.a.cluster.Agents["x"].Agent
 	w.a.Reset()
 	err = w.a.Update(allocator.UpdateRequest{Now: w.now, Updates: []allocator.Update{
 		allocator.FrameworkAdded{Framework: scheduler("f", "a")},
@@ -251,11 +251,11 @@ func TestResetForgetsEverything(t *testing.T) {
 		t.Errorf("got %v, want cpus:1", p)
 	}
 	// What an unknown framework uses counts towards its role's share.
-	if share := w.a.tree.roles["z"].share; share != 0.5 {
+	if share := w.a.cluster.Tree.Roles["z"].Share; share != 0.5 {
 		t.Errorf("role of the unknown framework: got share %v, want 0.5", share)
 	}
 	w.update(allocator.Recovered{Framework: "lost", Agent: "x", Resources: parse(t, "mem:32").Allocate("z")})
-	if w.a.tree.roles["z"] != nil || w.a.frameworks["lost"] != nil {
+	if w.a.cluster.Tree.Roles["z"] != nil || w.a.cluster.Frameworks["lost"] != nil {
 		t.Error("the unknown framework wasn't removed after its last use")
 	}
 }
@@ -273,13 +273,13 @@ func TestConverted(t *testing.T) {
 	}
 	w.update(allocator.Converted{Framework: "f", Agent: "x", From: from.Allocate("a"), To: to.Allocate("a")})
 	w.update(allocator.Recovered{Framework: "f", Agent: "x", Resources: sum(t, to, parse(t, "cpus:1;mem:64")).Allocate("a")})
-	w.used["x"], w.total["x"] = resource.Resources{}, w.a.agents["x"].Total
+	w.used["x"], w.total["x"] = resource.Resources{}, w.a.cluster.Agents["x"].Total
 	if got := w.total["x"].String(); got != "cpus:1; cpus(reservations: [(DYNAMIC,a)]):1; mem:64" {
 		t.Errorf("got total %s", got)
 	}
 	// An operator removes the reservation.
 	w.update(allocator.Converted{Agent: "x", From: to, To: from})
-	w.total["x"] = w.a.agents["x"].Total
+	w.total["x"] = w.a.cluster.Agents["x"].Total
 	w.now = w.now.Add(time.Second)
 	if again := w.one(); !again.Resources.Equal(p.Resources) {
 		t.Errorf("got %v, want %s", again, p.Resources)
@@ -314,7 +314,7 @@ func TestAgentThatShrinksBelowItsUse(t *testing.T) {
 	w.framework("f", "a")
 	w.agent("x", "cpus:2;mem:64")
 	p := w.one()
-	smaller := w.a.agents["x"].Agent
+	smaller := w.a.cluster.Agents["x"].Agent
 	smaller.Total = parse(t, "cpus:1;mem:64")
 	w.total["x"] = smaller.Total
 	w.update(allocator.AgentChanged{Agent: smaller})

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -26,7 +27,7 @@ func TestReturnedRoomIsOfferedAgain(t *testing.T) {
 	if len(p.held) < 2 || p.heldTasks("big", 6) != 1 {
 		t.Fatalf("got the offers %v, want 6 cpus in several", p.held)
 	}
-	for range maxRepeats {
+	for range request.MaxRepeats {
 		p.declineHeld()
 		if p.step(); len(p.held) != 1 || p.heldTasks("big", 6) != 1 {
 			t.Fatalf("got the offers %v, want 6 cpus in one", p.held)

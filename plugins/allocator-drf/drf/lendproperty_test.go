@@ -178,10 +178,10 @@ func (r *lendRun) checkEmpty() {
 		r.end(t)
 	}
 	r.run(2)
-	q, a, gpus := r.a.quotas, r.accountOf(""), r.a.names.of("gpus")
-	got := []int64{q.headroom.get(gpus), q.required.get(gpus), q.pool.lendable.get(gpus), q.pool.recalled.get(gpus), q.pool.reclaimable.get(gpus)}
-	if want := []int64{24_000, a.missing, a.missing - a.firm, 0, 0}; !slices.Equal(got, want) || r.a.lending.tasks != 0 || len(r.notices) > 0 {
-		r.Fatalf("got the sums %v, %d loans and the notices %v, want %v and nothing else", got, r.a.lending.tasks, r.notices, want)
+	q, a, gpus := r.a.cluster.Quotas, r.accountOf(""), r.a.cluster.Names.Of("gpus")
+	got := []int64{q.Headroom.Get(gpus), q.Required.Get(gpus), q.Pool.Lendable.Get(gpus), q.Pool.Awaited.Get(gpus), q.Pool.Reclaimable.Get(gpus)}
+	if want := []int64{24_000, a.missing, a.missing - a.firm, 0, 0}; !slices.Equal(got, want) || r.a.cluster.BorrowingTasks != 0 || len(r.notices) > 0 {
+		r.Fatalf("got the sums %v, %d loans and the notices %v, want %v and nothing else", got, r.a.cluster.BorrowingTasks, r.notices, want)
 	}
 }
 

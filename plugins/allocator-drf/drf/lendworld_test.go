@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,6 +26,12 @@ type lendWorld struct {
 	launched int
 	// offered is called for each offer, after it has been added to offers.
 	offered func(allocator.Allocation)
+}
+
+type noticeKey struct{ framework, agent string }
+
+func compareNoticeKeys(a, b noticeKey) int {
+	return cmp.Or(cmp.Compare(a.framework, b.framework), cmp.Compare(a.agent, b.agent))
 }
 
 // lendTeam is a framework in one role. It launches what it wants, and declines the rest.

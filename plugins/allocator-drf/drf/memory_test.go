@@ -112,14 +112,14 @@ func TestAgentsKeepNothing(t *testing.T) { //nolint:paralleltest // it measures 
 	tiny := parse(t, "mem:1")
 	for name, round := range map[string]func(w *world, agent string){
 		"declined volumes that were destroyed": func(w *world, agent string) {
-			before := w.a.agents[agent].Agent
+			before := w.a.cluster.Agents[agent].Agent
 			with := before
 			with.Total = sum(t, with.Total, sharedVolumes(t, 500))
 			w.update(allocator.AgentChanged{Agent: with})
 			w.refuses("f", agent, with.Total, time.Second)
 			w.update(allocator.AgentChanged{Agent: before})
 			w.now = w.now.Add(time.Second)
-			w.a.expire(w.now)
+			w.a.cluster.Expire(w.now)
 		},
 		"tasks in many roles": func(w *world, agent string) {
 			for _, role := range many.Roles {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/preemption"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -70,7 +71,7 @@ func TestSweep(t *testing.T) {
 	for range 5 {
 		got = append(got, len(w.rescissions()))
 	}
-	w.now = w.now.Add(sweepPause)
+	w.now = w.now.Add(preemption.SweepPause)
 	if got, want := fmt.Sprint(append(got, len(w.rescissions()))), "[0 2 16 2 0 0 2]"; got != want {
 		t.Errorf("got %s rescissions, want %s", got, want)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"pgregory.net/rapid"
@@ -163,10 +164,10 @@ func TestOrderMatchesModel(t *testing.T) {
 
 func check(t *rapid.T, a *Allocator, l *ledger) {
 	t.Helper()
-	a.tree.freshen()
+	a.cluster.Tree.Freshen()
 	var got []string
-	a.tree.root.each(func(c *client) bool {
-		got = append(got, c.role+" "+c.framework.ID)
+	a.cluster.Tree.Root.Each(func(c *cluster.Client) bool {
+		got = append(got, c.Role+" "+c.Framework.ID)
 		return true
 	})
 	if want := l.order(); !slices.Equal(got, want) {
@@ -241,12 +242,12 @@ func TestAccounting(t *testing.T) {
 		for _, p := range offers {
 			w.recover(p, p.Resources, nil)
 		}
-		if len(w.a.frameworks) > 0 || len(w.a.tree.roles) > 0 || len(w.a.tree.root.kids) > 0 || len(w.a.proposed) > 0 {
-			rt.Fatalf("got %d frameworks, %d roles and %d proposals after removing everything", len(w.a.frameworks), len(w.a.tree.roles), len(w.a.proposed))
+		if len(w.a.cluster.Frameworks) > 0 || len(w.a.cluster.Tree.Roles) > 0 || len(w.a.cluster.Tree.Root.Kids) > 0 || len(w.a.cluster.Proposed) > 0 {
+			rt.Fatalf("got %d frameworks, %d roles and %d proposals after removing everything", len(w.a.cluster.Frameworks), len(w.a.cluster.Tree.Roles), len(w.a.cluster.Proposed))
 		}
-		for _, ag := range w.a.list {
-			if len(ag.uses) > 0 || !ag.used.IsEmpty() || !ag.available().Equal(ag.Total) {
-				rt.Fatalf("agent %s after recovering everything: %s is in use, %s is free", ag.ID, ag.used, ag.available())
+		for _, ag := range w.a.cluster.AgentList {
+			if len(ag.Uses) > 0 || !ag.Used.IsEmpty() || !ag.Available().Equal(ag.Total) {
+				rt.Fatalf("agent %s after recovering everything: %s is in use, %s is free", ag.ID, ag.Used, ag.Available())
 			}
 		}
 	})

@@ -81,8 +81,8 @@ func TestRefusedProposalForARemovedAgent(t *testing.T) {
 	p = w.pending()
 	w.update(allocator.AgentRemoved{ID: "x"})
 	w.answer(allocator.Answer{ID: p.ID, Refused: "the agent is not registered"})
-	if len(w.a.orphans) != 0 || len(w.a.proposed) != 0 {
-		t.Fatalf("got %d orphans and %d proposals, want none", len(w.a.orphans), len(w.a.proposed))
+	if len(w.a.cluster.Orphans) != 0 || len(w.a.cluster.Proposed) != 0 {
+		t.Fatalf("got %d orphans and %d proposals, want none", len(w.a.cluster.Orphans), len(w.a.cluster.Proposed))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -27,7 +28,7 @@ func TestOffersLeaveSparePorts(t *testing.T) {
 		w.quota(tt.role, tt.guarantee, tt.limit)
 		w.frameworkOf(tt.principal, "f", "a/b")
 		w.agent("x", "cpus:4;mem:4000;ports:"+tt.ports)
-		if got := countPorts(w.one().Resources); got != tt.want {
+		if got := cluster.CountPorts(w.one().Resources); got != tt.want {
 			t.Errorf("%s: the offer has %d ports, want %d", name, got, tt.want)
 		}
 	}
@@ -42,14 +43,14 @@ func TestSparePortsGoToOthers(t *testing.T) {
 	w.agent("x", "cpus:4;mem:4000;ports:[1-1000]")
 	w.recover(w.one(), parse(t, "cpus:0.9;mem:90"), nil)
 	w.frameworkOf("tenant", "second", "a")
-	if p := w.one(); countPorts(p.Resources) != 0 {
+	if p := w.one(); cluster.CountPorts(p.Resources) != 0 {
 		t.Errorf("the same principal got %s, want no more ports", p.Resources)
 	} else {
 		w.recover(p, p.Resources, nil)
 	}
 	w.frameworkOf("other", "second", "a")
 	w.now = w.now.Add(time.Second)
-	if p := w.one(); countPorts(p.Resources) != maxSparePorts {
+	if p := w.one(); cluster.CountPorts(p.Resources) != cluster.MaxSparePorts {
 		t.Errorf("another principal got %s, want the spare ports", p.Resources)
 	}
 }
@@ -63,7 +64,7 @@ func TestTasksOfARemovedFrameworkKeepTheirPorts(t *testing.T) {
 	w.recover(w.one(), parse(t, "cpus:0.9;mem:90;ports:[1-200]"), nil)
 	w.update(allocator.FrameworkRemoved{ID: "first"})
 	w.frameworkOf("tenant", "second", "a")
-	if p := w.one(); countPorts(p.Resources) != 200 {
+	if p := w.one(); cluster.CountPorts(p.Resources) != 200 {
 		t.Errorf("got %s, want it without the spare ports", p.Resources)
 	}
 }
@@ -104,8 +105,8 @@ func TestSparePortsCostNoQuestions(t *testing.T) {
 	w.update(allocator.Allocated{Framework: "f", Agent: "x", Resources: parse(t, "cpus:1;mem:100").Allocate("a")})
 	for round, want := range []int{1, 1, 0} {
 		offers := w.tick()
-		if w.a.asked != want || len(offers) != want {
-			t.Fatalf("round %d: %d offers after %d questions, want %d of each", round, len(offers), w.a.asked, want)
+		if w.a.cluster.Asked != want || len(offers) != want {
+			t.Fatalf("round %d: %d offers after %d questions, want %d of each", round, len(offers), w.a.cluster.Asked, want)
 		}
 		for _, p := range offers {
 			w.decline(p, time.Hour)
@@ -123,7 +124,7 @@ func TestFewFreedPortsEndAFilter(t *testing.T) {
 	w.recover(first, parse(t, "cpus:1;mem:100"), nil)
 	w.decline(w.tick()[0], time.Hour) // it has no ports
 	w.recover(first, parse(t, "ports:[1-10]"), nil)
-	if offers := w.tick(); len(offers) != 1 || countPorts(offers[0].Resources) != 10 {
+	if offers := w.tick(); len(offers) != 1 || cluster.CountPorts(offers[0].Resources) != 10 {
 		t.Errorf("got %v, want an offer with 10 ports", offers)
 	}
 }

@@ -25,12 +25,12 @@ func (a *Allocator) paused(now time.Time) bool {
 	}
 	wait := a.config.RecoveryTimeout
 	// With three or four agents, the default fraction needs all of them, but one may have died with the old leader.
-	if a.config.AgentRecoveryFactor == nil && r.expected == 1 && len(a.list) >= 2 {
+	if a.config.AgentRecoveryFactor == nil && r.expected == 1 && len(a.cluster.AgentList) >= 2 {
 		wait = min(wait, reconnectTime)
 	}
 	r.until = r.began.Add(wait)
-	r.over = r.over || a.quotas.isEmpty() || !now.Before(r.until) ||
-		float64(len(a.list)) >= a.config.recoveryFactor()*float64(len(a.list)+r.expected)
+	r.over = r.over || a.cluster.Quotas.IsEmpty() || !now.Before(r.until) ||
+		float64(len(a.cluster.AgentList)) >= a.config.recoveryFactor()*float64(len(a.cluster.AgentList)+r.expected)
 	return !r.over
 }
 

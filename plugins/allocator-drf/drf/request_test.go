@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -178,9 +180,9 @@ func TestRequestAtItsShareBacksOff(t *testing.T) {
 	p := newBusyPool(t, 1, 8)
 	p.ask("big", "b", 1, "cpus:6")
 	p.churn(10, 6)
-	p.wantWaiter("b", reasonKeeping, 4)
+	p.wantWaiter("b", request.ReasonKeeping, 4)
 	p.wait(60)
-	p.wantWaiter("b", reasonBackingOff, 0)
+	p.wantWaiter("b", request.ReasonBackingOff, 0)
 	if len(p.tasks) != 8 {
 		t.Errorf("got %d small tasks, want 8", len(p.tasks))
 	}
@@ -204,7 +206,7 @@ func TestUnusedRoomMakesTheTenantBackOff(t *testing.T) {
 			p.framework("again", "b/sub")
 			p.ask("again", "b/sub", 1, "cpus:3")
 			p.churn(2, 3)
-			p.wantWaiter("b/sub", reasonBackingOff, 0)
+			p.wantWaiter("b/sub", request.ReasonBackingOff, 0)
 			if p.wait(30); !p.churn(3, 3) {
 				t.Errorf("got %+v after the pause, want an offer", p.share("b/sub"))
 			}
@@ -222,7 +224,7 @@ func TestUsedRoomCausesNoBackOff(t *testing.T) {
 	p.recover(o, o.Resources.Minus(p.launch(o, "cpus:2").Resources), nil)
 	p.wait(12)
 	p.churn(1, 2)
-	p.wantWaiter("b", reasonKeeping, 1)
+	p.wantWaiter("b", request.ReasonKeeping, 1)
 }
 
 func TestRequestsThatKeepNothing(t *testing.T) {
@@ -233,10 +235,10 @@ func TestRequestsThatKeepNothing(t *testing.T) {
 		setup         func(*busyPool)
 		want          allocator.ReasonCode
 	}{
-		{name: "larger than any agent", amounts: "cpus:5", count: 1, want: reasonNeverFits},
-		{name: "too many pieces", amounts: "cpus:3", count: 3, want: reasonNeverFits},
-		{name: "overflow", amounts: "cpus:3", count: 1 << 62, want: reasonNeverFits},
-		{name: "unknown resource", amounts: "cpus:1;tpus:1", count: 1, want: reasonNeverFits},
+		{name: "larger than any agent", amounts: "cpus:5", count: 1, want: request.ReasonNeverFits},
+		{name: "too many pieces", amounts: "cpus:3", count: 3, want: request.ReasonNeverFits},
+		{name: "overflow", amounts: "cpus:3", count: 1 << 62, want: request.ReasonNeverFits},
+		{name: "unknown resource", amounts: "cpus:1;tpus:1", count: 1, want: request.ReasonNeverFits},
 		{name: "over the limit", amounts: "cpus:3", count: 1, want: allocator.ReasonQuotaLimit, setup: func(p *busyPool) {
 			p.update(allocator.QuotaChanged{Quotas: map[string]allocator.Quota{"b": cpuQuota(p, 0, 2)}})
 		}},
@@ -317,7 +319,7 @@ func TestRequestLeavesAnAgentWhereNoTaskEnds(t *testing.T) {
 	stuck, other := "n0", "n1"
 	p.end(on(stuck))
 	p.end(on(stuck))
-	p.wantWaiter("b", reasonKeeping, 2)
+	p.wantWaiter("b", request.ReasonKeeping, 2)
 	for i := 0; p.heldTasks("big", 3) == 0; i++ {
 		if p.wait(5); i == 20 {
 			t.Fatalf("got %+v, want an offer of agent %s", p.share("b"), other)
@@ -354,17 +356,17 @@ func TestKeptRoomAddsUp(t *testing.T) {
 		for range 150 {
 			p.disturb(random)
 			p.step()
-			if r := p.a.frameworks["big"].find("b"); r.node.kept.get(cpus) > r.node.parent.fair.get(cpus) {
+			if r := p.a.cluster.Frameworks["big"].Find("b"); r.Node.Kept.Get(vector.CPUs) > r.Node.Parent.Fair.Get(vector.CPUs) {
 				t.Fatalf("seed %d: got %+v, want no more kept than the fair share", seed, p.share("b"))
 			}
 		}
 		p.update(allocator.Waiting{Framework: "big"}, allocator.Waiting{Framework: "small"})
-		headroom := slices.Clone(p.a.quotas.headroom)
-		p.update(allocator.QuotaChanged{Quotas: maps.Clone(p.a.quotas.source)})
-		if root := p.a.tree.root; !root.kept.isZero() ||
-			root.occupied.get(cpus) != int64(1000*len(p.tasks)) || headroom.get(cpus) != p.a.quotas.headroom.get(cpus) {
+		headroom := slices.Clone(p.a.cluster.Quotas.Headroom)
+		p.update(allocator.QuotaChanged{Quotas: maps.Clone(p.a.cluster.Quotas.Source)})
+		if root := p.a.cluster.Tree.Root; !root.Kept.IsZero() ||
+			root.Occupied.Get(vector.CPUs) != int64(1000*len(p.tasks)) || headroom.Get(vector.CPUs) != p.a.cluster.Quotas.Headroom.Get(vector.CPUs) {
 			t.Fatalf("seed %d: got %v kept, %v occupied by %d tasks, and a headroom of %v instead of %v",
-				seed, root.kept, root.occupied, len(p.tasks), headroom, p.a.quotas.headroom)
+				seed, root.Kept, root.Occupied, len(p.tasks), headroom, p.a.cluster.Quotas.Headroom)
 		}
 	}
 }
@@ -429,13 +431,13 @@ func TestTooLargeRequestDoesNotStopOneThatFits(t *testing.T) {
 		giveUp(p)
 		p.ask("big", "b", 1, "cpus:7")
 		p.churn(2, 7)
-		p.wantWaiter("b", reasonBackingOff, 0)
+		p.wantWaiter("b", request.ReasonBackingOff, 0)
 		if p.ask("big", "b", 1, "cpus:4"); !p.churn(4, 4) {
 			t.Fatalf("%s: got %+v, want an offer", name, p.share("b"))
 		}
 		p.wait(12) // it doesn't use that either
 		p.churn(2, 4)
-		p.wantWaiter("b", reasonBackingOff, 0)
+		p.wantWaiter("b", request.ReasonBackingOff, 0)
 	}
 }
 
@@ -451,5 +453,5 @@ func TestGrowingDoesNotAvoidTheBackOff(t *testing.T) {
 	p.wait(12)
 	p.ask("big", "b", 1, "cpus:4")
 	p.churn(2, 4)
-	p.wantWaiter("b", reasonBackingOff, 0)
+	p.wantWaiter("b", request.ReasonBackingOff, 0)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -60,7 +61,7 @@ func TestUsingATrifleOfTheRoomIsNotEnough(t *testing.T) {
 func TestOnePrincipalHasLimitedRequests(t *testing.T) {
 	t.Parallel()
 	p := newBusyPool(t, 1, 8)
-	for i := range maxRequestsEach + 2 {
+	for i := range request.MaxRequestsEach + 2 {
 		f := scheduler(fmt.Sprint("f", i), "c")
 		f.Principal, f.Suppressed = "flood", f.Roles
 		p.update(allocator.FrameworkAdded{Framework: f})
@@ -68,18 +69,18 @@ func TestOnePrincipalHasLimitedRequests(t *testing.T) {
 	}
 	p.ask("big", "b", 1, "cpus:3")
 	p.step()
-	p.wantWaiter("b", reasonKeeping, 0)
-	if n := len(p.share("c").Waiters); n != maxRequestsEach {
-		t.Fatalf("the allocator considers %d of the principal's requests, want %d", n, maxRequestsEach)
+	p.wantWaiter("b", request.ReasonKeeping, 0)
+	if n := len(p.share("c").Waiters); n != request.MaxRequestsEach {
+		t.Fatalf("the allocator considers %d of the principal's requests, want %d", n, request.MaxRequestsEach)
 	}
-	next, last := p.a.frameworks[fmt.Sprint("f", maxRequestsEach)], p.a.frameworks[fmt.Sprint("f", maxRequestsEach+1)]
-	if code, _ := p.a.whyWaiting(p.now, last.find("c").request); code != reasonTooMany {
-		t.Errorf("the last request waits because of %s, want %s", code, reasonTooMany)
+	next, last := p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach)], p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach+1)]
+	if code, _ := p.a.requests.WhyWaiting(p.now, p.a.requests.Of(last.Find("c"))); code != request.ReasonTooMany {
+		t.Errorf("the last request waits because of %s, want %s", code, request.ReasonTooMany)
 	}
 	p.update(allocator.FrameworkRemoved{ID: next.ID}, allocator.Waiting{Framework: "f0"})
 	p.now = p.now.Add(time.Second)
 	p.allocate()
-	if code, _ := p.a.whyWaiting(p.now, last.find("c").request); code != allocator.ReasonSuppressed || len(p.share("c").Waiters) != maxRequestsEach {
+	if code, _ := p.a.requests.WhyWaiting(p.now, p.a.requests.Of(last.Find("c"))); code != allocator.ReasonSuppressed || len(p.share("c").Waiters) != request.MaxRequestsEach {
 		t.Errorf("after another request was withdrawn, the last one waits because of %s, want it to be considered", code)
 	}
 }

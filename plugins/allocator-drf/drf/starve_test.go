@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"pgregory.net/rapid"
 )
 
 const (
@@ -79,7 +79,7 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 	}
 	w.update(allocator.QuotaChanged{Quotas: quotas})
 	r := &rivalry{world: w, tactics: map[string]tactic{}, launched: start, bystander: bystander{
-		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second), Ports: rapid.Uint64Range(0, maxSparePorts).Draw(rt, "ports"),
+		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second), Ports: rapid.Uint64Range(0, cluster.MaxSparePorts).Draw(rt, "ports"),
 	}}
 	for i := range rapid.IntRange(1, 3).Draw(rt, "frameworks") {
 		f := scheduler(fmt.Sprint("hostile", i), "b")
@@ -93,10 +93,10 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 		w.update(allocator.FrameworkAdded{Framework: f})
 	}
 	w.agent("shared", "cpus:4;mem:4000;ports:[31001-32000]")
-	running := sum(w, parse(w, "cpus:0.01"), highestPorts(portsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "bystander's running ports")))
+	running := sum(w, parse(w, "cpus:0.01"), cluster.HighestPorts(cluster.PortsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "bystander's running ports")))
 	w.used["shared"] = running
 	w.update(allocator.Allocated{Framework: "bystander", Agent: "shared", Resources: running.Allocate("a")})
-	r.mostPorts = (1000 - countPorts(running)) * 3 / 4
+	r.mostPorts = (1000 - cluster.CountPorts(running)) * 3 / 4
 	return r
 }
 
@@ -142,15 +142,15 @@ func (r *rivalry) answer(o lease) bool {
 	case x.Ports == 0:
 		r.returnRest(o, o.Resources, 0)
 	default:
-		r.launch(o, "cpus:0.01;mem:1", min(x.Ports, r.mostPorts-hostilePorts(r.tasks), countPorts(o.Resources)), 0)
+		r.launch(o, "cpus:0.01;mem:1", min(x.Ports, r.mostPorts-hostilePorts(r.tasks), cluster.CountPorts(o.Resources)), 0)
 	}
 	return true
 }
 
 // launch starts a task if it fits, and reports whether it did. It declines the rest of the offer.
 func (r *rivalry) launch(o lease, scalars string, ports uint64, refuse time.Duration) bool {
-	task := sum(r, parse(r, scalars), highestPorts(portsIn(o.Resources), ports))
-	if !o.Resources.Contains(task) || countPorts(task) < ports {
+	task := sum(r, parse(r, scalars), cluster.HighestPorts(cluster.PortsIn(o.Resources), ports))
+	if !o.Resources.Contains(task) || cluster.CountPorts(task) < ports {
 		r.returnRest(o, o.Resources, refuse)
 		return false
 	}
@@ -170,7 +170,7 @@ func (r *rivalry) returnRest(o lease, rest resource.Resources, refuse time.Durat
 func hostilePorts(leases []lease) (n uint64) {
 	for _, l := range leases {
 		if l.Framework != "bystander" {
-			n += countPorts(l.Resources)
+			n += cluster.CountPorts(l.Resources)
 		}
 	}
 	return n

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/preemption"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
@@ -47,7 +48,7 @@ func TestTakesBackTheYoungest(t *testing.T) {
 		t.Errorf("got the notices %+v, want the three youngest tasks", w.notices)
 	}
 	s := w.share("owner")
-	if s.Lendable["gpus"] != 8 || s.Lent["gpus"] != 8 || w.share("borrower").Borrowed["gpus"] != 8 || s.Waiters[0].Code != reasonTakingBack ||
+	if s.Lendable["gpus"] != 8 || s.Lent["gpus"] != 8 || w.share("borrower").Borrowed["gpus"] != 8 || s.Waiters[0].Code != preemption.ReasonTakingBack ||
 		s.Waiters[0].Until.Sub(owner.since).Truncate(time.Second) != 10*time.Second {
 		t.Errorf("got the shares %+v and %+v", s, w.share("borrower"))
 	}

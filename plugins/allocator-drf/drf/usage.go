@@ -54,11 +54,6 @@ func (a *Allocator) record(use func(*usage.Recorder)) {
 	}
 }
 
-// recordUpdates passes the cluster's updates on to the recorder.
-func (a *Allocator) recordUpdates(r allocator.UpdateRequest) {
-	a.record(func(recorder *usage.Recorder) { recorder.Update(r.Now, r.Updates) })
-}
-
 // Usage implements allocator.Accountant.
 func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err error) {
 	err = fmt.Errorf(`%w; set record_usage = true in the config block of its plugin, on all masters`, allocator.ErrNoUsage)
@@ -117,4 +112,54 @@ func (a *Allocator) writeUsage(ctx context.Context) error {
 	defer cancel()
 	_, err = a.accounting.writer.Write(ctx, changes...)
 	return err
+}
+
+// pastInterval is how often past use is computed again.
+const pastInterval = time.Minute
+
+// followUsage is called before each allocation. By then, the whole snapshot has arrived.
+func (a *Allocator) followUsage(now time.Time) {
+	var byRole map[string]map[string]float64
+	a.record(func(r *usage.Recorder) {
+		r.SnapshotComplete()
+		if a.config.UsageHalfLife > 0 && now.Sub(a.cluster.Tree.Past.At).Abs() >= pastInterval {
+			byRole = r.PastUse(now, a.config.UsageHalfLife)
+		}
+	})
+	if byRole != nil {
+		a.cluster.Tree.SetPast(now, a.cluster.Names, byRole)
+	}
+}
+
+var _ document.Reader = (*Allocator)(nil)
+
+// documents are the plugin's shared documents. They arrive while the allocator's other methods may be running, and a Reset keeps them.
+type documents struct {
+	mu     sync.Mutex
+	byName map[string]document.Document
+}
+
+// UpdateDocuments implements document.Reader. It may be called at any time.
+func (a *Allocator) UpdateDocuments(_ context.Context, u document.Update) error {
+	a.record(func(r *usage.Recorder) { r.UpdateDocuments(u) })
+	d := &a.documents
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if u.Complete || d.byName == nil {
+		d.byName = map[string]document.Document{}
+	}
+	for _, key := range u.Removed {
+		delete(d.byName, key.Name)
+	}
+	for _, one := range u.Put {
+		d.byName[one.Name] = one
+	}
+	return nil
+}
+
+// get returns the latest version of a document. Its Version is 0 if it doesn't exist.
+func (d *documents) get(name string) document.Document {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.byName[name]
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -125,7 +126,7 @@ func TestRefusedProposalsUseUpTurns(t *testing.T) {
 		w.frameworkOf("tenant", fmt.Sprint(n), "c")
 	}
 	w.agent("y", "cpus:1;mem:100")
-	for range maxRound / turnCost {
+	for range cluster.MaxRound / cluster.TurnCost {
 		w.refuseAll()
 	}
 	if all := w.tick(); len(all) != 1 || all[0].Framework != "busy" {
@@ -135,13 +136,13 @@ func TestRefusedProposalsUseUpTurns(t *testing.T) {
 
 func TestQuickDeclinesDontEndAPenalty(t *testing.T) {
 	t.Parallel()
-	ag, now := &agent{}, time.Unix(1e9, 0)
-	ag.wasted(now, "tenant", 5*time.Minute)
-	ag.wasted(now.Add(time.Second), "tenant", time.Millisecond)
-	ag.wasted(now.Add(2*time.Second), "tenant", time.Millisecond)
-	ag.forgive(now.Add(3 * time.Second))
+	ag, now := &cluster.Agent{}, time.Unix(1e9, 0)
+	ag.Wasted(now, "tenant", 5*time.Minute)
+	ag.Wasted(now.Add(time.Second), "tenant", time.Millisecond)
+	ag.Wasted(now.Add(2*time.Second), "tenant", time.Millisecond)
+	ag.Forgive(now.Add(3 * time.Second))
 	for after, want := range map[time.Duration]int{4 * time.Minute: 1, 6 * time.Minute: 0} {
-		if got := ag.wasters(now.Add(after)); len(got) != want {
+		if got := ag.Wasters(now.Add(after)); len(got) != want {
 			t.Errorf("after %v, %v come last, want %d", after, got, want)
 		}
 	}

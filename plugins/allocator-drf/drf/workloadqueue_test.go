@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/preemption"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -156,8 +157,8 @@ func (q *trainingQueue) wanted() (jobs []*trainingJob) {
 
 // request says what the team waits for. It halves a request for which nothing has been taken back in 4 seconds.
 func (q *trainingQueue) request() {
-	takingBack := func(o *owner) bool { return o.client.role == q.team.ID && !o.until.IsZero() }
-	if slices.ContainsFunc(q.w.a.lending.owners, takingBack) {
+	takingBack := func(o *preemption.Owner) bool { return o.Client.Role == q.team.ID && !o.Until.IsZero() }
+	if slices.ContainsFunc(q.w.a.preemptor.Owners, takingBack) {
 		q.since = q.w.now
 	} else if len(q.requested) > 1 && q.w.now.Sub(q.since) >= 4*time.Second {
 		q.most = len(q.requested) / 2

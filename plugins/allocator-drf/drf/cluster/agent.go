@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Agent is an agent and what's in use on it.
+type Agent struct {
+	allocator.Agent
+	Uses    []Use
+	Used    resource.Resources // sum of all uses, without allocation role
+	free    resource.Resources // cached result of available
+	Kept    resource.Resources // for requests
+	Fresh   bool               // whether free is up to date
+	bytes   int                // cached result of AvailableBytes, or 0
+	Filters []Filter           // sorted by the number of their client
+	expired uint64             // the last call of expire that removed its filters
+	refused *Refusal           // of the latest filter
+	charges []*charge          // for refused, one for each principal
+	Loans   []*Loan            // the parts of the uses that are borrowed
+	Spare   vector.Vector      // unreserved total minus use, if there are guarantees
+	// Passed has the slots of the clients that have declined some of the resources since all others were asked.
+	Passed   bits
+	Restarts int              // how often passed was cleared before all had been asked
+	Index    int              // in Allocator.list
+	wastes   map[string]waste // by principal
+
+	occupants []occupant
+	Ended     time.Time // when a task last ended
+
+	ports map[string]uint64 // cached results of portsOf, or nil
+	// longest is the length of the longest text that constraints compare.
+	longest int
+	// Weight multiplies the effort to ask a client about this agent. It grows with the number of resources.
+	Weight int
+
+	Candidate bool // in Allocator.candidates
+	Prompt    bool // in Allocator.prompt
+	Declined  bool // it's there only because of declined offers
+	declines  int  // how many more of them put it there
+	Held      bool // in Allocator.held
+	Gone      bool
+}
+
+// Use is what one framework occupies on an agent in one role.
+type Use struct {
+	Client    *Client
+	Resources resource.Resources   // without allocation role
+	offers    []resource.Resources // the latest ones, which the framework may have used since
+	Asked     uint64               // the last sweep that asked to rescind its offers
+}
+
+func newAgent(a allocator.Agent) *Agent {
+	x := &Agent{}
+	x.set(a)
+	return x
+}
+
+// set replaces the agent's description but not its uses.
+func (a *Agent) set(agent allocator.Agent) {
+	a.Agent, a.longest = agent, longestText(&agent)
+	a.Fresh, a.Weight = false, 1+agent.Total.Len()/fitResources
+}
+
+// Available returns what is neither in use nor kept, without shared volumes.
+func (a *Agent) Available() resource.Resources {
+	if !a.Fresh {
+		a.free = a.Total.NonShared().Minus(a.Used)
+		if !a.Kept.IsEmpty() {
+			a.free = a.free.Minus(a.Kept)
+		}
+		a.Fresh, a.bytes, a.ports = true, 0, nil
+	}
+	return a.free
+}
+
+// AvailableBytes estimates the memory of what available returns.
+func (a *Agent) AvailableBytes() int {
+	if free := a.Available(); a.bytes == 0 {
+		a.bytes = memoryOf(free)
+	}
+	return a.bytes
+}
+
+// take adds resources, which have no allocation role, to the client's use.
+func (a *Agent) take(c *Client, r resource.Resources) error {
+	used, err := a.Used.Add(r)
+	if err != nil {
+		return fmt.Errorf("allocate %s on agent %s: %w", r, a.ID, err)
+	}
+	i := a.UseOf(c)
+	if i < 0 {
+		a.Uses = append(a.Uses, Use{Client: c})
+		i = len(a.Uses) - 1
+		c.uses++
+	}
+	sum, err := a.Uses[i].Resources.Add(r)
+	if err != nil {
+		return fmt.Errorf("allocate %s on agent %s: %w", r, a.ID, err)
+	}
+	a.Uses[i].Resources, a.Used = sum, used
+	a.free, a.Fresh = resource.Resources{}, a.Fresh && r.Equal(a.free) // most offers leave nothing
+	return nil
+}
+
+// release removes resources, which have no allocation role, from the client's use.
+func (a *Agent) release(c *Client, r resource.Resources) error {
+	i := a.UseOf(c)
+	if i < 0 {
+		return fmt.Errorf("free %s on agent %s: framework %s uses nothing there in role %s", r, a.ID, c.Framework.ID, c.Role)
+	}
+	rest, err := a.Uses[i].Resources.Sub(r)
+	if err != nil {
+		return fmt.Errorf("free resources on agent %s for framework %s: %w", a.ID, c.Framework.ID, err)
+	}
+	// Minus instead of Sub: ports that two frameworks were given by mistake appear only once in the sum.
+	a.Used, a.Fresh = a.Used.Minus(r), false
+	// Offers can be large, and one tiny task would keep them in memory.
+	a.Uses[i].offers = slices.DeleteFunc(a.Uses[i].offers, func(o resource.Resources) bool { return !rest.Contains(o) })
+	if a.Uses[i].Resources = rest; rest.IsEmpty() {
+		a.Uses = vector.Shrunk(slices.Delete(a.Uses, i, i+1))
+		c.uses--
+	}
+	return nil
+}
+
+func (a *Agent) UseOf(c *Client) int {
+	return slices.IndexFunc(a.Uses, func(u Use) bool { return u.Client == c })
+}
+
+func (st *State) AddAgent(u allocator.AgentAdded) error {
+	st.RemoveAgent(u.Agent.ID)
+	ag := newAgent(u.Agent)
+	st.Agents[ag.ID] = ag
+	ag.Index = len(st.AgentList)
+	st.AgentList = append(st.AgentList, ag)
+	st.countTotal(ag, 1)
+	for _, one := range u.Uses {
+		if err := st.AddAllocated(one.Framework, ag.ID, one.Resources); err != nil {
+			return err
+		}
+	}
+	if err := st.adopt(ag); err != nil {
+		return err
+	}
+	st.Urgent = true
+	st.Mark(ag)
+	return nil
+}
+
+func (st *State) ChangeAgent(u allocator.AgentChanged) error {
+	ag := st.Agents[u.Agent.ID]
+	if ag == nil {
+		return fmt.Errorf("unknown agent %s", u.Agent.ID)
+	}
+	if !sameProperties(&ag.Agent, &u.Agent) {
+		st.recheck(ag.Index)
+	}
+	st.countTotal(ag, -1)
+	ag.set(u.Agent)
+	st.countTotal(ag, 1)
+	if u.ClearFilters {
+		ag.Filters = nil
+	}
+	st.Urgent = true
+	st.Mark(ag)
+	return nil
+}
+
+func (st *State) RemoveAgent(id string) {
+	ag := st.Agents[id]
+	if ag == nil {
+		return
+	}
+	for _, o := range slices.Backward(ag.occupants) {
+		ag.occupy(ag.Ended, o.client, nil)
+	}
+	uses := ag.Uses
+	ag.Uses = nil
+	for _, u := range uses {
+		u.Client.uses--
+		st.charge(ag, u.Client, u.Resources, st.sharedUses(ag, u.Resources), -1)
+		st.drop(u.Client)
+	}
+	st.orphan(ag)
+	st.countTotal(ag, -1)
+	st.forgetLoans(ag)
+	ag.Gone, ag.Filters = true, nil // expiries keep the agent in memory
+	delete(st.Agents, id)
+	last := st.AgentList[len(st.AgentList)-1]
+	st.recheck(ag.Index)
+	st.recheck(last.Index)
+	st.AgentList[ag.Index], last.Index = last, ag.Index
+	st.AgentList = st.AgentList[:len(st.AgentList)-1]
+}
+
+// countTotal adds the agent's total resources to the cluster's, or subtracts them if sign is -1.
+func (st *State) countTotal(ag *Agent, sign int64) {
+	st.Scratch.Reset()
+	st.Scratch.Scalars(st.Names, ag.Total)
+	for x := range ag.Total.Shared().All() {
+		st.Scratch.Add(st.Names.Of(x.Name), int64(x.Scalar))
+	}
+	st.Tree.Total.AddAll(st.Scratch, sign)
+	st.Tree.Stale = true
+	if !st.Quotas.IsEmpty() {
+		st.countForQuotas(ag, sign)
+		st.ReleaseHeld()
+	}
+}
+
+// countForQuotas counts the agent's resources and loans in the quotas, or no longer if sign is -1.
+func (st *State) countForQuotas(ag *Agent, sign int64) {
+	st.Quotas.CountTotal(st.Names, &ag.Agent, &ag.Spare, sign)
+	for _, l := range ag.Loans {
+		st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, sign)
+	}
+}

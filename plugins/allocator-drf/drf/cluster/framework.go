@@ -1,0 +1,249 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/share"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Framework is a scheduler. If it hasn't subscribed, only its uses are known.
+type Framework struct {
+	allocator.Framework      // without constraints, which the clients have
+	Known               bool // has subscribed
+	Requested           bool // has said what it waits for, even if that was nothing
+	Clients             []*Client
+	byRole              map[string]*Client
+	Effort              *Effort // shared with the other frameworks of the principal; nil if there is no limit
+}
+
+// Client is a framework in one of its roles. Offers go to clients.
+type Client struct {
+	Number       uint64 // unique
+	Framework    *Framework
+	Role         string
+	Node         *share.Node[Client]
+	uses         int // number of agents where it uses something
+	Subscribed   bool
+	Suppressed   bool
+	CountsRanges bool // checking its own minimums may require counting ranges
+	constraints  constraints
+	Effort       int    // to ask whether it can be offered an agent
+	Slot         int    // in agent.passed, or 0
+	Generation   uint64 // filters of earlier generations are no longer in effect
+	Visit        uint64 // the last visit (see Allocator.visit) that considered the client
+
+	Occupied    vector.Vector // by its tasks and executors
+	Launched    vector.Vector // the sum of all increases of occupied
+	BorrowVisit uint64        // the last one that considered it for a borrowed offer
+	lastDecline activity
+}
+
+// Wants reports whether the client takes offers at all.
+func (c *Client) Wants() bool {
+	return c.Framework.Known && c.Subscribed && c.Framework.Active && !c.Suppressed
+}
+
+// takesPart reports whether the client belongs in the tree's order.
+func (c *Client) takesPart() bool {
+	return c.Wants() && (c.Framework.Effort == nil || !c.Framework.Effort.throttled)
+}
+
+// Find returns the framework's client for a role, or nil.
+func (f *Framework) Find(role string) *Client { return f.byRole[role] }
+
+// Tenant is who backs off. A new request, framework or subrole doesn't make a new tenant. It has a role because one principal may
+// schedule for several teams, and because there are no principals without authentication.
+type Tenant struct{ principal, role string }
+
+func (c *Client) Tenant() Tenant {
+	top, _, _ := strings.Cut(c.Role, "/")
+	return Tenant{c.Framework.Principal, top}
+}
+
+// findQuotas gives a client's node, and the nodes above it, the quotas that apply to them.
+func (c *Client) findQuotas(q *quota.Set) {
+	role, self := c.Role, c.Node.Parent
+	for n := self.Parent; n.Parent != nil; n = n.Parent {
+		n.Quota = q.Of(role)
+		role, _ = resource.ParentRole(role)
+	}
+	c.Node.Quota, self.Quota = self.Parent.Quota, self.Parent.Quota
+}
+
+// framework returns a framework, which it creates if it's new.
+func (st *State) framework(id string) *Framework {
+	f := st.Frameworks[id]
+	if f == nil {
+		f = &Framework{Framework: allocator.Framework{ID: id}, byRole: map[string]*Client{}}
+		st.Frameworks[id] = f
+	}
+	return f
+}
+
+// Client returns a framework's client for a role, which it creates if it's new.
+func (st *State) Client(id, role string) *Client {
+	f := st.framework(id)
+	if c := f.Find(role); c != nil {
+		return c
+	}
+	st.numbers++
+	c := &Client{Number: st.numbers, Framework: f, Role: role}
+	c.Node = st.Tree.Add(role, id, c)
+	c.findQuotas(st.Quotas)
+	f.Clients, f.byRole[role] = append(f.Clients, c), c
+	return c
+}
+
+// drop removes a client that uses nothing and isn't subscribed. It also removes its framework if nothing is
+// left of it.
+func (st *State) drop(c *Client) {
+	f := c.Framework
+	if c.uses > 0 || c.Subscribed {
+		return
+	}
+	i := slices.Index(f.Clients, c)
+	if i < 0 {
+		return
+	}
+	c.Node.Activate(false)
+	st.Tree.Remove(c.Role, c.Node)
+	f.Clients = slices.Delete(f.Clients, i, i+1)
+	delete(f.byRole, c.Role)
+	c.Node = nil // filters and proposals may point to the client for a long time, and nobody pays for its memory anymore
+	if vector.IsSparse(len(f.Clients), cap(f.Clients)) {
+		f.Clients, f.byRole = append([]*Client(nil), f.Clients...), maps.Collect(maps.All(f.byRole))
+	}
+	st.forgetIfUnused(f)
+}
+
+// forgetIfUnused removes a framework that has left and uses nothing.
+func (st *State) forgetIfUnused(f *Framework) {
+	if !f.Known && len(f.Clients) == 0 && st.Frameworks[f.ID] == f {
+		delete(st.Frameworks, f.ID)
+		st.leaveEffort(f)
+	}
+}
+
+// SetFramework replaces the description of a framework. If the framework can now be offered more than
+// before, it marks all agents. It calls unsubscribed for each role that the framework has left.
+func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)) {
+	f := st.framework(in.ID)
+	if !st.FilterGPU {
+		in.Capabilities.GPUResources = true // agents with GPUs are for every framework
+	}
+	changed := !f.Known || !sameRequirements(&f.Framework, &in)
+	f.Framework, f.Known = in, true
+	f.Constraints = nil
+	st.joinEffort(f, in.Principal)
+	// Frameworks can have many roles and change often, so don't search lists for each role.
+	roles, suppressed := SetOf(in.Roles), SetOf(in.Suppressed)
+	st.unsubscribe(f, roles, unsubscribed)
+	for _, role := range in.Roles {
+		c := st.Client(in.ID, role)
+		if c.Suppressed && !suppressed[role] {
+			c.Generation++
+		}
+		c.Subscribed, c.Suppressed, c.Effort = true, suppressed[role], effortOf(in.MinAllocatable[role])
+		c.lastDecline.known = c.lastDecline.known && in.Active
+		c.CountsRanges = countsRanges(in.MinAllocatable[role])
+		changed = c.constrain(in.Constraints[role]) || changed
+	}
+	if st.settle(f) || changed {
+		st.MarkAll()
+	}
+}
+
+// unsubscribe ends the subscriptions of a framework's clients, except for the given roles, and removes their
+// filters.
+func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed func(*Client)) {
+	var left []*Client
+	for _, c := range f.Clients {
+		if c.Subscribed && !except[c.Role] {
+			c.Subscribed, c.constraints = false, constraints{} // tasks can keep the client, but don't pay for its constraints
+			delete(st.constrained, c)
+			unsubscribed(c)
+			c.Generation++
+			left = append(left, c)
+		}
+	}
+	st.Slots.release(st.AgentList, left)
+}
+
+func SetOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
+// sameRequirements reports whether a and b can be offered the same resources, apart from their roles,
+// constraints and suppression.
+func sameRequirements(a, b *allocator.Framework) bool {
+	return a.Capabilities == b.Capabilities &&
+		maps.EqualFunc(a.MinAllocatable, b.MinAllocatable, sameMinimum)
+}
+
+func sameMinimum(a, b []resource.Quantities) bool {
+	return slices.EqualFunc(a, b, resource.Quantities.Equal)
+}
+
+func sameConstraints(a, b allocator.RoleConstraints) bool {
+	return slices.EqualFunc(a.Groups, b.Groups, func(x, y allocator.ConstraintGroup) bool {
+		return slices.EqualFunc(x.Constraints, y.Constraints, func(c, d allocator.Constraint) bool {
+			return c.Selector() == d.Selector() && c.Attribute() == d.Attribute() &&
+				c.Predicate() == d.Predicate() && c.Text() == d.Text()
+		})
+	})
+}
+
+// settle updates which of the framework's clients take part in the order, and removes clients that are no
+// longer needed. It reports whether a client wants offers that didn't want them before.
+func (st *State) settle(f *Framework) bool {
+	more := false
+	for _, c := range slices.Clone(f.Clients) {
+		more = more || (c.Wants() && !c.Node.Active)
+		c.Node.Activate(c.takesPart())
+		st.drop(c)
+	}
+	return more
+}
+
+// RemoveFramework ends a framework's subscriptions, and calls unsubscribed for each. Its tasks count until they end.
+func (st *State) RemoveFramework(id string, unsubscribed func(*Client)) {
+	f := st.Frameworks[id]
+	if f == nil {
+		return
+	}
+	f.Framework, f.Known = allocator.Framework{ID: id, Principal: f.Principal}, false // its tasks keep their ports until they end
+	st.unsubscribe(f, nil, unsubscribed)
+	st.settle(f)
+	st.forgetIfUnused(f)
+}
+
+// Revive removes the filters and the suppression of a framework's roles.
+func (st *State) Revive(u allocator.Revived) {
+	f := st.Frameworks[u.Framework]
+	if f == nil || !f.Known {
+		return
+	}
+	roles := SetOf(u.Roles)
+	for _, c := range f.Clients {
+		if c.Subscribed && (len(u.Roles) == 0 || roles[c.Role]) {
+			c.Suppressed = false
+			c.Generation++
+		}
+	}
+	f.Suppressed = slices.DeleteFunc(slices.Clone(f.Suppressed), func(role string) bool {
+		c := f.Find(role)
+		return c == nil || !c.Suppressed
+	})
+	st.settle(f)
+	st.MarkAll()
+}

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Loan is a task that borrows, or all borrowed offers that a framework has on an agent in one role. It's part of the framework's use.
+type Loan struct {
+	LoanKey
+	Agent      *Agent
+	Amounts    vector.Vector // of the resources that are neither reserved nor revocable
+	Since      time.Time
+	Preemption *Preemption // nil unless the task is being taken back
+}
+
+// LoanKey identifies a loan on an agent.
+type LoanKey struct {
+	Framework, Role string
+	Task            string // empty for offers
+}
+
+func (st *State) AddLoan(u allocator.Borrowed) {
+	ag, roles := st.Agents[u.Agent], u.Resources.AllocationRoles()
+	if ag == nil || len(roles) == 0 || u.Task == "" {
+		return
+	}
+	l := ag.BorrowingTask(u.Framework, u.Task)
+	if l == nil {
+		l = &Loan{LoanKey: LoanKey{u.Framework, roles[0], u.Task}, Agent: ag, Since: u.Since}
+		ag.Loans = append(ag.Loans, l)
+		st.BorrowingTasks++
+	}
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1) // a known task keeps its notice, but has other amounts
+	st.borrowed.AddAll(l.Amounts, -1)
+	l.Amounts = st.Names.Lendable(u.Resources)
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, 1)
+	st.borrowed.AddAll(l.Amounts, 1)
+	st.ReleaseHeld() // after a failover, there may be more room for ordinary offers now
+}
+
+func (st *State) RemoveLoan(ag *Agent, framework, task string) {
+	if l := ag.BorrowingTask(framework, task); l != nil {
+		st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1)
+		ag.Loans = vector.Shrunk(slices.DeleteFunc(ag.Loans, func(other *Loan) bool { return other == l }))
+		st.forgetLoan(l)
+	}
+}
+
+// forgetLoan takes a loan that has ended out of the sums.
+func (st *State) forgetLoan(l *Loan) {
+	if l.Task != "" {
+		st.BorrowingTasks--
+		st.borrowed.AddAll(l.Amounts, -1)
+		l.Preemption = nil
+	}
+}
+
+// forgetLoans ends the loans on an agent that has been removed.
+func (st *State) forgetLoans(ag *Agent) {
+	for _, l := range ag.Loans {
+		st.forgetLoan(l)
+	}
+	ag.Loans = nil
+}
+
+// BorrowingTask returns the loan of a task, or nil. The agent may be nil.
+func (a *Agent) BorrowingTask(framework, task string) *Loan {
+	if a == nil || task == "" {
+		return nil
+	}
+	for _, l := range a.Loans {
+		if l.Task == task && l.Framework == framework {
+			return l
+		}
+	}
+	return nil
+}
+
+// BorrowedOffersOf returns how much of the agent is in the client's borrowed offers.
+func (a *Agent) BorrowedOffersOf(c *Client) vector.Vector {
+	for _, l := range a.Loans {
+		if l.LoanKey == c.offersKey() {
+			return l.Amounts
+		}
+	}
+	return nil
+}
+
+// CountBorrowedOffer adds resources to a framework's borrowed offers, or subtracts them if sign is -1. The agent may be nil.
+func (st *State) CountBorrowedOffer(ag *Agent, key LoanKey, r resource.Resources, sign int64) {
+	if ag == nil || ag.Gone {
+		return
+	}
+	i := slices.IndexFunc(ag.Loans, func(l *Loan) bool { return l.LoanKey == key })
+	if i < 0 {
+		i, ag.Loans = len(ag.Loans), append(ag.Loans, &Loan{LoanKey: key, Agent: ag})
+	}
+	l := ag.Loans[i]
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1)
+	for x := range r.All() {
+		if vector.Counted(&x) && vector.ReservedFor(&x) == "" {
+			name := st.Names.Of(x.Name)
+			l.Amounts.Add(name, max(sign*int64(x.Scalar), -l.Amounts.Get(name)))
+		}
+	}
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, 1)
+	if l.Amounts.IsZero() {
+		ag.Loans = slices.Delete(ag.Loans, i, i+1)
+	}
+}
+
+// offersKey identifies the loan that has the client's borrowed offers.
+func (c *Client) offersKey() LoanKey { return LoanKey{Framework: c.Framework.ID, Role: c.Role} }
+
+// answerBorrowed handles the answer to a proposal, if that was a borrowed one.
+func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
+	switch {
+	case p.lentOn == nil:
+	case !answer.Accepted():
+		st.CountBorrowedOffer(p.lentOn, p.client.offersKey(), p.resources, -1)
+	case p.lentOn.Gone: // and it has come back
+		st.CountBorrowedOffer(st.Agents[p.lentOn.ID], p.client.offersKey(), p.resources, 1)
+	}
+}
+
+// Preemption says why and when a task is taken back.
+type Preemption struct {
+	Owner    string // a role
+	Deadline time.Time
+	Needed   vector.Vector // the part of the task's resources that the owner needs
+}
+
+// activity is the state of a client when it last left an offer unused.
+type activity struct {
+	known      bool
+	generation uint64
+	launched   int64
+}
+
+func (c *Client) activity() activity {
+	now := activity{known: true, generation: c.Generation}
+	for _, amount := range c.Launched {
+		now.launched += amount
+	}
+	return now
+}
+
+// HasDeclined reports whether the client has left an offer unused since it last subscribed, revived or launched a task.
+func (c *Client) HasDeclined() bool { return c.lastDecline == c.activity() }
+
+// noteDeclined notes that a client has declined a whole offer. It doesn't count if the offer had less of a missing resource than the
+// average borrowing task: a busy cluster always has leftovers, and taking back would get the client more.
+func (st *State) noteDeclined(c *Client, offer resource.Resources) {
+	if c.Node.Quota != nil && st.lacksEssentials(c.Node.Quota, offer) {
+		return
+	}
+	if st.BorrowingTasks > 0 && !c.Framework.Requested {
+		for name, borrowed := range st.borrowed {
+			if int64(offer.Amount(st.Names.List[name])) < min(c.Node.Quota.Unmet(name), borrowed/int64(st.BorrowingTasks)) {
+				return
+			}
+		}
+	}
+	c.lastDecline = c.activity()
+}
+
+// lacksEssentials reports whether an offer has no cpus or no mem, although the role could have some. No task can start
+// on such an offer, so declining it says nothing about what a framework needs.
+func (st *State) lacksEssentials(one *quota.Role, offer resource.Resources) bool {
+	for _, name := range [...]int{vector.CPUs, vector.Mem} {
+		if offer.Amount(st.Names.List[name]) > 0 || st.Tree.Total.Get(name) == 0 {
+			continue
+		}
+		if room, _ := st.Quotas.Room(one, "", name); room > 0 || one.Unmet(name) > 0 {
+			return true
+		}
+	}
+	return false
+}

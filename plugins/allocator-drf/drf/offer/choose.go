@@ -1,0 +1,191 @@
+package offer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/share"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// search looks for the next client that can be offered something on an agent.
+type search struct {
+	*Offerer
+	now   time.Time
+	agent *cluster.Agent
+	// plain is set if quotas apply to all that is free, which includes cpus and mem. A role that may have no more of either
+	// then gets no offer.
+	plain   bool
+	skipped bool // a client has been skipped because it had passed
+
+	last        []string // principals that come after all others
+	skippedLast bool     // one of their clients has been skipped
+	askedAll    bool     // none of the others wants what is free
+
+	reduced Reduction
+
+	client   *cluster.Client
+	offer    resource.Resources
+	borrowed bool
+}
+
+// choose returns the next client that can be offered something on the agent, and what. Those that have passed come
+// after all others. first is set unless this visit has already made an offer.
+func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
+	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
+	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
+	switch s.runInOrder(); {
+	case s.client != nil:
+	case s.skipped && o.cycle.prompt && ag.Declined:
+		o.cluster.Mark(ag)
+	default:
+		ag.Restarts, s.askedAll = 0, true
+		if clear(ag.Passed); s.skipped {
+			s.run()
+		}
+	}
+	if s.askedAll && first { // later in a visit, only leftovers were refused, which doesn't count
+		ag.Forgive(now)
+	}
+	return s.client, s.offer, s.borrowed
+}
+
+// run asks the roles whose guarantee isn't met, then all others, and then those that can borrow.
+func (s *search) run() {
+	if s.guarantees {
+		s.guarantees = false // unless it finds such a client
+		s.cluster.Tree.Walk(s.cluster.Tree.Root, s.cluster.BelowGuarantee, func(c *cluster.Client) bool {
+			s.guarantees = true
+			if !c.Node.Quota.Helps(s.agent.Spare) {
+				return s.skip(c)
+			}
+			return s.ask(c)
+		})
+	}
+	switch {
+	case s.client != nil:
+	case s.plain && (s.cluster.Quotas.Surplus(vector.CPUs) <= 0 || s.cluster.Quotas.Surplus(vector.Mem) <= 0):
+		s.cluster.Hold(s.agent)
+	default:
+		s.cluster.Tree.Walk(s.cluster.Tree.Root, s.hasRoom, s.ask)
+	}
+	if s.client == nil && s.cluster.Quotas.Lends {
+		s.runBorrowed()
+	}
+}
+
+// hasRoom reports whether limits may allow an offer to a client below the node.
+func (s *search) hasRoom(n *share.Node[cluster.Client]) bool {
+	if s.plain && n.Quota.Exhausted() {
+		s.cluster.Hold(s.agent)
+		return false
+	}
+	return true
+}
+
+// ask finds out what a client can be offered, unless it was already asked during this visit. It reports whether the
+// search has to continue.
+func (s *search) ask(c *cluster.Client) bool {
+	if c.Visit == s.cluster.Visits {
+		return s.skip(c)
+	}
+	if s.isLast(c) {
+		s.skippedLast = true
+		return s.skip(c)
+	}
+	if s.agent.Passed.Has(c.Slot) {
+		s.skipped = true
+		return s.skip(c)
+	}
+	c.Visit = s.cluster.Visits
+	s.cluster.Asked++
+	if !s.cluster.Spend(s.now, c.Framework.Effort, c.Effort*s.agent.Weight) {
+		return true
+	}
+	v := s.Fit(s.now, c, s.agent, &s.reduced)
+	if work := v.extraEffort(c, s.agent); work > 0 {
+		s.cluster.Spend(s.now, c.Framework.Effort, work)
+	}
+	if v.capped {
+		s.cluster.Hold(s.agent)
+	}
+	if !v.Resources.IsEmpty() {
+		s.client, s.offer = c, v.Resources
+	}
+	return s.client == nil
+}
+
+// SkipDecliners makes this visit skip the clients that have declined all that is free. In an idle cluster, that's nearly
+// all of them, and one pass over the filters is much cheaper than asking each.
+func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
+	var checked *cluster.Refusal
+	var covers, coversLimited bool
+	var forLimited resource.Resources
+	var waiting *cluster.Client // its principal has no effort left, so it won't be asked either
+	for i := range ag.Filters {
+		f := &ag.Filters[i]
+		if f.Refused != checked {
+			if f.Client == waiting || !f.Holds(now) {
+				continue
+			}
+			if !o.mayCompare(now, f, ag) {
+				waiting = f.Client
+				continue
+			}
+			shared := f.Refused.Contains(ag.Total.Shared())
+			checked, covers, coversLimited = f.Refused, shared && f.Refused.Contains(ag.Available()), false
+			if shared && !covers && f.Client.Limited() {
+				if forLimited.IsEmpty() {
+					forLimited = ag.FreeForLimited()
+				}
+				coversLimited = f.Refused.Contains(forLimited)
+			}
+		}
+		if f.Holds(now) && (covers || coversLimited && f.Client.Limited()) {
+			f.Client.Visit = o.cluster.Visits
+		}
+	}
+}
+
+// runInOrder is like run, but asks the principals that come last only if nobody else wants the agent.
+func (s *search) runInOrder() {
+	s.last = s.agent.Wasters(s.now)
+	if s.run(); s.client == nil && s.skippedLast && s.skipped {
+		s.agent.Passed.Keep(func(slot int) bool { return s.isLast(s.cluster.Slots.Clients[slot-1]) })
+		s.skipped = false
+		s.run()
+	}
+	if s.last = nil; s.client == nil && s.skippedLast {
+		s.run()
+		s.askedAll = true
+	}
+}
+
+func (s *search) isLast(c *cluster.Client) bool {
+	return slices.Contains(s.last, c.Framework.Principal)
+}
+
+// skip counts the work to skip a client. It returns true, because the search has to continue.
+func (s *search) skip(c *cluster.Client) bool {
+	if e := c.Framework.Effort; e != nil {
+		e.Enter(s.cluster.Visits)
+		if e.Skips++; e.Skips > cluster.FreeSkips {
+			s.cluster.Spend(s.now, e, cluster.SkipEffort)
+		}
+	}
+	return true
+}
+
+// mayCompare counts the work to compare a filter with what is free on the agent. It returns false if the principal has to wait.
+func (o *Offerer) mayCompare(now time.Time, f *cluster.Filter, ag *cluster.Agent) bool {
+	e := f.Client.Framework.Effort
+	if e == nil {
+		return true
+	}
+	e.Enter(o.cluster.Visits)
+	e.Compares++
+	return e.Compares <= cluster.FreeCompares || o.cluster.Spend(now, e, max(f.Refused.Bytes, ag.AvailableBytes())/cluster.CompareBytes)
+}

@@ -1,0 +1,165 @@
+package offer
+
+import (
+	"context"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// cycle is one pass over the marked agents.
+type cycle struct {
+	agents []*cluster.Agent
+	at     int
+	prompt bool // it has only the agents that don't wait for the interval
+}
+
+// Offerer makes the ordinary offers.
+type Offerer struct {
+	cluster    *cluster.State
+	cycle      *cycle    // in progress, or nil
+	lastCycle  time.Time // the last full one
+	lastPrompt time.Time // the last cycle of any kind
+	guarantees bool      // a client that wants offers may have less than its guarantee
+}
+
+// NewOfferer returns an Offerer for the cluster.
+func NewOfferer(c *cluster.State) *Offerer { return &Offerer{cluster: c} }
+
+// Reset abandons the cycle that is in progress.
+func (o *Offerer) Reset() { o.cycle = nil }
+
+// checkEvery is the number of agents after which a cycle checks whether it has to stop.
+const checkEvery = 256
+
+// Prepare begins a cycle if none is in progress and it's time for one. It must be called before each Run.
+func (o *Offerer) Prepare(now time.Time) {
+	if now.Before(o.lastPrompt) {
+		o.lastCycle, o.lastPrompt = now, now // the clock was set back; don't wait until it has caught up
+	}
+	if o.cycle == nil {
+		o.begin(now)
+	}
+	o.cluster.Asked, o.guarantees = 0, len(o.cluster.Quotas.Required) > 0
+}
+
+// InCycle reports whether a cycle is in progress.
+func (o *Offerer) InCycle() bool { return o.cycle != nil }
+
+// Run continues the cycle, and appends its proposals to out until there are most.
+func (o *Offerer) Run(ctx context.Context, now time.Time, out []allocator.Allocation, most int) (_ []allocator.Allocation, err error) {
+	for err == nil && o.cycle != nil && len(out) < most && o.cluster.Asked < cluster.MaxAsked && ctx.Err() == nil {
+		out, err = o.work(now, out, most)
+	}
+	return out, err
+}
+
+// Due reports whether it's time for a full cycle and there are agents to look at.
+func (o *Offerer) Due(now time.Time) bool {
+	return len(o.cluster.Candidates) > 0 && (o.cluster.Urgent || !now.Before(o.lastCycle.Add(o.cluster.Interval)))
+}
+
+// Next returns when Allocate has something to do even if nothing changes.
+func (o *Offerer) Next(now time.Time) (at time.Time) {
+	cycle := o.lastCycle.Add(o.cluster.Interval)
+	switch {
+	case o.cycle != nil || o.Due(now):
+		return now
+	case len(o.cluster.Prompt) > 0:
+		at = o.nextPrompt()
+	case len(o.cluster.Candidates) > 0 || len(o.cluster.Expiries) > 0 && o.cluster.Expiries[0].At.Before(cycle):
+		at = cycle
+	case len(o.cluster.Expiries) > 0:
+		at = o.cluster.Expiries[0].At
+	}
+	return at
+}
+
+func (o *Offerer) nextPrompt() time.Time {
+	return o.lastPrompt.Add(min(cluster.PromptInterval, o.cluster.Interval))
+}
+
+// begin starts a cycle if it's time for one. The order of agents is random, so that none always comes first.
+func (o *Offerer) begin(now time.Time) {
+	full := o.Due(now) || len(o.cluster.Prompt) > 0 && !now.Before(o.lastCycle.Add(o.cluster.Interval))
+	if !full && (len(o.cluster.Prompt) == 0 || now.Before(o.nextPrompt())) {
+		return
+	}
+	agents := o.cluster.Prompt
+	for _, ag := range agents {
+		if ag.Prompt = false; full {
+			o.cluster.Mark(ag)
+		}
+	}
+	if full {
+		agents, o.cluster.Candidates, o.lastCycle, o.cluster.Urgent = o.cluster.Candidates, nil, now, false
+		for _, ag := range agents {
+			ag.Candidate = false
+		}
+	}
+	o.cluster.Tree.Freshen()
+	o.cluster.Random.Shuffle(len(agents), func(i, j int) { agents[i], agents[j] = agents[j], agents[i] })
+	o.cycle, o.cluster.Prompt, o.lastPrompt = &cycle{agents: agents, prompt: !full}, nil, now
+}
+
+// work continues the cycle with a limited number of agents.
+func (o *Offerer) work(now time.Time, out []allocator.Allocation, most int) ([]allocator.Allocation, error) {
+	c := o.cycle
+	for range checkEvery {
+		if o.cluster.Asked >= cluster.MaxAsked {
+			return out, nil
+		}
+		if c.at == len(c.agents) {
+			o.cycle = nil
+			return out, nil
+		}
+		ag := c.agents[c.at]
+		if !ag.Gone && ag.Active && !ag.Available().IsEmpty() {
+			var err error
+			var done bool
+			if out, done, err = o.visit(now, ag, out, most); err != nil {
+				return nil, err
+			}
+			if !done {
+				return out, nil // the next call continues with this agent
+			}
+		}
+		c.at++
+	}
+	return out, nil
+}
+
+// visit offers what's free on the agent to clients in their order. It returns false if it had to stop
+// because the caller wants no more allocations.
+func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Allocation, most int) ([]allocator.Allocation, bool, error) {
+	if o.cluster.Reorder {
+		o.cluster.Reorder = false
+		o.cluster.Tree.Recompute(o.cluster.Tree.Root)
+	}
+	o.cluster.Visits++
+	o.SkipDecliners(now, ag)
+	for first := true; ; first = false {
+		if len(out) >= most {
+			return out, false, nil
+		}
+		c, offer, borrowed := o.choose(now, ag, first)
+		if c == nil {
+			if len(o.cluster.Throttled) > 0 { // they weren't asked
+				o.cluster.Mark(ag)
+			}
+			return out, true, nil
+		}
+		proposed, err := o.cluster.Propose(ag, c, offer, borrowed)
+		if err != nil {
+			return nil, false, err
+		}
+		if len(out) == 0 { // the other agents will probably get a proposal each, too
+			out = make([]allocator.Allocation, 0, min(most, len(o.cycle.agents)-o.cycle.at))
+		}
+		out = append(out, proposed)
+		if ag.Available().IsEmpty() || ag.OnlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
+			return out, true, nil
+		}
+	}
+}

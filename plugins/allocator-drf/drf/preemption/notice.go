@@ -1,0 +1,100 @@
+package preemption
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// A framework has only one notice on an agent, but its tasks there may have been named at different times. No task may lose part of its
+// time, and no owner may have to wait longer. So the notice asks for all of the resources, but has the next deadline, and only the
+// tasks that are due by then.
+
+// deadlineSlack is how long a notice stays after its deadline before the next one replaces it, so that the host has acted on it.
+const deadlineSlack = time.Second
+
+type noticeKey struct{ framework, agent string }
+
+// Notices returns up to most of the notices that the host hasn't got yet.
+func (p *Preemptor) Notices(most int) []allocator.Notice { return shift(&p.notices, most) }
+
+// AdoptNotice takes over a notice from before a Reset, so that its deadline stays. The next plan withdraws it if nobody needs it.
+func (p *Preemptor) AdoptNotice(n allocator.Notice) {
+	p.sent[noticeKey{n.Framework, n.Agent}] = n
+	for _, task := range n.Tasks {
+		if l := p.cluster.Agents[n.Agent].BorrowingTask(n.Framework, task); l != nil && l.Preemption == nil {
+			l.Preemption = &cluster.Preemption{Owner: n.Owner, Deadline: n.Deadline}
+			p.targets = append(p.targets, l)
+		}
+	}
+}
+
+// updateNotices queues a notice wherever the host's differs from what is being taken back now.
+func (p *Preemptor) updateNotices(now time.Time) {
+	named := map[noticeKey][]*cluster.Loan{}
+	for key := range p.sent {
+		named[key] = nil
+	}
+	for _, l := range p.targets {
+		key := noticeKey{l.Framework, l.Agent.ID}
+		named[key] = append(named[key], l)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(named), compareNoticeKeys) {
+		n := allocator.Notice{Framework: key.framework, Agent: key.agent}
+		if len(named[key]) == 0 {
+			delete(p.sent, key)
+			p.notices = append(p.notices, n)
+			continue
+		}
+		if p.fillNotice(now, &n, named[key]); !sameNotice(n, p.sent[key]) {
+			p.sent[key], p.notices = n, append(p.notices, n)
+		}
+	}
+}
+
+func compareNoticeKeys(a, b noticeKey) int {
+	return cmp.Or(cmp.Compare(a.framework, b.framework), cmp.Compare(a.agent, b.agent))
+}
+
+func sameNotice(a, b allocator.Notice) bool {
+	return a.Deadline.Equal(b.Deadline) && a.Owner == b.Owner && slices.Equal(a.Tasks, b.Tasks) && a.Resources.Equal(b.Resources)
+}
+
+// fillNotice describes the tasks that are being taken back from a framework on an agent.
+func (p *Preemptor) fillNotice(now time.Time, n *allocator.Notice, tasks []*cluster.Loan) {
+	slices.SortFunc(tasks, func(x, y *cluster.Loan) int {
+		return cmp.Or(x.Preemption.Deadline.Compare(y.Preemption.Deadline), cmp.Compare(x.Task, y.Task))
+	})
+	next := slices.IndexFunc(tasks, func(l *cluster.Loan) bool { return now.Before(l.Preemption.Deadline.Add(deadlineSlack)) })
+	if next < 0 {
+		next = len(tasks) - 1
+	}
+	n.Deadline, n.Owner = tasks[next].Preemption.Deadline, tasks[next].Preemption.Owner
+	var lacking []resource.Resource
+	for _, l := range tasks {
+		if l.Preemption.Deadline.After(n.Deadline) {
+			p.wakeAt(n.Deadline.Add(deadlineSlack))
+		} else {
+			n.Tasks = append(n.Tasks, l.Task)
+		}
+		for name, amount := range l.Preemption.Needed {
+			if amount > 0 {
+				lacking = append(lacking, resource.Resource{Name: p.cluster.Names.List[name], Kind: resource.KindScalar, Scalar: resource.Scalar(amount), Role: l.Role})
+			}
+		}
+	}
+	slices.Sort(n.Tasks)
+	n.Resources, _ = resource.New(lacking...) // a part of valid resources is valid
+}
+
+// wakeAt makes sure that there is a new plan at that time.
+func (p *Preemptor) wakeAt(at time.Time) {
+	if p.wake.IsZero() || at.Before(p.wake) {
+		p.wake = at
+	}
+}

@@ -1,0 +1,136 @@
+package preemption
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/request"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+const (
+	// assumeAfter is how long a framework without requests must seem to need its guarantee before tasks are named. That gives it time to
+	// send a request, or to decline an offer.
+	assumeAfter = 2 * time.Second
+)
+
+// Owner is a client that waits for resources that its role is guaranteed.
+type Owner struct {
+	Client    *cluster.Client
+	request   *request.Request // nil if its framework has never sent one
+	since     time.Time        // when it began to wait
+	due       time.Time        // the first deadline of its victims, or when a notice would be over
+	notBefore time.Time        // no further tasks are named before that
+
+	need       vector.Vector // of unreserved resources
+	surplus    vector.Vector // how much more than its guarantee it could get without taking anything back
+	candidates []*candidate
+	own        []*victim // its own offers, which count as free for it
+	victims    []*victim
+	Until      time.Time // the last deadline of the victims
+}
+
+// findOwners returns the clients that may need resources back. The one whose notice is over first comes first, so
+// that it gets what becomes free first.
+func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owner) {
+	if !p.cluster.Quotas.Lends {
+		return nil
+	}
+	for _, r := range p.requests.All {
+		if p.mayPreempt(now, r) {
+			owners = append(owners, &Owner{Client: r.Client, request: r, since: r.Since})
+		}
+	}
+	before := make(map[*cluster.Client]Owner, len(previous))
+	for _, o := range previous {
+		before[o.Client] = *o
+	}
+	p.cluster.Tree.Walk(p.cluster.Tree.Root, p.cluster.BelowGuarantee, func(c *cluster.Client) bool {
+		if !c.Framework.Requested && !c.HasDeclined() {
+			o := &Owner{Client: c, since: cmp.Or(before[c].since, now)}
+			o.notBefore = o.since.Add(assumeAfter)
+			owners = append(owners, o)
+		}
+		return true
+	})
+	if len(owners) > 0 { // owners come before all other requests
+		p.requests.ReleaseAll()
+		p.requests.Stale, p.requests.Due = true, now
+	}
+	for _, o := range owners {
+		o.due = cmp.Or(before[o.Client].due, now.Add(p.cluster.Terms.Notice(o.Client.Role)))
+	}
+	slices.SortFunc(owners, func(x, y *Owner) int {
+		return cmp.Or(
+			x.due.Compare(y.due), before[x.Client].Until.Compare(before[y.Client].Until),
+			x.since.Compare(y.since), cmp.Compare(x.Client.Number, y.Client.Number),
+		)
+	})
+	return owners
+}
+
+// noteDeadline notes the deadline of one of the owner's victims.
+func (o *Owner) noteDeadline(deadline time.Time) {
+	if o.Until.IsZero() || deadline.Before(o.due) {
+		o.due = deadline
+	}
+	if deadline.After(o.Until) {
+		o.Until = deadline
+	}
+}
+
+// mayPreempt reports whether resources may be taken back for a request.
+func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
+	c := r.Client
+	if r.JustServed(now) || r.Pieces == nil || !c.Wants() || now.Before(p.requests.PreemptionPausedUntil(r)) {
+		return false
+	}
+	role := c.Node.Parent.Parent
+	for name, amount := range r.Sum {
+		unsettled := role.Alloc.Get(name) > role.Occupied.Get(name) || p.cluster.Tree.Root.Kept.Get(name) > 0 // these count as consumed
+		if amount > 0 && c.Node.Quota.HasGuarantee(name) && (unsettled || c.Node.Quota.Unmet(name) > 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// assumeNeed gives an owner without a request the unmet part of its guarantee as its need. It returns false if there is none, or if no
+// task could start on it for lack of cpus or mem.
+func (sim *simulation) assumeNeed(o *Owner) bool {
+	one := o.Client.Node.Quota
+	for name := range sim.cluster.Quotas.Required {
+		o.need.Add(name, one.Unmet(name))
+	}
+	for _, name := range [...]int{vector.CPUs, vector.Mem} {
+		if room, _ := sim.cluster.Quotas.Room(one, "", name); room == 0 && one.HasGuarantee(name) && o.need.Get(name) == 0 {
+			return false
+		}
+	}
+	return !sim.cluster.Names.WholeGPUs(o.need).IsZero()
+}
+
+// ReasonTakingBack means that borrowers have been asked to give back what a request needs.
+const ReasonTakingBack allocator.ReasonCode = "taking_back"
+
+// Describe says what is being taken back for a request, or why nothing is.
+func (p *Preemptor) Describe(now time.Time, r *request.Request, w *allocator.Waiter) {
+	i := slices.IndexFunc(p.Owners, func(o *Owner) bool { return o.request == r })
+	if i >= 0 && !p.Owners[i].Until.IsZero() {
+		w.Code, w.Until = ReasonTakingBack, p.Owners[i].Until
+		w.Text = "Borrowed resources are being taken back for the request."
+	} else if left := p.requests.PreemptionPausedUntil(r).Sub(now); left > 0 {
+		w.Text += fmt.Sprintf(" An earlier request didn't use its resources, so nothing is taken back for another %s.", left.Round(time.Second))
+	} else if i < 0 && p.mayPreempt(now, r) && p.cluster.Quotas.HasLent(r.Client.Node.Quota) {
+		const inVain = "Nothing is taken back, because the guarantee wouldn't have room for the request even then. Try fewer or smaller tasks."
+		if r.State == request.Uncontended {
+			w.Text = inVain
+		} else {
+			w.Text += " " + inVain
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package preemption
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// New offers respect all quotas. Older ones can be in the way after a quota has changed or an agent has left. The
+// allocator can't tell them from tasks, so it sweeps over the uses: it asks for as much as is lacking, and if that
+// doesn't help, for more and more, until it has asked for everything.
+
+const (
+	// sweepGrowth is how many times more each round of a sweep asks for than the one before.
+	sweepGrowth = 8
+	// SweepPause is the time after a sweep that hasn't helped. The host may have dropped some of its requests.
+	SweepPause = 5 * time.Minute
+)
+
+// sweep is a search for offers that are in the way of quotas.
+type sweep struct {
+	number uint64  // see use.asked
+	factor float64 // the next round asks for so many times what is lacking
+	begins time.Time
+	next   time.Time // of the next round
+	active bool      // something may be lacking
+	rest   []allocator.Rescission
+}
+
+// restart begins a new sweep, but not before the given time.
+func (s *sweep) restart(at time.Time) { s.number, s.factor, s.begins = s.number+1, 1, at }
+
+// Rescissions returns up to most of the rescissions that the host hasn't got yet.
+func (p *Preemptor) Rescissions(most int) []allocator.Rescission {
+	out := shift(&p.rescissions, most)
+	return append(out, shift(&p.sweep.rest, most-len(out))...)
+}
+
+// shift removes up to n items from the front of a queue, and returns them.
+func shift[T any](queue *[]T, n int) []T {
+	n = min(n, len(*queue))
+	out := (*queue)[:n:n]
+	*queue = (*queue)[n:]
+	return out
+}
+
+// sweepOffers decides which offers to rescind, if it's time for another round.
+func (p *Preemptor) sweepOffers(now time.Time) {
+	s := &p.sweep
+	if !s.active || now.Before(s.next) {
+		return
+	}
+	s.next = now.Add(p.cluster.Interval)
+	lacking := make([]float64, len(p.cluster.Quotas.Required))
+	for name := range lacking {
+		beyond := p.cluster.Quotas.Headroom.Get(name) - p.cluster.Quotas.Required.Get(name)
+		if p.cluster.Quotas.Required[name] > 0 {
+			lacking[name] = -float64(p.cluster.Quotas.Pool.Covered(name, beyond)) * s.factor
+		}
+	}
+	if s.active = slices.ContainsFunc(lacking, func(x float64) bool { return x > 0 }) || p.cluster.Quotas.OverLimit(); !s.active {
+		s.restart(time.Time{})
+		return
+	}
+	if now.Before(s.begins) {
+		return
+	}
+	s.rest = nil
+	for _, ag := range p.cluster.AgentList {
+		for i := range ag.Uses {
+			if u := &ag.Uses[i]; ag.Active && u.Asked != s.number && p.inTheWay(u, lacking) {
+				u.Asked = s.number
+				s.rest = append(s.rest, allocator.Rescission{Framework: u.Client.Framework.ID, Agent: ag.ID})
+			}
+		}
+	}
+	if s.factor *= sweepGrowth; len(s.rest) == 0 {
+		s.restart(now.Add(SweepPause))
+	}
+}
+
+// inTheWay reports whether a use has something that is over a limit or lacking, and that no guarantee entitles it
+// to. It subtracts that from what is lacking.
+func (p *Preemptor) inTheWay(u *cluster.Use, lacking []float64) (yes bool) {
+	for x := range u.Resources.All() {
+		if !vector.Counted(&x) || vector.ReservedFor(&x) != "" {
+			continue
+		}
+		name, excess := p.cluster.Names.Of(x.Name), int64(x.Scalar)
+		for q := u.Client.Node.Quota; q != nil && excess > 0; q = q.Parent {
+			yes = yes || slices.ContainsFunc(q.Limits, func(l quota.Limit) bool { return l.Name == name && q.Exceeds(l) })
+			excess = min(excess, q.Excess(name))
+		}
+		if excess > 0 && name < len(lacking) && lacking[name] > 0 {
+			lacking[name] -= float64(excess)
+			yes = true
+		}
+	}
+	return yes
+}

@@ -1,0 +1,256 @@
+package quota
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Lending keeps two rules, both in the whole cluster and under each limit:
+//
+//   - What is free and what can be taken back together cover all unmet guarantees.
+//   - What is free alone covers the part of these guarantees that isn't lent.
+//
+// A role lends only of its own part of a guarantee. The parts of its subroles follow their own terms.
+
+// balance sums up the lending among some roles.
+type balance struct {
+	Lendable    vector.Vector // the part of their unmet guarantees that needn't stay free
+	Awaited     vector.Vector // the part of lendable that its owners are waiting for, so nobody else gets it
+	Reclaimable vector.Vector // what they have borrowed on active agents, beyond their own guarantees
+}
+
+// Covered returns how much may be given away for good under both rules. beyond is what is free minus the unmet guarantees.
+func (b *balance) Covered(name int, beyond int64) int64 {
+	return beyond + min(b.Lendable.Get(name), b.Reclaimable.Get(name))
+}
+
+// surplus is like covered, but leaves out what owners are waiting for.
+func (b *balance) surplus(name int, beyond int64) int64 {
+	return beyond + min(b.Lendable.Get(name)-b.Awaited.Get(name), b.Reclaimable.Get(name))
+}
+
+// unused returns the unmet part of the role's guarantee, without that of its subroles.
+func (q *Role) unused(name int) int64 { return max(-q.Excess(name), 0) }
+
+// lendable returns how much of its unused guarantee the role lends, and how much of that it's waiting for.
+func (q *Role) lendable(name int) (lendable, recalled int64) {
+	lendable = min(q.unused(name), q.LendingLimit.Get(name))
+	return lendable, max(lendable-(q.LendingLimit.Get(name)-q.awaited.Get(name)), 0)
+}
+
+// poolOf returns the balance of a role, or that of the cluster for nil.
+func (q *Set) poolOf(one *Role) *balance {
+	if one == nil {
+		return &q.Pool
+	}
+	return &one.pool
+}
+
+// rebalance updates the balances above a role after its amounts have changed.
+func (q *Set) rebalance(one *Role, name int) {
+	pass := func(to, passed *vector.Vector, amount int64) {
+		if change := amount - passed.Get(name); change != 0 {
+			to.Add(name, change)
+			passed.Add(name, change)
+		}
+	}
+	for ; one != nil; one = one.Parent {
+		above := q.poolOf(one.Parent)
+		lendable, recalled := one.lendable(name)
+		pass(&above.Lendable, &one.contribution.Lendable, one.pool.Lendable.Get(name)+lendable)
+		pass(&above.Awaited, &one.contribution.Awaited, one.pool.Awaited.Get(name)+recalled)
+		pass(&above.Reclaimable, &one.contribution.Reclaimable, min(one.pool.Reclaimable.Get(name), max(one.Excess(name), 0)))
+	}
+}
+
+// CountLoan counts a loan as reclaimable, or no longer if sign is -1. What is on an inactive agent would be of no use to its owner.
+func (q *Set) CountLoan(ag *allocator.Agent, role string, amounts vector.Vector, sign int64) {
+	if !ag.Active || q.IsEmpty() {
+		return
+	}
+	q.Lends = true
+	one := q.Of(role)
+	for name, amount := range amounts {
+		if amount != 0 {
+			q.poolOf(one).Reclaimable.Add(name, sign*amount)
+			q.rebalance(one, name)
+		}
+	}
+}
+
+// roomWithLending is room for a cluster with lending. With borrow, it includes what others lend.
+func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (int64, allocator.ReasonCode) {
+	room := int64(math.MaxInt64)
+	for top := one; top != nil && len(top.Path) > len(owner); top = top.Parent {
+		for _, l := range top.Limits {
+			if l.Name == name {
+				left := l.Amount - top.consumed.Get(name)
+				room = min(room, left, q.roomBelow(top, one, name, left-top.Below.Get(name), borrow))
+			}
+		}
+	}
+	if required := q.Required.Get(name); owner == "" && required > 0 {
+		if free := q.roomBelow(nil, one, name, q.Headroom.Get(name)-required, borrow); free < room {
+			return free, allocator.ReasonQuotaHeadroom
+		}
+	}
+	return max(room, 0), allocator.ReasonQuotaLimit
+}
+
+// roomBelow returns how much a role can get of what is left under the limit of top, or in the cluster if top is nil. beyond is what
+// is left minus the unmet guarantees there.
+//
+// A role uses up its own guarantee first and then those of its ancestors, and of each the part that isn't lent first. It gets
+// the lent part only as far as that is back: otherwise, it would get what has to stay free for others.
+func (q *Set) roomBelow(top, one *Role, name int, beyond int64, borrow bool) (room int64) {
+	pool := q.poolOf(top)
+	back := max(beyond+pool.Lendable.Get(name), 0)
+	forOthers := pool.Awaited.Get(name)
+	for ; one != top; one = one.Parent {
+		lendable, recalled := one.lendable(name)
+		forOthers -= recalled
+		got := min(lendable, max(min(recalled, back), back-forOthers))
+		room, back = room+one.unused(name)-lendable+got, back-got
+		if got < lendable {
+			return room
+		}
+	}
+	more := back - forOthers
+	if !borrow {
+		more = min(more, beyond+pool.Reclaimable.Get(name))
+	}
+	return room + max(more, 0)
+}
+
+// Terms are the valid part of the operator's lending.Terms, by role.
+type Terms map[string]lending.RoleTerms
+
+// MayBorrow reports whether the operator lets all frameworks in the role borrow.
+func (t Terms) MayBorrow(role string) bool {
+	for ok := true; ok; role, ok = resource.ParentRole(role) {
+		if t[role].Borrow {
+			return true
+		}
+	}
+	return false
+}
+
+// Notice returns how long borrowers have when the role needs resources back. A role without a setting has that of its nearest ancestor.
+func (t Terms) Notice(role string) time.Duration {
+	for ok := true; ok; role, ok = resource.ParentRole(role) {
+		if one := t[role]; one.NoticeSeconds != nil {
+			return one.Notice()
+		}
+	}
+	return lending.DefaultNotice
+}
+
+// ApplyTerms gives new quotas their terms.
+func (q *Set) ApplyTerms(n *vector.Names, t Terms) {
+	for _, role := range slices.Sorted(maps.Keys(t)) {
+		one, lend := q.Roles[role], t[role].Lend
+		if one == nil {
+			continue
+		}
+		for _, text := range slices.Sorted(maps.Keys(lend)) {
+			amount, _ := resource.ParseScalar(lend[text]) // SetTerms has checked it
+			if name := n.Of(text); amount > 0 && one.Guarantee.Get(name) > 0 {
+				q.Lends = true
+				one.LendingLimit.Add(name, min(int64(amount), one.Guarantee.Get(name)))
+				q.rebalance(one, name)
+			}
+		}
+	}
+}
+
+// AwaitedAmount is an entry of quota.needed.
+type AwaitedAmount struct {
+	quota  *Role
+	name   int
+	amount int64
+}
+
+// Shrank reports whether the role now waits for less than when the entry was made.
+func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
+
+// NoteAwaited records that the owner's roles lend only what will be left of their guarantees. The draft must still be counted.
+func (q *Set) NoteAwaited(one *Role, amounts vector.Vector) {
+	for ; one != nil; one = one.Parent {
+		for name, lend := range one.LendingLimit {
+			if amount := lend - one.unused(name); amount > 0 && amounts.Get(name) > 0 {
+				q.awaited = append(q.awaited, AwaitedAmount{one, name, amount})
+			}
+		}
+	}
+}
+
+// ApplyAwaited withholds the amounts that NoteAwaited has recorded from borrowers.
+func (q *Set) ApplyAwaited() {
+	for _, n := range q.awaited {
+		n.quota.awaited.Add(n.name, n.amount-n.quota.awaited.Get(n.name))
+		q.rebalance(n.quota, n.name)
+	}
+}
+
+// ClearAwaited lets all roles lend as much as their terms say again. It returns what they needed before.
+func (q *Set) ClearAwaited() []AwaitedAmount {
+	before := q.awaited
+	for _, n := range before {
+		n.quota.awaited = nil
+		q.rebalance(n.quota, n.name)
+	}
+	q.awaited = nil
+	return before
+}
+
+// HeldBack returns how much has to stay free for the guarantees of other roles, and how much more of those the role can only borrow.
+func (q *Set) HeldBack(one *Role) (held, borrowable vector.Vector) {
+	for name, required := range q.Required {
+		lendable := q.Pool.Lendable.Get(name)
+		for own := one; own != nil; own = own.Parent {
+			amount, _ := own.lendable(name)
+			lendable -= amount
+		}
+		held.Add(name, max(required-one.Unmet(name)-lendable, 0))
+		borrowable.Add(name, max(lendable-q.Pool.Reclaimable.Get(name), 0))
+	}
+	return held, borrowable
+}
+
+// Lent returns how much of a role's guarantee others use. A loan has no certain lender, so all lenders have lent the same fraction.
+func (q *Set) Lent(one *Role) (lent vector.Vector) {
+	for name := range one.LendingLimit {
+		fraction := q.Pool.lentFraction(name, q.Headroom.Get(name)-q.Required.Get(name))
+		for top := one.Parent; top != nil; top = top.Parent {
+			for _, l := range top.Limits {
+				if l.Name == name {
+					fraction = max(fraction, top.pool.lentFraction(name, l.Amount-top.consumed.Get(name)-top.Below.Get(name)))
+				}
+			}
+		}
+		lendable, _ := one.lendable(name)
+		lent.Add(name, int64(fraction*float64(lendable)+0.5))
+	}
+	return lent
+}
+
+// lentFraction returns how much of what is lendable is in use. beyond is what is free minus the unmet guarantees.
+func (b *balance) lentFraction(name int, beyond int64) float64 {
+	lent := min(-beyond, b.Lendable.Get(name), b.Reclaimable.Get(name))
+	if lent <= 0 {
+		return 0
+	}
+	return float64(lent) / float64(b.Lendable.Get(name))
+}
+
+// HasLent reports whether others use a part of the guarantee of the role or one of its ancestors.
+func (q *Set) HasLent(one *Role) bool {
+	return one != nil && (!q.Lent(one).IsZero() || q.HasLent(one.Parent))
+}

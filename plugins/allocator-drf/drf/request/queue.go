@@ -1,0 +1,265 @@
+package request
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/offer"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Queue has all requests, and what the allocator remembers about earlier ones.
+type Queue struct {
+	cluster *cluster.State
+	offers  *offer.Offerer
+
+	byClient       map[*cluster.Client]*Request
+	All            []*Request
+	lastPosition   uint64
+	Stale          bool      // there have been updates since they were last served
+	served         time.Time // when that was
+	Updated        time.Time // the time of the latest update
+	Due            time.Time // when to serve them even if no cycle runs; zero if there is no need
+	SharesComputed time.Time // when the fair shares were computed; zero if they are out of date
+	// changed has what was kept on an agent when the requests were last served, if that may have changed since.
+	changed map[*cluster.Agent]resource.Resources
+	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
+	checks  []*launchCheck
+	pauses  map[pauseKey]time.Time // when each ends
+
+	preemptionPauses map[cluster.Tenant]preemptionPause
+	backlogs         map[string]*backlog // by principal
+}
+
+// NewQueue returns an empty queue. The Offerer says what else a client can be offered along with its request.
+func NewQueue(c *cluster.State, offers *offer.Offerer) *Queue {
+	return &Queue{
+		cluster: c, offers: offers, byClient: map[*cluster.Client]*Request{}, backlogs: map[string]*backlog{},
+		changed: map[*cluster.Agent]resource.Resources{},
+		pauses:  map[pauseKey]time.Time{}, preemptionPauses: map[cluster.Tenant]preemptionPause{},
+	}
+}
+
+// Reset forgets all requests. Tenants that are backing off still have to wait.
+func (q *Queue) Reset() {
+	empty := NewQueue(q.cluster, q.offers)
+	empty.pauses, empty.preemptionPauses = q.pauses, q.preemptionPauses
+	*q = *empty
+}
+
+// wake has the requests served soon.
+func (q *Queue) wake() {
+	q.Stale, q.Due = true, q.served.Add(cluster.PromptInterval)
+}
+
+// Offers alone starve large work: each task that ends frees too little for it, and smaller tasks take that. So if a role is below its fair
+// share, the allocator plans its request on agents, and keeps what becomes free there. Kept room isn't available for offers. It counts for
+// quotas, but not in the order of shares, so a request for more than the fair share can be offered the rest; see offerRest.
+//
+// Before a cycle sees what has become free, all kept room is released and kept anew, in the order of the requests.
+
+// ServeIfDue serves the requests if a cycle is about to offer what they may need, or if it's time. It returns up to most proposals for them.
+func (q *Queue) ServeIfDue(now time.Time, most int) ([]allocator.Allocation, error) {
+	if q.Due.IsZero() && len(q.ready) == 0 {
+		return nil, nil
+	}
+	if q.Stale && q.offers.InCycle() || !now.Before(q.Due) || now.Before(q.served) {
+		if err := q.serve(now); err != nil {
+			return nil, err
+		}
+	}
+	n := min(most, len(q.ready))
+	out := q.ready[:n:n]
+	q.ready = q.ready[n:]
+	return out, nil
+}
+
+// Next returns the earlier of at and the time when requests need attention. The zero time means never.
+func (q *Queue) Next(now, at time.Time) time.Time {
+	switch {
+	case len(q.ready) > 0:
+		return now
+	case !q.Due.IsZero() && (at.IsZero() || q.Due.Before(at)):
+		return q.Due
+	default:
+		return at
+	}
+}
+
+func (q *Queue) serve(now time.Time) error {
+	q.Stale, q.served, q.Due = false, now, time.Time{}
+	q.runChecks(now)
+	if len(q.All) > 0 {
+		q.UpdateFairShares(now)
+	}
+	q.ReleaseAll()
+	slices.SortStableFunc(q.All, compareRequests)
+	for _, r := range q.All {
+		if err := q.offerAgain(now, r); err != nil {
+			return err
+		}
+	}
+	promised := make(map[*cluster.Agent]vector.Vector)
+	for _, r := range q.All {
+		if q.admit(now, r) && q.replan(now, r, promised) {
+			if err := q.collect(now, r, promised); err != nil {
+				return err
+			}
+		}
+	}
+	q.markReleased()
+	if len(q.All) > 0 || len(q.checks) > 0 || len(q.pauses) > 0 {
+		q.Due = now.Add(q.cluster.Interval)
+	}
+	return nil
+}
+
+// compareRequests puts pinned requests first, then the others that are in line, and then the rest by how little of their share they use.
+func compareRequests(x, y *Request) int {
+	switch {
+	case x.pinned != y.pinned && x.pinned:
+		return -1
+	case x.pinned != y.pinned:
+		return 1
+	case x.position != y.position:
+		return cmp.Compare(x.position-1, y.position-1) // 0 wraps around, and comes last
+	default:
+		return cmp.Or(cmp.Compare(x.usedShare(), y.usedShare()), x.Since.Compare(y.Since))
+	}
+}
+
+// admit reports whether room may be kept for a request. If not, the request's state says why.
+func (q *Queue) admit(now time.Time, r *Request) bool {
+	if r.Pieces == nil && !now.Before(r.retryAt) {
+		r.resolve(q.cluster.Names) // an agent may have brought a new resource
+	}
+	switch c := r.Client; {
+	case r.State == offered:
+		r.pinned, r.assignments = false, nil
+	case r.State == inadmissible && now.Before(r.retryAt):
+	case !c.Wants():
+		q.abandon(now, r)
+		r.State = inactive
+	case r.Pieces == nil || r.exceedsLimit():
+		q.dequeue(r, inadmissible)
+		r.retryAt = now.Add(q.cluster.Interval)
+	case r.pinned: // taking back has its own pauses; see updatePreemptionPause
+		return true
+	case q.backsOff(now, r):
+	case q.cluster.Tree.Root.Each(func(other *cluster.Client) bool { return other.Framework == c.Framework }):
+		q.dequeue(r, Uncontended)
+	case r.hasItsShare():
+		q.dequeue(r, overShare)
+	default:
+		return true
+	}
+	return false
+}
+
+// dequeue takes a request out of the line.
+func (q *Queue) dequeue(r *Request, state state) {
+	q.release(r)
+	r.State, r.position, r.assignments, r.pinned, r.attempt = state, 0, nil, false, attempt{}
+}
+
+// exceedsLimit reports whether the request is larger than a quota limit of its role.
+func (r *Request) exceedsLimit() bool {
+	for q := r.Client.Node.Quota; q != nil; q = q.Parent {
+		if slices.ContainsFunc(q.Limits, func(l quota.Limit) bool { return r.Sum.Get(l.Name) > l.Amount }) {
+			return true
+		}
+	}
+	return false
+}
+
+// exceedsShare reports whether the request needs more than is left of its role's fair share. No room may be kept for it.
+func (r *Request) exceedsShare() bool { return !r.Sum.Beyond(r.shareLeft()).IsZero() }
+
+// hasItsShare reports whether the role has its fair share of one of the request's resources.
+func (r *Request) hasItsShare() bool {
+	for name, left := range r.shareLeft() {
+		if left == 0 && r.Sum[name] > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// replan makes a new plan once in an interval, or if an agent of the plan has gone. It reports whether the request has a plan.
+func (q *Queue) replan(now time.Time, r *Request, promised map[*cluster.Agent]vector.Vector) bool {
+	broken := slices.ContainsFunc(r.assignments, func(c *Assignment) bool {
+		suitable, known := q.cluster.Suits(now, r.Client, c.Agent)
+		return known && !suitable
+	})
+	if broken {
+		r.assignments, r.pinned, r.retryAt = slices.DeleteFunc(r.assignments, func(c *Assignment) bool { return c.Agent.Gone }), false, time.Time{}
+	}
+	if r.pinned || r.position != 0 && now.Before(r.retryAt) {
+		return true
+	}
+	if r.State == pending && now.Before(r.retryAt) {
+		return false
+	}
+	p := planner{Queue: q, now: now, request: r, promised: promised}
+	claims, fits := p.plan()
+	outdated := r.retryAt.IsZero()
+	r.retryAt = now.Add(q.cluster.Interval)
+	switch {
+	case fits:
+		r.assignments = claims
+	case !p.throttled:
+		q.dequeue(r, inadmissible)
+	case outdated || r.position == 0:
+		q.dequeue(r, pending)
+	}
+	return len(r.assignments) > 0
+}
+
+// UpdateFairShares computes the fair shares, unless they are from this interval.
+func (q *Queue) UpdateFairShares(now time.Time) {
+	if now.Sub(q.SharesComputed).Abs() < q.cluster.Interval {
+		return
+	}
+	q.SharesComputed = now
+	q.cluster.Tree.Divide(q.cluster.Quotas, q.addDemand)
+}
+
+// addDemand adds what the client could use. As long as it takes offers, that's everything of the resources that it occupies or waits for.
+func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
+	r := q.byClient[c]
+	for name, all := range q.cluster.Tree.Total {
+		amount := c.Occupied.Get(name)
+		if c.Wants() && (amount > 0 || r != nil && r.Sum.Get(name) > 0) {
+			amount = all
+		}
+		demand.Add(name, amount)
+	}
+}
+
+// shareLeft returns how much more of the request's resources may be kept for it. Its role and all ancestors must stay within their
+// fair shares, unless a guarantee entitles the role to more.
+func (r *Request) shareLeft() vector.Vector {
+	left := make(vector.Vector, len(r.Sum))
+	for name := range left {
+		amount := int64(vector.Unlimited)
+		for n := r.Client.Node.Parent; n.Parent != nil && !r.pinned; n = n.Parent { // an owner also needs the CPUs beside its GPUs
+			amount = min(amount, n.Fair.Get(name)-n.Occupied.Get(name)-n.Kept.Get(name))
+		}
+		if q := r.Client.Node.Quota; q != nil && q.Path == r.Client.Role {
+			amount = max(amount, -q.Excess(name))
+		}
+		left[name] = max(amount, 0)
+	}
+	return left
+}
+
+// usedShare returns how much of its fair share the request's role occupies, as a fraction.
+func (r *Request) usedShare() float64 {
+	n := r.Client.Node.Parent
+	return n.Occupied.FractionOf(n.Fair)
+}

@@ -1,0 +1,220 @@
+package request
+
+import (
+	"cmp"
+	"container/list"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// state is what the allocator does about a request.
+type state int
+
+const (
+	pending      state = iota // it hasn't been looked at since it changed, or since it was served
+	inactive                  // its framework is disconnected or has suppressed the role
+	Uncontended               // no other framework wants offers
+	overShare                 // its role has its fair share
+	inadmissible              // it wouldn't even fit an idle cluster
+	backingOff                // its tenant has wasted room; see backoff.go
+	keeping                   // what becomes free on the agents of its plan is kept
+	atShare                   // as much is kept as the fair share allows, and the rest has to come as ordinary offers
+	offered                   // it has been offered its room
+)
+
+// maxShapes is how many different pieces without an agent a request may have. Each takes a pass over all agents.
+const maxShapes = 64
+
+// Request is what a client waits for.
+type Request struct {
+	Client *cluster.Client
+	asked  []allocator.Piece
+	Since  time.Time
+	State  state
+
+	backlog  *backlog
+	deferred *list.Element // its place in the backlog; nil if the allocator considers it
+
+	Pieces []Piece // in the order in which they are placed; nil if they can't be placed at all
+	Sum    vector.Vector
+
+	// position is its place in line while room is kept for it, and otherwise 0. Lower tickets take room from higher ones, so two
+	// requests never wait for each other.
+	position    uint64
+	assignments []*Assignment // its plan
+	pinned      bool          // the plan stays as it is; see pin
+	retryAt     time.Time     // when to make a new plan
+	attempt     attempt
+	offeredPlan []*Assignment // the plan that it was offered, while offerAgain may repeat that
+	joinUntil   time.Time     // see awaitRest; zero if it isn't waiting
+}
+
+// Piece is an allocator.Piece with numbers instead of names.
+type Piece struct {
+	Agent   string
+	Amounts vector.Vector
+	ports   uint64
+	Count   int
+}
+
+// SetWaiting replaces a framework's requests.
+func (q *Queue) SetWaiting(u allocator.Waiting) {
+	f := q.cluster.Frameworks[u.Framework]
+	if f == nil || !f.Known {
+		return
+	}
+	f.Requested = true
+	asking := make(map[*cluster.Client]bool, len(u.Requests))
+	for _, in := range u.Requests {
+		if c := f.Find(in.Role); c != nil && c.Subscribed && len(in.Pieces) > 0 {
+			asking[c] = true
+			q.setRequest(c, in)
+		}
+	}
+	for _, c := range f.Clients {
+		if !asking[c] {
+			q.Withdraw(c)
+		}
+	}
+}
+
+// setRequest replaces a client's request. The new request keeps the old one's place in line.
+func (q *Queue) setRequest(c *cluster.Client, in allocator.Request) {
+	r := q.byClient[c]
+	if r == nil {
+		r = &Request{Client: c}
+		q.byClient[c] = r
+		q.add(r)
+	}
+	if r.Since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
+		return
+	}
+	q.release(r) // do this before clearing handed, or the room kept for it would never be released
+	r.asked, r.pinned, r.offeredPlan, r.retryAt = in.Pieces, false, nil, time.Time{}
+	if r.position == 0 && r.State != offered {
+		r.State = pending
+	}
+	r.resolve(q.cluster.Names)
+	q.SharesComputed = time.Time{}
+	q.wake()
+}
+
+func samePiece(a, b allocator.Piece) bool {
+	return a.Agent == b.Agent && a.Count == b.Count && a.Amounts.Equal(b.Amounts)
+}
+
+// Withdraw removes a client's request, if it has one.
+func (q *Queue) Withdraw(c *cluster.Client) {
+	r := q.byClient[c]
+	if r == nil {
+		return
+	}
+	q.abandon(q.Updated, r)
+	delete(q.byClient, c)
+	q.remove(r)
+	q.wake()
+}
+
+// resolve converts the pieces. It leaves none if there are too many shapes, or if no agent has ever had one of the resources.
+func (r *Request) resolve(n *vector.Names) {
+	r.Pieces, r.Sum = nil, nil
+	var pieces []Piece
+	var sum vector.Vector
+	shapes := 0
+	for _, in := range r.asked {
+		p, ok := newPiece(n, in)
+		if p.Agent == "" {
+			shapes++
+		}
+		if !ok || shapes > maxShapes {
+			return
+		}
+		for name, amount := range p.Amounts {
+			if amount > (vector.Unlimited-sum.Get(name))/int64(p.Count) {
+				return
+			}
+		}
+		if !p.Amounts.IsZero() {
+			sum.AddAll(p.Amounts, int64(p.Count))
+			pieces = append(pieces, p)
+		}
+	}
+	// Those that are the hardest to place come first: pieces that name an agent, and then the largest.
+	slices.SortStableFunc(pieces, func(x, y Piece) int {
+		return cmp.Or(cmp.Compare(y.Agent, x.Agent), cmp.Compare(y.Amounts.FractionOf(sum), x.Amounts.FractionOf(sum)))
+	})
+	r.Pieces, r.Sum = pieces, sum
+}
+
+// newPiece returns false if a resource is unknown. Numbering it would let frameworks make every vector longer.
+func newPiece(n *vector.Names, in allocator.Piece) (Piece, bool) {
+	p := Piece{Agent: in.Agent, Count: max(in.Count, 1)}
+	for text, amount := range in.Amounts.All() {
+		switch _, known := n.Index[text]; {
+		case text == "ports":
+			p.ports = uint64(min(amount.Float(), cluster.MaxSparePorts))
+		case known || text == "cpus" || text == "mem":
+			p.Amounts.Add(n.Of(text), int64(amount))
+		default:
+			return p, false
+		}
+	}
+	return p, true
+}
+
+// Of returns the client's request, or nil.
+func (q *Queue) Of(c *cluster.Client) *Request { return q.byClient[c] }
+
+// JustServed reports whether the request was offered its resources a moment ago. Its framework may be about to withdraw it.
+func (r *Request) JustServed(now time.Time) bool {
+	return r.State == offered || r.State == pending && now.Before(r.retryAt)
+}
+
+// MaxRequestsEach is how many requests of one principal the allocator considers at a time. It serves all requests before each cycle, and
+// lists them in one message. Without a limit, a principal with thousands of roles could hold up everybody's offers.
+const MaxRequestsEach = 1000
+
+// backlog has the requests of a principal that are beyond MaxRequestsEach.
+type backlog struct {
+	principal  string
+	considered int       // how many of its requests are in requests.all
+	deferred   list.List // of *request, the oldest first
+}
+
+// add adds a new request, or defers it if its principal has too many.
+func (q *Queue) add(r *Request) {
+	principal := r.Client.Framework.Principal
+	if q.backlogs[principal] == nil {
+		q.backlogs[principal] = &backlog{principal: principal}
+	}
+	r.backlog = q.backlogs[principal]
+	if r.backlog.considered == MaxRequestsEach {
+		r.deferred = r.backlog.deferred.PushBack(r)
+		return
+	}
+	r.backlog.considered++
+	q.All = append(q.All, r)
+}
+
+// remove undoes add. The principal's oldest deferred request takes the place that becomes free.
+func (q *Queue) remove(r *Request) {
+	b := r.backlog
+	if r.deferred != nil {
+		b.deferred.Remove(r.deferred)
+		return
+	}
+	at := slices.Index(q.All, r)
+	if oldest := b.deferred.Front(); oldest != nil {
+		next, _ := b.deferred.Remove(oldest).(*Request)
+		q.All[at], next.deferred = next, nil
+		return
+	}
+	q.All = vector.Shrunk(slices.Delete(q.All, at, at+1))
+	if b.considered--; b.considered == 0 {
+		delete(q.backlogs, b.principal)
+	}
+}

@@ -1,0 +1,180 @@
+package share
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// A role's fair share is its part of each resource under weighted max-min fairness, level by level of the tree. It's at least the
+// role's guarantee and at most its limit, and what one role doesn't want goes to the others.
+
+// entitlement is a node's part in the division of the cluster.
+type entitlement[C any] struct {
+	node        *Node[C]
+	weight      float64
+	least, most vector.Vector
+	aside       vector.Vector // the guarantees of subroles that have no frameworks
+	kids        []*entitlement[C]
+}
+
+// Divide computes the fair share of each role. addDemand adds what a client could use.
+func (t *Tree[C]) Divide(quotas *quota.Set, addDemand func(*C, *vector.Vector)) {
+	own, aside := make(map[*Node[C]]*quota.Role), make(map[*Node[C]]vector.Vector)
+	for path, q := range quotas.Roles {
+		parent := t.Root
+		if q.Parent != nil {
+			parent = t.Roles[q.Parent.Path]
+		}
+		if n := t.Roles[path]; n != nil {
+			own[n] = q
+		} else if parent != nil {
+			aside[parent] = aside[parent].Plus(q.Below.Plus(q.Guarantee.Beyond(q.Below)))
+		}
+	}
+	t.Root.Fair = slices.Clone(t.Total)
+	t.entitlementOf(t.Root, own, aside, addDemand).divide()
+}
+
+// entitlementOf determines the least and the most that a node and those below it get.
+func (t *Tree[C]) entitlementOf(n *Node[C], own map[*Node[C]]*quota.Role, aside map[*Node[C]]vector.Vector, addDemand func(*C, *vector.Vector)) *entitlement[C] {
+	p := &entitlement[C]{node: n, weight: n.Weight, aside: aside[n], least: slices.Clone(aside[n]), most: slices.Clone(aside[n])}
+	for _, kid := range n.Kids {
+		if kid.Client != nil {
+			addDemand(kid.Client, &p.most)
+			continue
+		}
+		k := t.entitlementOf(kid, own, aside, addDemand)
+		p.least.AddAll(k.least, 1)
+		p.most.AddAll(k.most, 1)
+		p.kids = append(p.kids, k)
+	}
+	t.discountPast(p.kids)
+	p.most = p.most.AtMost(t.Total)
+	if q := own[n]; q != nil {
+		p.least.AddAll(q.Guarantee.Beyond(p.least), 1)
+		for _, l := range q.Limits {
+			p.most.Add(l.Name, min(l.Amount-p.most.Get(l.Name), 0))
+		}
+	}
+	p.most.AddAll(p.least.Beyond(p.most), 1)
+	return p
+}
+
+// divide shares out the node's fair share among those below it.
+func (p *entitlement[C]) divide() {
+	for _, k := range p.kids {
+		k.node.Fair.Reset()
+	}
+	for name, amount := range p.node.Fair.Beyond(p.aside) {
+		level := p.level(name, amount)
+		for _, k := range p.kids {
+			k.node.Fair.Add(name, k.at(name, level))
+		}
+	}
+	for _, k := range p.kids {
+		k.divide()
+	}
+}
+
+// at returns how much of a resource the portion gets if a weight of 1 gets the level.
+func (p *entitlement[C]) at(name int, level float64) int64 {
+	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
+}
+
+// level finds, by bisection, the highest level at which the amount is enough for all children.
+func (p *entitlement[C]) level(name int, amount int64) float64 {
+	var low, high float64
+	for _, k := range p.kids {
+		high = max(high, float64(k.most.Get(name))/k.weight)
+	}
+	enough := func(level float64) bool {
+		var sum int64
+		for _, k := range p.kids {
+			sum += k.at(name, level)
+		}
+		return sum <= amount
+	}
+	if enough(high) {
+		return high
+	}
+	for range 48 {
+		if middle := (low + high) / 2; enough(middle) {
+			low = middle
+		} else {
+			high = middle
+		}
+	}
+	return low
+}
+
+// pastUse is what roles have used on average, with a half-life. It counts toward their shares, like what they use now.
+type pastUse struct {
+	// byPath has each role with its subroles, and under ROLE/selfName the role's own frameworks.
+	byPath map[string]vector.Vector
+	At     time.Time
+}
+
+// SetPast replaces the past use. byRole has each role's average amounts.
+func (t *Tree[C]) SetPast(now time.Time, names *vector.Names, byRole map[string]map[string]float64) {
+	past := pastUse{byPath: map[string]vector.Vector{}, At: now}
+	for role, amounts := range byRole {
+		var average vector.Vector
+		for name, amount := range amounts {
+			average.Add(names.Of(name), int64(amount*1000)) // vectors have thousandths
+		}
+		for path, ok := role+"/"+selfName, true; ok; path, ok = resource.ParentRole(path) {
+			sum := past.byPath[path]
+			sum.AddAll(average, 1)
+			past.byPath[path] = sum
+		}
+	}
+	t.Past, t.Stale = past, true
+	for path, n := range t.Roles {
+		n.past = past.byPath[path]
+		if self := n.Kids[selfName]; self != nil {
+			self.past = past.byPath[path+"/"+selfName]
+		}
+	}
+}
+
+// restorePast gives a new node its past use, so that a role doesn't get rid of that by leaving.
+func (t *Tree[C]) restorePast(n *Node[C], role string) {
+	if len(t.Past.byPath) == 0 {
+		return
+	}
+	if n.name == selfName {
+		role += "/" + selfName
+	}
+	n.past = t.Past.byPath[role]
+	t.refresh(n)
+}
+
+// leastDiscount is the smallest factor for a weight, so that no past takes all of a role's fair share away.
+const leastDiscount = 1.0 / 64
+
+// discountPast lowers the weights with which siblings divide their parent's fair share, or their requests would undo the effect of past
+// use. As in Slurm, a weight is halved each time that the past use reaches the part that the weight stands for.
+func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
+	sum := 0.0
+	for _, p := range siblings {
+		sum += p.weight
+	}
+	for _, p := range siblings {
+		p.weight *= max(math.Exp2(-t.dominantWithPast(p.node, nil)*sum/p.weight), leastDiscount)
+	}
+}
+
+// dominantWithPast returns the largest fraction of a resource that a node's past use and some more amounts make up together.
+func (t *Tree[C]) dominantWithPast(n *Node[C], more vector.Vector) (share float64) {
+	for i, amount := range n.past {
+		if total := t.Total.Get(i); total > 0 && !t.excluded[i] {
+			share = max(share, float64(amount+more.Get(i))/float64(total))
+		}
+	}
+	return share
+}

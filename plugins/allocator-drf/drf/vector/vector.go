@@ -1,0 +1,201 @@
+package vector
+
+import (
+	"math"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Names assigns numbers to resource names.
+type Names struct {
+	Index map[string]int
+	List  []string
+}
+
+// The numbers of the resources that every task needs.
+const (
+	CPUs = iota
+	Mem
+)
+
+func NewNames() *Names {
+	return &Names{Index: make(map[string]int), List: []string{CPUs: "cpus", Mem: "mem"}}
+}
+
+func (n *Names) Of(name string) int {
+	switch name {
+	case "cpus":
+		return CPUs
+	case "mem":
+		return Mem
+	}
+	i, found := n.Index[name]
+	if !found {
+		i = len(n.List)
+		n.Index[name] = i
+		n.List = append(n.List, name)
+	}
+	return i
+}
+
+// Vector has amounts in thousandths, indexed by the number of their resource name. Amounts beyond its
+// length are zero.
+//
+// Sums that don't fit into 64 bits wrap around, so that adding and subtracting always undo each other. In a
+// cluster large enough for that, shares would be wrong, but nothing else: what can be offered is decided
+// with the checked arithmetic of package resource.
+type Vector []int64
+
+func (v Vector) Get(i int) int64 {
+	if i < len(v) {
+		return v[i]
+	}
+	return 0
+}
+
+func (v *Vector) Add(i int, amount int64) {
+	if more := i + 1 - len(*v); more > 0 {
+		*v = append(slices.Grow(*v, max(more, 4)), make(Vector, more)...)
+	}
+	(*v)[i] += amount
+}
+
+// AddAll adds o, or subtracts it if sign is -1.
+func (v *Vector) AddAll(o Vector, sign int64) {
+	for i, amount := range o {
+		if amount != 0 {
+			v.Add(i, amount*sign)
+		}
+	}
+}
+
+// Reset empties the vector but keeps its memory.
+func (v *Vector) Reset() { *v = (*v)[:0] }
+
+// Scalars adds the amounts of the scalar resources. It leaves out shared
+// volumes, which count once per agent; see node.shared.
+func (v *Vector) Scalars(n *Names, r resource.Resources) {
+	for x := range r.All() {
+		if x.Kind == resource.KindScalar && !x.Shared {
+			v.Add(n.Of(x.Name), int64(x.Scalar))
+		}
+	}
+}
+
+// Unlimited is more than any cluster has. The sum of a few such amounts doesn't overflow.
+const Unlimited = math.MaxInt64 / 8
+
+// IsZero reports whether no amount is positive.
+func (v Vector) IsZero() bool {
+	return !slices.ContainsFunc(v, func(amount int64) bool { return amount > 0 })
+}
+
+// Plus returns the sum as a new vector.
+func (v Vector) Plus(o Vector) Vector {
+	sum := slices.Clone(v)
+	sum.AddAll(o, 1)
+	return sum
+}
+
+// Beyond returns by how much each amount exceeds that in o, or 0.
+func (v Vector) Beyond(o Vector) Vector {
+	out := make(Vector, len(v))
+	for i, amount := range v {
+		out[i] = max(amount-o.Get(i), 0)
+	}
+	return out
+}
+
+// AtMost returns the smaller of each pair of amounts.
+func (v Vector) AtMost(o Vector) Vector {
+	out := make(Vector, len(v))
+	for i, amount := range v {
+		out[i] = min(amount, o.Get(i))
+	}
+	return out
+}
+
+// FractionOf returns the largest fraction that an amount is of that in whole. It ignores the resources that whole doesn't have.
+func (v Vector) FractionOf(whole Vector) (fraction float64) {
+	for i, amount := range whole {
+		if amount > 0 {
+			fraction = max(fraction, float64(v.Get(i))/float64(amount))
+		}
+	}
+	return fraction
+}
+
+// ByName returns the positive amounts in whole units, or nil if there are none.
+func (v Vector) ByName(n *Names) (out map[string]float64) {
+	for i, amount := range v {
+		if amount > 0 {
+			if out == nil {
+				out = make(map[string]float64)
+			}
+			out[n.List[i]] = resource.Scalar(amount).Float()
+		}
+	}
+	return out
+}
+
+// ReservedFor returns the role that a resource is reserved for, or "".
+func ReservedFor(x *resource.Resource) string {
+	if len(x.Reservations) == 0 {
+		return ""
+	}
+	return x.ReservationRole()
+}
+
+// Counted reports whether quotas apply to a resource.
+func Counted(x *resource.Resource) bool { return x.Kind == resource.KindScalar && !x.Revocable }
+
+// Fungible reports whether any task can use a resource in place of an equal amount with the same name.
+func Fungible(x resource.Resource) bool { return Counted(&x) && x.Disk == nil }
+
+// WholeGPUs rounds the GPUs in v down, because they can't be split. It returns v.
+func (n *Names) WholeGPUs(v Vector) Vector {
+	if name, known := n.Index["gpus"]; known && name < len(v) {
+		v[name] -= v[name] % 1000
+	}
+	return v
+}
+
+// Cut returns up to the given amounts of the resources.
+func (n *Names) Cut(r resource.Resources, amounts Vector) (resource.Resources, error) {
+	var parts []resource.Resource
+	amounts = slices.Clone(amounts)
+	for x := range r.All() {
+		if !Fungible(x) {
+			continue
+		}
+		if name := n.Of(x.Name); amounts.Get(name) > 0 {
+			x.Scalar = min(x.Scalar, resource.Scalar(amounts[name]))
+			amounts[name] -= int64(x.Scalar)
+			parts = append(parts, x)
+		}
+	}
+	return resource.New(parts...)
+}
+
+// Lendable returns the amounts of the resources that are neither reserved nor revocable.
+func (n *Names) Lendable(r resource.Resources) (v Vector) {
+	for x := range r.All() {
+		if Counted(&x) && ReservedFor(&x) == "" {
+			v.Add(n.Of(x.Name), int64(x.Scalar))
+		}
+	}
+	return v
+}
+
+// IsSparse reports whether a slice or a map should be copied, because it has far fewer items than it once had. Neither ever
+// shrinks by itself.
+func IsSparse(now, most int) bool { return most > 8 && now < most/4 }
+
+// Shrunk returns s, or a smaller copy if most of its capacity is unused.
+func Shrunk[T any](s []T) []T {
+	if IsSparse(len(s), cap(s)) {
+		return append([]T(nil), s...)
+	}
+	return s
+}
