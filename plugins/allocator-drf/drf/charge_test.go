@@ -199,7 +199,8 @@ func TestManyFiltersEndTogether(t *testing.T) {
 			w.refuses(fmt.Sprint("f", n), "x", scraps(t, 0, 1), time.Duration(1+n/frameworks)*time.Hour)
 		}
 		if end(w); len(w.a.cluster.Agents["x"].Filters) != frameworks || len(w.a.cluster.Expiries) != frameworks {
-			t.Errorf("%s: %d filters and %d expiries are left, want %d", name, len(w.a.cluster.Agents["x"].Filters), len(w.a.cluster.Expiries), frameworks)
+			t.Errorf("%s: %d filters and %d expiries are left, want %d",
+				name, len(w.a.cluster.Agents["x"].Filters), len(w.a.cluster.Expiries), frameworks)
 		}
 	}
 }

@@ -10,5 +10,6 @@
 //
 // Only an allocator from New has one goroutine, which writes the recorded usage to the shared documents.
 //
-// The package imports only the standard library, the SDK and package usage.
+// This package only takes the host's calls. Package cluster keeps the books, and share, quota, offer, request and preemption decide.
+// Besides them, it imports only the standard library, the SDK and package usage.
 package drf

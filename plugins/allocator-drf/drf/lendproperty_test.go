@@ -112,7 +112,7 @@ func (r *lendRun) accountOf(role string) (sum account) {
 
 func (r *lendRun) checkRules() { r.checkPool("the cluster", 24_000, r.accountOf("")) }
 
-// checkPool checks the two rules in balance.go.
+// checkPool checks the two rules in quota/lending.go.
 func (r *lendRun) checkPool(name string, size int64, a account) {
 	if free := size - a.used; free+a.reclaimable < a.missing || free < 0 {
 		r.Fatalf("after %s, the guarantees in %s can't be met: %+v of %d", r.now.Sub(start), name, a, size)
@@ -179,8 +179,10 @@ func (r *lendRun) checkEmpty() {
 	}
 	r.run(2)
 	q, a, gpus := r.a.cluster.Quotas, r.accountOf(""), r.a.cluster.Names.Of("gpus")
-	got := []int64{q.Headroom.Get(gpus), q.Required.Get(gpus), q.Pool.Lendable.Get(gpus), q.Pool.Awaited.Get(gpus), q.Pool.Reclaimable.Get(gpus)}
-	if want := []int64{24_000, a.missing, a.missing - a.firm, 0, 0}; !slices.Equal(got, want) || r.a.cluster.BorrowingTasks != 0 || len(r.notices) > 0 {
+	got := []int64{q.Headroom.Get(gpus), q.Required.Get(gpus),
+		q.Pool.Lendable.Get(gpus), q.Pool.Awaited.Get(gpus), q.Pool.Reclaimable.Get(gpus)}
+	want := []int64{24_000, a.missing, a.missing - a.firm, 0, 0}
+	if !slices.Equal(got, want) || r.a.cluster.BorrowingTasks != 0 || len(r.notices) > 0 {
 		r.Fatalf("got the sums %v, %d loans and the notices %v, want %v and nothing else", got, r.a.cluster.BorrowingTasks, r.notices, want)
 	}
 }

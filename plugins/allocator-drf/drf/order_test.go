@@ -242,8 +242,9 @@ func TestAccounting(t *testing.T) {
 		for _, p := range offers {
 			w.recover(p, p.Resources, nil)
 		}
-		if len(w.a.cluster.Frameworks) > 0 || len(w.a.cluster.Tree.Roles) > 0 || len(w.a.cluster.Tree.Root.Kids) > 0 || len(w.a.cluster.Proposed) > 0 {
-			rt.Fatalf("got %d frameworks, %d roles and %d proposals after removing everything", len(w.a.cluster.Frameworks), len(w.a.cluster.Tree.Roles), len(w.a.cluster.Proposed))
+		if st := w.a.cluster; len(st.Frameworks) > 0 || len(st.Tree.Roles) > 0 || len(st.Tree.Root.Kids) > 0 || len(st.Proposed) > 0 {
+			rt.Fatalf("got %d frameworks, %d roles and %d proposals after removing everything",
+				len(st.Frameworks), len(st.Tree.Roles), len(st.Proposed))
 		}
 		for _, ag := range w.a.cluster.AgentList {
 			if len(ag.Uses) > 0 || !ag.Used.IsEmpty() || !ag.Available().Equal(ag.Total) {

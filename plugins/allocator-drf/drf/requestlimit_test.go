@@ -73,14 +73,16 @@ func TestOnePrincipalHasLimitedRequests(t *testing.T) {
 	if n := len(p.share("c").Waiters); n != request.MaxRequestsEach {
 		t.Fatalf("the allocator considers %d of the principal's requests, want %d", n, request.MaxRequestsEach)
 	}
-	next, last := p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach)], p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach+1)]
+	next := p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach)]
+	last := p.a.cluster.Frameworks[fmt.Sprint("f", request.MaxRequestsEach+1)]
 	if code, _ := p.a.requests.WhyWaiting(p.now, p.a.requests.Of(last.Find("c"))); code != request.ReasonTooMany {
 		t.Errorf("the last request waits because of %s, want %s", code, request.ReasonTooMany)
 	}
 	p.update(allocator.FrameworkRemoved{ID: next.ID}, allocator.Waiting{Framework: "f0"})
 	p.now = p.now.Add(time.Second)
 	p.allocate()
-	if code, _ := p.a.requests.WhyWaiting(p.now, p.a.requests.Of(last.Find("c"))); code != allocator.ReasonSuppressed || len(p.share("c").Waiters) != request.MaxRequestsEach {
+	if code, _ := p.a.requests.WhyWaiting(p.now, p.a.requests.Of(last.Find("c"))); code != allocator.ReasonSuppressed ||
+		len(p.share("c").Waiters) != request.MaxRequestsEach {
 		t.Errorf("after another request was withdrawn, the last one waits because of %s, want it to be considered", code)
 	}
 }

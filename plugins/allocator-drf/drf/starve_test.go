@@ -79,7 +79,8 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 	}
 	w.update(allocator.QuotaChanged{Quotas: quotas})
 	r := &rivalry{world: w, tactics: map[string]tactic{}, launched: start, bystander: bystander{
-		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second), Ports: rapid.Uint64Range(0, cluster.MaxSparePorts).Draw(rt, "ports"),
+		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second),
+		Ports: rapid.Uint64Range(0, cluster.MaxSparePorts).Draw(rt, "ports"),
 	}}
 	for i := range rapid.IntRange(1, 3).Draw(rt, "frameworks") {
 		f := scheduler(fmt.Sprint("hostile", i), "b")
@@ -93,7 +94,8 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 		w.update(allocator.FrameworkAdded{Framework: f})
 	}
 	w.agent("shared", "cpus:4;mem:4000;ports:[31001-32000]")
-	running := sum(w, parse(w, "cpus:0.01"), cluster.HighestPorts(cluster.PortsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "bystander's running ports")))
+	ports := rapid.Uint64Range(0, 200).Draw(rt, "bystander's running ports")
+	running := sum(w, parse(w, "cpus:0.01"), cluster.HighestPorts(cluster.PortsIn(w.total["shared"]), ports))
 	w.used["shared"] = running
 	w.update(allocator.Allocated{Framework: "bystander", Agent: "shared", Resources: running.Allocate("a")})
 	r.mostPorts = (1000 - cluster.CountPorts(running)) * 3 / 4

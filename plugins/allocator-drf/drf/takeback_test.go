@@ -48,7 +48,8 @@ func TestTakesBackTheYoungest(t *testing.T) {
 		t.Errorf("got the notices %+v, want the three youngest tasks", w.notices)
 	}
 	s := w.share("owner")
-	if s.Lendable["gpus"] != 8 || s.Lent["gpus"] != 8 || w.share("borrower").Borrowed["gpus"] != 8 || s.Waiters[0].Code != preemption.ReasonTakingBack ||
+	if s.Lendable["gpus"] != 8 || s.Lent["gpus"] != 8 || w.share("borrower").Borrowed["gpus"] != 8 ||
+		s.Waiters[0].Code != preemption.ReasonTakingBack ||
 		s.Waiters[0].Until.Sub(owner.since).Truncate(time.Second) != 10*time.Second {
 		t.Errorf("got the shares %+v and %+v", s, w.share("borrower"))
 	}

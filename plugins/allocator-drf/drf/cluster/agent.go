@@ -28,7 +28,7 @@ type Agent struct {
 	// Passed has the slots of the clients that have declined some of the resources since all others were asked.
 	Passed   bits
 	Restarts int              // how often passed was cleared before all had been asked
-	Index    int              // in Allocator.list
+	Index    int              // in State.AgentList
 	wastes   map[string]waste // by principal
 
 	occupants []occupant
@@ -40,11 +40,11 @@ type Agent struct {
 	// Weight multiplies the effort to ask a client about this agent. It grows with the number of resources.
 	Weight int
 
-	Candidate bool // in Allocator.candidates
-	Prompt    bool // in Allocator.prompt
+	Candidate bool // in State.Candidates
+	Prompt    bool // in State.Prompt
 	Declined  bool // it's there only because of declined offers
 	declines  int  // how many more of them put it there
-	Held      bool // in Allocator.held
+	Held      bool // in State.held
 	Gone      bool
 }
 
@@ -130,10 +130,12 @@ func (a *Agent) release(c *Client, r resource.Resources) error {
 	return nil
 }
 
+// UseOf returns the index of the client's use, or -1.
 func (a *Agent) UseOf(c *Client) int {
 	return slices.IndexFunc(a.Uses, func(u Use) bool { return u.Client == c })
 }
 
+// AddAgent adds an agent with its uses. It replaces an agent with the same ID.
 func (st *State) AddAgent(u allocator.AgentAdded) error {
 	st.RemoveAgent(u.Agent.ID)
 	ag := newAgent(u.Agent)
@@ -154,6 +156,7 @@ func (st *State) AddAgent(u allocator.AgentAdded) error {
 	return nil
 }
 
+// ChangeAgent replaces the description of an agent.
 func (st *State) ChangeAgent(u allocator.AgentChanged) error {
 	ag := st.Agents[u.Agent.ID]
 	if ag == nil {
@@ -173,6 +176,7 @@ func (st *State) ChangeAgent(u allocator.AgentChanged) error {
 	return nil
 }
 
+// RemoveAgent removes an agent, and frees its uses and loans.
 func (st *State) RemoveAgent(id string) {
 	ag := st.Agents[id]
 	if ag == nil {

@@ -22,6 +22,7 @@ type constraints struct {
 	checked, satisfied bits
 }
 
+// NewConstraints estimates the work to check the constraints.
 func NewConstraints(in allocator.RoleConstraints) constraints {
 	c := constraints{RoleConstraints: in}
 	for _, g := range in.Groups {

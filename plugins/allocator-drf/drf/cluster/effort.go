@@ -52,7 +52,7 @@ type Effort struct {
 	frameworks int // that share it
 	since      time.Time
 	Spent      int
-	throttled  bool   // in Allocator.waiting
+	throttled  bool   // in State.Throttled
 	Expiries   int    // of its filters
 	Refused    int    // bytes that the resources of its filters take
 	visit      uint64 // the last one that compared its filters or skipped its clients

@@ -166,6 +166,7 @@ func (st *State) Compact() {
 	st.compactAt = max(2*len(st.Expiries), LeastCompact)
 }
 
+// DropFilters removes the client's filters on the agent.
 func (a *Agent) DropFilters(c *Client) {
 	from, to := a.filtersOf(c)
 	a.Filters = slices.Delete(a.Filters, from, to)

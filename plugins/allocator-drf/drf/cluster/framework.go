@@ -36,11 +36,11 @@ type Client struct {
 	Effort       int    // to ask whether it can be offered an agent
 	Slot         int    // in agent.passed, or 0
 	Generation   uint64 // filters of earlier generations are no longer in effect
-	Visit        uint64 // the last visit (see Allocator.visit) that considered the client
+	Visit        uint64 // the last visit (see State.Visits) that considered the client
 
 	Occupied    vector.Vector // by its tasks and executors
 	Launched    vector.Vector // the sum of all increases of occupied
-	BorrowVisit uint64        // the last one that considered it for a borrowed offer
+	BorrowVisit uint64        // the last visit that considered the client for a borrowed offer
 	lastDecline activity
 }
 
@@ -57,10 +57,11 @@ func (c *Client) takesPart() bool {
 // Find returns the framework's client for a role, or nil.
 func (f *Framework) Find(role string) *Client { return f.byRole[role] }
 
-// Tenant is who backs off. A new request, framework or subrole doesn't make a new tenant. It has a role because one principal may
-// schedule for several teams, and because there are no principals without authentication.
+// Tenant is a principal in a top-level role. Back-offs apply to tenants, so a new request, framework or subrole doesn't escape them. The
+// role is needed because one principal may schedule for several teams, and because there are no principals without authentication.
 type Tenant struct{ principal, role string }
 
+// Tenant returns the tenant that the client belongs to.
 func (c *Client) Tenant() Tenant {
 	top, _, _ := strings.Cut(c.Role, "/")
 	return Tenant{c.Framework.Principal, top}
@@ -175,6 +176,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	st.Slots.release(st.AgentList, left)
 }
 
+// SetOf returns the names as a set.
 func SetOf(names []string) map[string]bool {
 	set := make(map[string]bool, len(names))
 	for _, name := range names {

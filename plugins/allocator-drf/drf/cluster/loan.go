@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Loan is a task that borrows, or all borrowed offers that a framework has on an agent in one role. It's part of the framework's use.
+// Loan is one task that borrows, or all borrowed offers that a client has on an agent. Its resources are also part of the client's use.
 type Loan struct {
 	LoanKey
 	Agent      *Agent
@@ -25,6 +25,7 @@ type LoanKey struct {
 	Task            string // empty for offers
 }
 
+// AddLoan records that a task borrows, or updates the task's amounts.
 func (st *State) AddLoan(u allocator.Borrowed) {
 	ag, roles := st.Agents[u.Agent], u.Resources.AllocationRoles()
 	if ag == nil || len(roles) == 0 || u.Task == "" {
@@ -36,7 +37,7 @@ func (st *State) AddLoan(u allocator.Borrowed) {
 		ag.Loans = append(ag.Loans, l)
 		st.BorrowingTasks++
 	}
-	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1) // a known task keeps its notice, but has other amounts
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1) // a known task keeps its notice; only its amounts change
 	st.borrowed.AddAll(l.Amounts, -1)
 	l.Amounts = st.Names.Lendable(u.Resources)
 	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, 1)
@@ -44,6 +45,7 @@ func (st *State) AddLoan(u allocator.Borrowed) {
 	st.ReleaseHeld() // after a failover, there may be more room for ordinary offers now
 }
 
+// RemoveLoan records that a task no longer borrows. The agent may be nil.
 func (st *State) RemoveLoan(ag *Agent, framework, task string) {
 	if l := ag.BorrowingTask(framework, task); l != nil {
 		st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1)
@@ -52,7 +54,7 @@ func (st *State) RemoveLoan(ag *Agent, framework, task string) {
 	}
 }
 
-// forgetLoan takes a loan that has ended out of the sums.
+// forgetLoan subtracts a loan that has ended from the sums over all borrowing tasks.
 func (st *State) forgetLoan(l *Loan) {
 	if l.Task != "" {
 		st.BorrowingTasks--
@@ -124,19 +126,20 @@ func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 	case p.lentOn == nil:
 	case !answer.Accepted():
 		st.CountBorrowedOffer(p.lentOn, p.client.offersKey(), p.resources, -1)
-	case p.lentOn.Gone: // and it has come back
+	case p.lentOn.Gone: // the agent was removed, and has registered again
 		st.CountBorrowedOffer(st.Agents[p.lentOn.ID], p.client.offersKey(), p.resources, 1)
 	}
 }
 
-// Preemption says why and when a task is taken back.
+// Preemption says for which role and by when a borrowing task has to end.
 type Preemption struct {
 	Owner    string // a role
 	Deadline time.Time
 	Needed   vector.Vector // the part of the task's resources that the owner needs
 }
 
-// activity is the state of a client when it last left an offer unused.
+// activity counts the signs that a client wants resources: subscribing, reviving and launching tasks. If the counts haven't changed since
+// the client last declined an offer, the client doesn't need its guarantee back.
 type activity struct {
 	known      bool
 	generation uint64
@@ -154,8 +157,9 @@ func (c *Client) activity() activity {
 // HasDeclined reports whether the client has left an offer unused since it last subscribed, revived or launched a task.
 func (c *Client) HasDeclined() bool { return c.lastDecline == c.activity() }
 
-// noteDeclined notes that a client has declined a whole offer. It doesn't count if the offer had less of a missing resource than the
-// average borrowing task: a busy cluster always has leftovers, and taking back would get the client more.
+// noteDeclined records that a client has declined a whole offer, which shows that the client needs nothing back. An offer doesn't count if
+// it had less of an unmet resource than the average borrowing task. A busy cluster always has such leftovers, and preemption would get the
+// client more.
 func (st *State) noteDeclined(c *Client, offer resource.Resources) {
 	if c.Node.Quota != nil && st.lacksEssentials(c.Node.Quota, offer) {
 		return

@@ -51,8 +51,8 @@ func certainPart(offer resource.Resources, n uint64) resource.Resources {
 	return offer.Minus(HighestPorts(PortsIn(offer), 2*n))
 }
 
-// ForFilters returns what to compare filters with, so that they hold when the spare ports change. If the certain part has no ports, that's the
-// offer itself: a framework may have declined the last one for lack of ports.
+// ForFilters returns what to compare filters with, so that they hold when the spare ports change. If the certain part has no ports, that's
+// the offer itself: a framework may have declined the last one for lack of ports.
 func ForFilters(now time.Time, offer resource.Resources, n uint64) resource.Resources {
 	if CountPorts(offer) <= 2*n {
 		return WithoutSparePorts(now, offer, n)
@@ -107,6 +107,7 @@ func PortsIn(r resource.Resources) resource.Ranges {
 	return nil
 }
 
+// CountPorts returns the number of unreserved ports.
 func CountPorts(r resource.Resources) uint64 { return PortsIn(r).Cardinality() }
 
 // HighestPorts returns up to n of the ports.

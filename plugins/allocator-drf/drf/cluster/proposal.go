@@ -15,7 +15,7 @@ type proposal struct {
 	client    *Client
 	resources resource.Resources
 	lentOn    *Agent // the agent whose loans include it; nil unless it's borrowed
-	uncounted bool   // no longer counted as allocated; see orphan.go
+	uncounted bool   // no longer counted as allocated; see below
 }
 
 // Propose counts an offer as allocated until the host answers.

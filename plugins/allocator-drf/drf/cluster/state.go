@@ -1,3 +1,5 @@
+// Package cluster keeps the allocator's books: agents, frameworks, what each uses, borrows and has declined, and the proposals that the
+// host hasn't answered yet. It keeps shares and quotas up to date, but chooses nothing. It may import share, quota and vector.
 package cluster
 
 import (
@@ -173,6 +175,7 @@ func (st *State) AddAllocated(framework, agent string, r resource.Resources) err
 	return nil
 }
 
+// Recover frees the resources of an offer or a task that has ended, and records whether the framework declined them.
 func (st *State) Recover(now time.Time, u allocator.Recovered) error {
 	ag, f := st.Agents[u.Agent], st.Frameworks[u.Framework]
 	if ag == nil {
@@ -209,6 +212,7 @@ func (st *State) Recover(now time.Time, u allocator.Recovered) error {
 	return nil
 }
 
+// Convert applies an operation that has changed an agent's resources, such as a reservation.
 func (st *State) Convert(u allocator.Converted) error {
 	ag := st.Agents[u.Agent]
 	if ag == nil {

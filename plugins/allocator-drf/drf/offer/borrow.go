@@ -19,7 +19,8 @@ func (s *search) runBorrowed() {
 
 // MayBorrow reports whether the client takes borrowed offers.
 func (o *Offerer) MayBorrow(c *cluster.Client) bool {
-	return c.Framework.Borrowing == allocator.BorrowingWanted || c.Framework.Borrowing == allocator.BorrowingUnaware && o.cluster.Terms.MayBorrow(c.Role)
+	b := c.Framework.Borrowing
+	return b == allocator.BorrowingWanted || b == allocator.BorrowingUnaware && o.cluster.Terms.MayBorrow(c.Role)
 }
 
 // askToBorrow is like ask, for a borrowed offer.
@@ -90,9 +91,9 @@ func (o *Offerer) exceedsRoom(c *cluster.Client, r resource.Resources) bool {
 	return false
 }
 
-// worthBorrowing reports whether a borrowed offer of the resources is of use to the client. A framework that knows about lending combines it with
-// its ordinary offer of the same agent. Other frameworks, such as Spark, look at one offer at a time. They get everything in one
-// borrowed offer after they have declined the ordinary one.
+// worthBorrowing reports whether the client could use a borrowed offer of the resources. A framework that knows about lending combines a
+// borrowed offer with its ordinary offer of the same agent. Other frameworks, such as Spark, look at one offer at a time, so they get
+// everything in one borrowed offer after they have declined the ordinary one.
 func (o *Offerer) worthBorrowing(c *cluster.Client, ag *cluster.Agent, r resource.Resources) bool {
 	if c.Framework.Borrowing == allocator.BorrowingWanted && !o.cluster.OfferedTo(c, ag).IsZero() {
 		return !r.IsEmpty()

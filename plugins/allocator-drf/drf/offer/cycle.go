@@ -1,3 +1,6 @@
+// Package offer decides who gets each ordinary or borrowed offer. A cycle visits the agents that have changed (cycle.go), asks the clients
+// in the order of their shares (choose.go), and works out what each may have (fit.go, borrow.go). The package may import cluster, share,
+// quota and vector.
 package offer
 
 import (

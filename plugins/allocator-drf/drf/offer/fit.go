@@ -23,7 +23,8 @@ type result struct {
 
 func refuse(reason allocator.ReasonCode) result { return result{Reason: reason} }
 
-// Reduction is the part of an agent's free resources that a quota allows. It's the same for each client below that quota, until the next offer.
+// Reduction caches the part of an agent's free resources that a quota allows. Until the next offer, that part is the same for all clients
+// below the quota.
 type Reduction struct {
 	quota  *quota.Role
 	rest   resource.Resources
@@ -118,8 +119,8 @@ func withShared(c *cluster.Client, ag *cluster.Agent, r resource.Resources) reso
 	return all
 }
 
-// extraEffort returns the work that a verdict took beyond the base cost of asking a client. Ranges count only if they were read. Otherwise, a
-// tenant could use up other principals' effort by splitting the ports.
+// extraEffort returns the work that a result took beyond the base cost of asking a client. Ranges count only if they were read. Otherwise,
+// a tenant could use up other principals' effort by splitting the ports.
 func (v *result) extraEffort(c *cluster.Client, ag *cluster.Agent) (work int) {
 	if v.capped && !v.reused {
 		work = cluster.CutEffort

@@ -11,11 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A framework has only one notice on an agent, but its tasks there may have been named at different times. No task may lose part of its
-// time, and no owner may have to wait longer. So the notice asks for all of the resources, but has the next deadline, and only the
-// tasks that are due by then.
+// A framework has only one notice on an agent, but its tasks there can have different deadlines. No task may end early, and no owner may
+// wait longer. So the notice asks for all of the resources, but carries only the next deadline and the tasks that are due by then.
 
-// deadlineSlack is how long a notice stays after its deadline before the next one replaces it, so that the host has acted on it.
+// deadlineSlack is how long a notice stays after its deadline, so that the host acts on it before the next notice replaces it.
 const deadlineSlack = time.Second
 
 type noticeKey struct{ framework, agent string }
@@ -23,7 +22,8 @@ type noticeKey struct{ framework, agent string }
 // Notices returns up to most of the notices that the host hasn't got yet.
 func (p *Preemptor) Notices(most int) []allocator.Notice { return shift(&p.notices, most) }
 
-// AdoptNotice takes over a notice from before a Reset, so that its deadline stays. The next plan withdraws it if nobody needs it.
+// AdoptNotice takes over a notice from before a Reset, so that its deadline stays. The next plan withdraws the notice if no owner needs
+// it.
 func (p *Preemptor) AdoptNotice(n allocator.Notice) {
 	p.sent[noticeKey{n.Framework, n.Agent}] = n
 	for _, task := range n.Tasks {
@@ -34,24 +34,24 @@ func (p *Preemptor) AdoptNotice(n allocator.Notice) {
 	}
 }
 
-// updateNotices queues a notice wherever the host's differs from what is being taken back now.
+// updateNotices queues a notice for each framework and agent whose targets have changed. An empty notice withdraws the previous one.
 func (p *Preemptor) updateNotices(now time.Time) {
-	named := map[noticeKey][]*cluster.Loan{}
+	targets := map[noticeKey][]*cluster.Loan{}
 	for key := range p.sent {
-		named[key] = nil
+		targets[key] = nil
 	}
 	for _, l := range p.targets {
 		key := noticeKey{l.Framework, l.Agent.ID}
-		named[key] = append(named[key], l)
+		targets[key] = append(targets[key], l)
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(named), compareNoticeKeys) {
+	for _, key := range slices.SortedFunc(maps.Keys(targets), compareNoticeKeys) {
 		n := allocator.Notice{Framework: key.framework, Agent: key.agent}
-		if len(named[key]) == 0 {
+		if len(targets[key]) == 0 {
 			delete(p.sent, key)
 			p.notices = append(p.notices, n)
 			continue
 		}
-		if p.fillNotice(now, &n, named[key]); !sameNotice(n, p.sent[key]) {
+		if p.fillNotice(now, &n, targets[key]); !sameNotice(n, p.sent[key]) {
 			p.sent[key], p.notices = n, append(p.notices, n)
 		}
 	}
@@ -84,7 +84,8 @@ func (p *Preemptor) fillNotice(now time.Time, n *allocator.Notice, tasks []*clus
 		}
 		for name, amount := range l.Preemption.Needed {
 			if amount > 0 {
-				lacking = append(lacking, resource.Resource{Name: p.cluster.Names.List[name], Kind: resource.KindScalar, Scalar: resource.Scalar(amount), Role: l.Role})
+				text := p.cluster.Names.List[name]
+				lacking = append(lacking, resource.Resource{Name: text, Kind: resource.KindScalar, Scalar: resource.Scalar(amount), Role: l.Role})
 			}
 		}
 	}

@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// assumeAfter is how long a framework without requests must seem to need its guarantee before tasks are named. That gives it time to
-	// send a request, or to decline an offer.
+	// assumeAfter is how long a framework that sends no requests must be below its guarantee before tasks are preempted for it. The delay
+	// gives the framework time to send a request or to decline an offer.
 	assumeAfter = 2 * time.Second
 )
 
 // Owner is a client that waits for resources that its role is guaranteed.
 type Owner struct {
 	Client    *cluster.Client
-	request   *request.Request // nil if its framework has never sent one
-	since     time.Time        // when it began to wait
-	due       time.Time        // the first deadline of its victims, or when a notice would be over
-	notBefore time.Time        // no further tasks are named before that
+	request   *request.Request // nil if the framework sends no requests
+	since     time.Time        // when the owner began to wait
+	due       time.Time        // the earliest deadline of its victims; without victims, when a new notice would end
+	notBefore time.Time        // no more tasks get a notice before this time; see assumeAfter
 
-	need       vector.Vector // of unreserved resources
-	surplus    vector.Vector // how much more than its guarantee it could get without taking anything back
+	need       vector.Vector // the unreserved resources that the owner needs
+	surplus    vector.Vector // how much the owner could get beyond its guarantee without any preemption
 	candidates []*candidate
-	own        []*victim // its own offers, which count as free for it
+	own        []*victim // the owner's outstanding offers, which count as free
 	victims    []*victim
 	Until      time.Time // the last deadline of the victims
 }
 
-// findOwners returns the clients that may need resources back. The one whose notice is over first comes first, so
-// that it gets what becomes free first.
+// findOwners returns the clients that may need resources back. They are sorted by their earliest deadline, so that the owner whose victims
+// end first gets the resources that become free first.
 func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owner) {
 	if !p.cluster.Quotas.Lends {
 		return nil
@@ -91,7 +91,7 @@ func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	}
 	role := c.Node.Parent.Parent
 	for name, amount := range r.Sum {
-		unsettled := role.Alloc.Get(name) > role.Occupied.Get(name) || p.cluster.Tree.Root.Kept.Get(name) > 0 // these count as consumed
+		unsettled := role.Alloc.Get(name) > role.Occupied.Get(name) || p.cluster.Tree.Root.Kept.Get(name) > 0 // quotas count offers and kept room
 		if amount > 0 && c.Node.Quota.HasGuarantee(name) && (unsettled || c.Node.Quota.Unmet(name) > 0) {
 			return true
 		}
@@ -99,8 +99,8 @@ func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	return false
 }
 
-// assumeNeed gives an owner without a request the unmet part of its guarantee as its need. It returns false if there is none, or if no
-// task could start on it for lack of cpus or mem.
+// assumeNeed sets the need of an owner without a request to the unmet part of its guarantee. It returns false if the guarantee is met, or
+// if quotas leave the role no cpus or no mem to start a task with.
 func (sim *simulation) assumeNeed(o *Owner) bool {
 	one := o.Client.Node.Quota
 	for name := range sim.cluster.Quotas.Required {

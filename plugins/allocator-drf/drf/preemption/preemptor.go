@@ -1,3 +1,9 @@
+// Package preemption decides which borrowing tasks and which offers to take back, so that an owner gets its guarantee. An owner is a
+// client that waits for resources within its role's guarantee. Kueue calls this reclaiming within a cohort.
+//
+// Each plan starts from scratch. A simulation removes offers and tasks until each owner fits, and the Preemptor then sends the notices
+// that have changed. So a withdrawn request, a new quota or a restart needs no code of its own. Plans are stable, because tasks that
+// already have a notice are chosen first, and keep their deadlines. The package may import request, cluster, quota and vector.
 package preemption
 
 import (
@@ -12,17 +18,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// Preemptor is what the allocator knows about borrowed resources, besides each agent's loans and the quotas' balances.
+// Preemptor plans preemptions, and queues the notices and rescissions that the host has to carry out.
 type Preemptor struct {
 	cluster  *cluster.State
 	requests *request.Queue
 	sweep    sweep
 
-	changed     bool            // something has happened since the last plan
-	planned     time.Time       // when it was last decided what to take back
-	wake        time.Time       // when to decide again even if nothing happens, or zero
-	pause       time.Duration   // until the next plan, at least
-	Owners      []*Owner        // of that plan
+	changed     bool            // the cluster has changed since the last plan
+	planned     time.Time       // when the last plan was made
+	wake        time.Time       // when to plan again even if nothing changes, or zero
+	pause       time.Duration   // the shortest time until the next plan
+	Owners      []*Owner        // the owners that the last plan makes room for
 	targets     []*cluster.Loan // the tasks that are being taken back
 	sent        map[noticeKey]allocator.Notice
 	notices     []allocator.Notice // for the next calls of TakeBack
@@ -37,7 +43,7 @@ func New(c *cluster.State, requests *request.Queue) *Preemptor {
 // NoteUpdate tells the preemptor that the cluster has changed.
 func (p *Preemptor) NoteUpdate() { p.changed, p.sweep.active = true, !p.cluster.Quotas.IsEmpty() }
 
-// QuotasChanged has the next call of Run plan again, because the new quotas don't know yet what their owners are waiting for.
+// QuotasChanged makes the next Run plan again, because new quotas don't know yet which amounts their owners are waiting for.
 func (p *Preemptor) QuotasChanged(now time.Time) {
 	p.planned = time.Time{}
 	p.sweep.restart(now)
@@ -51,16 +57,12 @@ func (p *Preemptor) Run(now time.Time) {
 	p.sweepOffers(now)
 }
 
-// What to take back is always decided from scratch: a draft frees offers and tasks on paper until each owner fits, and the host's notices
-// are then brought in line with it. So a need that goes away, a borrower that gives back other tasks, a new quota and a restart need no
-// code of their own. Tasks that are already named are chosen first and keep their deadlines, which makes the result stable.
-
 const (
-	// planInterval is the shortest time between two drafts.
+	// planInterval is the shortest time between two plans.
 	planInterval = 100 * time.Millisecond
-	// planPause is the time between two drafts for each agent or loan that the first has looked at. It's several times what that takes.
+	// planPause delays the next plan for each agent or loan that a plan has looked at, so planning takes a small part of the time.
 	planPause = 10 * time.Microsecond
-	// maxOwnersEach is how many owners of one tenant a draft considers. Each takes a pass over all agents.
+	// maxOwnersEach is how many owners of one tenant a plan considers. Each owner takes a pass over all agents.
 	maxOwnersEach = 16
 )
 
@@ -71,21 +73,21 @@ func (p *Preemptor) planPreemptions(now time.Time) {
 	}
 	p.changed, p.planned, p.wake, p.rescissions = false, now, time.Time{}, nil
 	previous := p.Owners
-	wasNeeded := p.cluster.Quotas.ClearAwaited()
+	wasAwaited := p.cluster.Quotas.ClearAwaited()
 	sim := &simulation{Preemptor: p, now: now, change: map[*cluster.Agent]vector.Vector{}, victims: map[victimKey]*victim{}}
 	p.Owners = sim.planOwners(p.findOwners(now, previous))
 	sim.apply(previous)
 	p.updateNotices(now)
 	p.pause = max(planInterval, time.Duration(sim.work)*planPause)
-	if len(p.requests.All) > 0 { // their states change with time
+	if len(p.requests.All) > 0 { // a request's state can change without an update, for example when a back-off ends
 		p.wakeAt(now.Add(p.cluster.Interval))
 	}
-	if slices.ContainsFunc(wasNeeded, quota.AwaitedAmount.Shrank) {
+	if slices.ContainsFunc(wasAwaited, quota.AwaitedAmount.Shrank) {
 		p.cluster.ReleaseHeld()
 	}
 }
 
-// nextPlan returns when the next draft is due, or zero if there is no need for one.
+// nextPlan returns when the next plan is due, or zero if no plan is needed.
 func (p *Preemptor) nextPlan() time.Time {
 	earliest := p.planned.Add(max(p.pause, planInterval))
 	switch {
@@ -109,17 +111,17 @@ func (p *Preemptor) Next(at time.Time) time.Time {
 	return at
 }
 
-// simulation works out what to take back. It counts its steps in the allocator's quotas, and apply undoes that.
+// simulation tries out preemptions. Instead of copying the quotas, it changes the real ones, and apply restores them.
 type simulation struct {
 	*Preemptor
 	now        time.Time
-	change     map[*cluster.Agent]vector.Vector // what the victims free, less what the owners so far need
+	change     map[*cluster.Agent]vector.Vector // what the victims free, minus what earlier owners take
 	victims    map[victimKey]*victim
-	ownersLeft map[string]int // by role, the number of owners that haven't had their turn
-	work       int            // number of agents and loans that it has looked at
+	ownersLeft map[string]int // by role, the number of owners that are still to be planned
+	work       int            // number of agents and loans that have been looked at
 }
 
-// planOwners returns the owners that can get what they need.
+// planOwners chooses victims for each owner in order, and returns the owners that will get what they need.
 func (sim *simulation) planOwners(owners []*Owner) []*Owner {
 	tried := map[cluster.Tenant]int{}
 	sim.ownersLeft = map[string]int{}
@@ -137,7 +139,7 @@ func (sim *simulation) planOwners(owners []*Owner) []*Owner {
 	})
 }
 
-// apply ends the draft and acts on it.
+// apply restores the quotas, pins each owner's request to the agents that are being freed for it, and starts the preemptions.
 func (sim *simulation) apply(previous []*Owner) {
 	q := sim.cluster.Quotas
 	for _, o := range sim.Owners {
@@ -192,7 +194,7 @@ func (sim *simulation) issuePreemptions() {
 	sim.rescissions = slices.Compact(sim.rescissions)
 }
 
-// deadline returns when a task has to end for the owner. An earlier deadline stays, and so does the one that the same role has given.
+// deadline returns when a task has to end. A task that already has a deadline never gets a later one, or a new one from the same role.
 func (sim *simulation) deadline(o *Owner, before *cluster.Preemption) time.Time {
 	deadline := sim.now.Add(sim.cluster.Terms.Notice(o.Client.Role))
 	if before != nil && (before.Owner == o.Client.Role || before.Deadline.Before(deadline)) {

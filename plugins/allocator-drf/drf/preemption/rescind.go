@@ -57,9 +57,9 @@ func (p *Preemptor) sweepOffers(now time.Time) {
 	s.next = now.Add(p.cluster.Interval)
 	lacking := make([]float64, len(p.cluster.Quotas.Required))
 	for name := range lacking {
-		beyond := p.cluster.Quotas.Headroom.Get(name) - p.cluster.Quotas.Required.Get(name)
+		slack := p.cluster.Quotas.Headroom.Get(name) - p.cluster.Quotas.Required.Get(name)
 		if p.cluster.Quotas.Required[name] > 0 {
-			lacking[name] = -float64(p.cluster.Quotas.Pool.Covered(name, beyond)) * s.factor
+			lacking[name] = -float64(p.cluster.Quotas.Pool.Covered(name, slack)) * s.factor
 		}
 	}
 	if s.active = slices.ContainsFunc(lacking, func(x float64) bool { return x > 0 }) || p.cluster.Quotas.OverLimit(); !s.active {

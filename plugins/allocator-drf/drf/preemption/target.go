@@ -10,15 +10,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// candidate is an agent that suits an owner. For an owner without a request, one site stands for all such agents.
+// candidate is an agent that the owner can use. An owner without a request has a single candidate, which sums up all such agents.
 type candidate struct {
 	request.Candidate
 	reserved vector.Vector // the part of the room that is reserved for the owner's role
 	victims  []*victim
-	cost     *preemptionCost // of one more of the current piece
+	cost     *preemptionCost // to fit one more of the piece that is being placed
 }
 
-// preemptionCost is what has to be taken back so that more pieces fit on a site.
+// preemptionCost describes the victims that have to go so that more pieces fit on a candidate.
 type preemptionCost struct {
 	pieces int // 0 if none would fit
 	tasks  int
@@ -26,14 +26,15 @@ type preemptionCost struct {
 	oldest time.Time
 }
 
-func (s *candidate) lacking() vector.Vector {
-	if s == nil {
+func (cand *candidate) lacking() vector.Vector {
+	if cand == nil {
 		return nil
 	}
-	return s.Need.Beyond(s.Room)
+	return cand.Need.Beyond(cand.Room)
 }
 
-// findTargets chooses an owner's victims, and counts its need as met. If it wouldn't be, nothing changes and the result is false.
+// findTargets chooses an owner's victims, and counts the owner's need as allocated in the simulation. If no choice of victims is enough,
+// findTargets changes nothing and returns false.
 func (sim *simulation) findTargets(o *Owner) bool {
 	if !sim.chooseVictims(o) {
 		o.candidates = nil
@@ -41,18 +42,19 @@ func (sim *simulation) findTargets(o *Owner) bool {
 		return false
 	}
 	sim.setNeeded(o)
-	if o.request == nil { // it gets as much as there is
+	if o.request == nil { // without a request, a part of the need is better than nothing
 		o.need = o.need.Beyond(sim.lackingFor(o, &victim{candidate: o.candidates[0]}))
 		o.candidates[0].Need = o.need
 	}
-	o.candidates = slices.DeleteFunc(o.candidates, func(s *candidate) bool { return s.Need.IsZero() })
-	for _, s := range o.candidates {
-		sim.count(s.Agent, o.Client.Role, s.Need.Beyond(s.reserved), 1)
+	o.candidates = slices.DeleteFunc(o.candidates, func(cand *candidate) bool { return cand.Need.IsZero() })
+	for _, cand := range o.candidates {
+		sim.count(cand.Agent, o.Client.Role, cand.Need.Beyond(cand.reserved), 1)
 	}
 	return true
 }
 
-// chooseVictims takes what the owner lacks on its sites, and then what the quotas require. It reports whether that's enough.
+// chooseVictims first frees what the owner lacks on its candidates. It then takes more victims anywhere, until the quotas allow the
+// owner's need. It reports whether the owner fits.
 func (sim *simulation) chooseVictims(o *Owner) bool {
 	all := sim.findCandidates(o)
 	sortVictims(all)
@@ -63,7 +65,8 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 		return false
 	}
 	forQuotas := sim.takeUntil(o, all, overQuota)
-	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 { // these have to go in any case, and the pieces may fit in their place
+	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 {
+		// These victims have to go in any case, so place the pieces again: they may fit where these victims are.
 		for _, v := range o.victims {
 			sim.setTaken(v, false)
 		}
@@ -76,18 +79,18 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 	return o.request == nil || overQuota().IsZero() && o.isEntitled()
 }
 
-// undo takes all that the draft has counted for an owner out of the quotas.
+// undo removes the owner's need from the simulation, and puts its victims back.
 func (o *Owner) undo(sim *simulation) {
-	for _, s := range o.candidates {
-		sim.count(s.Agent, o.Client.Role, s.Need.Beyond(s.reserved), -1)
+	for _, cand := range o.candidates {
+		sim.count(cand.Agent, o.Client.Role, cand.Need.Beyond(cand.reserved), -1)
 	}
 	for _, v := range slices.Concat(o.own, o.victims) {
 		sim.setTaken(v, false)
 	}
 }
 
-// findCandidates finds the owner's sites. It returns the possible victims on all agents: freeing one that doesn't suit the owner lets the owner
-// have what has been kept free for others elsewhere.
+// findCandidates sets the owner's candidates, and returns the possible victims on all agents. A victim helps even on an agent that the
+// owner can't use: what it frees covers other roles' guarantees, so the owner may take resources that were held back for those roles.
 func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 	c, everywhere := o.Client, &candidate{}
 	if o.request == nil {
@@ -101,7 +104,7 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 		}
 		victims := slices.DeleteFunc(sim.victimsOn(ag, o), func(v *victim) bool {
 			mine := v.task == nil && v.framework == c.Framework.ID && v.role == c.Role
-			if mine && o.request != nil && v.kind == borrowedOffers { // its tasks would borrow, so it needs ordinary offers instead
+			if mine && o.request != nil && v.kind == borrowedOffers { // tasks on these offers would borrow, so rescind them
 				return false
 			}
 			if mine && o.request != nil {
@@ -126,70 +129,71 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 }
 
 func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims []*victim) *candidate {
-	s := &candidate{victims: victims, reserved: sim.cluster.AmountsFor(c, ag.Available().Reserved())}
-	s.Agent, s.Room = ag, sim.cluster.AmountsFor(c, ag.Available()).Plus(sim.change[ag])
+	cand := &candidate{victims: victims, reserved: sim.cluster.AmountsFor(c, ag.Available().Reserved())}
+	cand.Agent, cand.Room = ag, sim.cluster.AmountsFor(c, ag.Available()).Plus(sim.change[ag])
 	if i := ag.UseOf(c); i >= 0 {
-		offered := sim.cluster.OfferedTo(c, ag).Beyond(sim.cluster.Names.Lendable(ag.Uses[i].Resources)) // so much of its offers must be reserved
-		s.Room, s.reserved = s.Room.Plus(offered), s.reserved.Plus(offered)
+		unreserved := sim.cluster.Names.Lendable(ag.Uses[i].Resources)
+		offered := sim.cluster.OfferedTo(c, ag).Beyond(unreserved) // at least this much of the client's offers is reserved
+		cand.Room, cand.reserved = cand.Room.Plus(offered), cand.reserved.Plus(offered)
 	}
 	for _, v := range victims {
-		v.candidate = s
+		v.candidate = cand
 	}
 	sortVictims(victims)
-	return s
+	return cand
 }
 
-// include adds an agent to the site of an owner without a request. Nothing is kept for that owner, so rescinding an ordinary offer
-// wouldn't help it. It's first in line when the offer comes back.
-func (s *candidate) include(one *candidate) {
+// include adds an agent to the single candidate of an owner without a request. Ordinary offers count as free instead of as victims:
+// nothing is kept for such an owner, so rescinding wouldn't help, and the owner is first in line when those offers come back.
+func (cand *candidate) include(one *candidate) {
 	for _, v := range one.victims {
 		if v.kind == ordinaryOffers {
 			one.Room.AddAll(v.amounts, 1)
 		} else {
-			v.candidate, s.victims = s, append(s.victims, v)
+			v.candidate, cand.victims = cand, append(cand.victims, v)
 		}
 	}
 	if one.Room.Get(vector.CPUs) > 0 && one.Room.Get(vector.Mem) > 0 { // no task could use the rest without them
-		s.Room.AddAll(one.Room.Beyond(one.reserved), 1)
+		cand.Room.AddAll(one.Room.Beyond(one.reserved), 1)
 	}
 }
 
-// placeAll places all pieces of the owner's request, and reports whether they fit. Its need is then what isn't reserved for it.
+// placeAll places all pieces of the owner's request, and reports whether they fit. It sets the owner's need to the unreserved part.
 func (sim *simulation) placeAll(o *Owner) bool {
 	byID := make(map[string][]*candidate, len(o.candidates))
-	for i, s := range o.candidates {
-		byID[s.Agent.ID], s.Need, s.Ports = o.candidates[i:i+1], nil, 0
+	for i, cand := range o.candidates {
+		byID[cand.Agent.ID], cand.Need, cand.Ports = o.candidates[i:i+1], nil, 0
 	}
 	byID[""] = o.candidates
-	for _, one := range o.request.Pieces {
-		if !sim.place(o, one, byID[one.Agent]) {
+	for _, piece := range o.request.Pieces {
+		if !sim.place(o, piece, byID[piece.Agent]) {
 			return false
 		}
 	}
 	o.need = nil
-	for _, s := range o.candidates {
-		o.need.AddAll(s.Need.Beyond(s.reserved), 1)
+	for _, cand := range o.candidates {
+		o.need.AddAll(cand.Need.Beyond(cand.reserved), 1)
 	}
 	return true
 }
 
 // place puts pieces where they fit already, and each of the others where it's cheapest to make room.
-func (sim *simulation) place(o *Owner, one request.Piece, sites []*candidate) bool {
-	left := one.Count
-	for _, s := range sites {
-		left -= s.Add(one, s.Room, left)
+func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candidate) bool {
+	left := piece.Count
+	for _, cand := range candidates {
+		left -= cand.Add(piece, cand.Room, left)
 	}
 	cheaper := func(x, y *candidate) int { return x.cost.compare(y.cost, left) }
-	var open []*candidate // sorted by price
-	most := 0             // the most pieces that a price has been for
-	reprice := func(s *candidate) bool {
-		s.cost = sim.costOf(o, s, one)
-		most = max(most, s.cost.pieces)
-		return s.cost.pieces > 0
+	var open []*candidate // sorted by cost
+	most := 0             // the largest number of pieces that any cost covers
+	updateCost := func(cand *candidate) bool {
+		cand.cost = sim.costOf(o, cand, piece)
+		most = max(most, cand.cost.pieces)
+		return cand.cost.pieces > 0
 	}
-	for _, s := range sites {
-		if left > 0 && reprice(s) {
-			open = append(open, s)
+	for _, cand := range candidates {
+		if left > 0 && updateCost(cand) {
+			open = append(open, cand)
 		}
 	}
 	for first := true; left > 0 && len(open) > 0; first = false {
@@ -198,9 +202,9 @@ func (sim *simulation) place(o *Owner, one request.Piece, sites []*candidate) bo
 			slices.SortStableFunc(open, cheaper)
 		}
 		best := open[0]
-		o.victims = append(o.victims, sim.takeFor(o, best, one)...) // none, if taking others has made them safe since
-		left -= best.Add(one, best.Room, left)
-		if open = open[1:]; reprice(best) {
+		o.victims = append(o.victims, sim.takeFor(o, best, piece)...) // empty if their role has since fallen to its guarantee
+		left -= best.Add(piece, best.Room, left)
+		if open = open[1:]; updateCost(best) {
 			at, _ := slices.BinarySearchFunc(open, best, cheaper)
 			open = slices.Insert(open, at, best)
 		}
@@ -208,12 +212,12 @@ func (sim *simulation) place(o *Owner, one request.Piece, sites []*candidate) bo
 	return left == 0
 }
 
-// takeFor takes the victims that let one more piece fit on a site. It takes none if that isn't possible.
-func (sim *simulation) takeFor(o *Owner, s *candidate, one request.Piece) []*victim {
-	sim.work += len(s.victims)
-	need := s.Need.Plus(one.Amounts)
-	lacking := func() vector.Vector { return need.Beyond(s.Room) }
-	taken := sim.takeUntil(o, s.victims, lacking)
+// takeFor takes the victims that let one more piece fit on a candidate. It takes none if the piece can't fit.
+func (sim *simulation) takeFor(o *Owner, cand *candidate, piece request.Piece) []*victim {
+	sim.work += len(cand.victims)
+	need := cand.Need.Plus(piece.Amounts)
+	lacking := func() vector.Vector { return need.Beyond(cand.Room) }
+	taken := sim.takeUntil(o, cand.victims, lacking)
 	if lacking().IsZero() {
 		return sim.fillBack(taken, func(*victim) vector.Vector { return lacking() })
 	}
@@ -223,9 +227,9 @@ func (sim *simulation) takeFor(o *Owner, s *candidate, one request.Piece) []*vic
 	return nil
 }
 
-func (sim *simulation) costOf(o *Owner, s *candidate, one request.Piece) *preemptionCost {
-	taken := sim.takeFor(o, s, one)
-	p := &preemptionCost{pieces: s.FitCount(one, s.Room), oldest: sim.now}
+func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *preemptionCost {
+	taken := sim.takeFor(o, cand, piece)
+	p := &preemptionCost{pieces: cand.FitCount(piece, cand.Room), oldest: sim.now}
 	for _, v := range taken {
 		sim.setTaken(v, false)
 		if p.sizes[v.kind] += v.size; v.task != nil {
@@ -236,7 +240,8 @@ func (sim *simulation) costOf(o *Owner, s *candidate, one request.Piece) *preemp
 	return p
 }
 
-// compare orders prices by how much is taken for each of the pieces that are left, then by the number of tasks, and then by their age.
+// compare orders costs by the resources that are taken per piece, then by the tasks that end per piece. Younger tasks break ties. Room for
+// more pieces than are left doesn't count.
 func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	const rounding = 1e-9
 	mine, theirs := float64(min(p.pieces, left)), float64(min(o.pieces, left))
@@ -270,7 +275,7 @@ func (o *Owner) isEntitled() bool {
 	return false
 }
 
-// lackingFor returns what the owner lacks on a victim's site or because of the quotas, whichever is more.
+// lackingFor returns the larger of two shortages: what the owner lacks on the victim's agent, and what the quotas don't allow yet.
 func (sim *simulation) lackingFor(o *Owner, v *victim) vector.Vector {
 	over := sim.overQuota(o)
 	return over.Plus(v.candidate.lacking().Beyond(over))
@@ -289,9 +294,9 @@ func (sim *simulation) setNeeded(o *Owner) {
 
 // assignments returns the owner's plan.
 func (o *Owner) assignments() []*request.Assignment {
-	claims := make([]*request.Assignment, len(o.candidates))
-	for i, s := range o.candidates {
-		claims[i] = &request.Assignment{Agent: s.Agent, Need: s.Need, Ports: s.Ports}
+	plan := make([]*request.Assignment, len(o.candidates))
+	for i, cand := range o.candidates {
+		plan[i] = &request.Assignment{Agent: cand.Agent, Need: cand.Need, Ports: cand.Ports}
 	}
-	return claims
+	return plan
 }

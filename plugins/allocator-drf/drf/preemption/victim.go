@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// victimKind says how much it hurts to take something back. The kinds are tried in this order.
+// victimKind ranks victims by how much their loss hurts. The cheapest kinds are tried first.
 type victimKind int
 
 const (
@@ -18,7 +18,7 @@ const (
 	ordinaryOffers
 	notifiedTask
 	runningTask
-	otherOwnersTask // named for another owner, whose wait would start over
+	otherOwnersTask // has a notice for another owner, who would have to wait anew
 	victimKinds
 )
 
@@ -28,11 +28,11 @@ type victim struct {
 	kind     victimKind
 	amounts  vector.Vector
 	borrowed vector.Vector // the part of the amounts that is a loan
-	size     float64       // its dominant share of the cluster
+	size     float64       // the victim's dominant share of the cluster
 	since    time.Time
 
 	taken     bool
-	candidate *candidate    // where the current owner can use what it frees; nil if it helps only with the quotas
+	candidate *candidate    // the victim's agent; nil if the current owner can't use that agent
 	needed    vector.Vector // the part of the amounts that the owner needs
 }
 
@@ -90,7 +90,7 @@ func (sim *simulation) kindOf(l *cluster.Loan, o *Owner) victimKind {
 	}
 }
 
-// setTaken frees a victim on paper, or undoes that.
+// setTaken removes a victim from the simulated cluster, or puts the victim back.
 func (sim *simulation) setTaken(v *victim, taken bool) {
 	sign := int64(-1)
 	if v.taken = taken; taken {
@@ -103,7 +103,7 @@ func (sim *simulation) setTaken(v *victim, taken bool) {
 	}
 }
 
-// count counts unreserved resources of an agent as used by a role on paper, or as free if sign is -1. The agent is nil if it isn't known.
+// count adds unreserved resources to a role's simulated use, or subtracts them if sign is -1. The agent is nil if it isn't known.
 func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vector, sign int64) {
 	one := sim.cluster.Quotas.Of(role)
 	for name, amount := range amounts {
@@ -119,11 +119,15 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 	}
 }
 
-// mayTake reports whether a victim may be freed for the owner. It must have something that is guaranteed to the owner and not to its own
-// role, or else nothing that is guaranteed to its own role. The latter frees the CPUs that the owner needs beside its GPUs.
+// mayTake reports whether a victim may be freed for the owner. In another role, that is so in two cases. Either the victim's role exceeds
+// its guarantee of a resource that the owner needs and is guaranteed, or none of the victim's resources is within its role's guarantee.
+// The second case frees the CPUs that an owner needs beside its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
-	if v.role == o.Client.Role { // borrowed offers, and those of frameworks that have asked for nothing, would keep it from its guarantee
-		return v.task == nil && o.request != nil && (v.kind == borrowedOffers || sim.requests.Of(sim.cluster.Frameworks[v.framework].Find(v.role)) == nil)
+	if v.role == o.Client.Role { // only offers are taken: borrowed ones, and those of frameworks that have no request
+		if v.task != nil || o.request == nil {
+			return false
+		}
+		return v.kind == borrowedOffers || sim.requests.Of(sim.cluster.Frameworks[v.framework].Find(v.role)) == nil
 	}
 	one, protected := sim.cluster.Quotas.Of(v.role), false
 	for name, amount := range v.amounts {
@@ -143,8 +147,8 @@ func sortVictims(victims []*victim) {
 	slices.SortStableFunc(victims, func(x, y *victim) int { return cmp.Or(cmp.Compare(x.kind, y.kind), y.since.Compare(x.since)) })
 }
 
-// takeUntil takes sorted victims until nothing is lacking, or until none of them helps. Of each kind, it first takes those that free
-// no more than is lacking, and then the smallest.
+// takeUntil takes sorted victims until nothing is lacking, or until no victim helps. Within each kind, it first takes the victims that
+// free no more than is lacking, and then the larger victims, the smallest first.
 func (sim *simulation) takeUntil(o *Owner, victims []*victim, lacking func() vector.Vector) (taken []*victim) {
 	lack := lacking()
 	try := func(v *victim) {
@@ -170,7 +174,7 @@ func (sim *simulation) takeUntil(o *Owner, victims []*victim, lacking func() vec
 	return taken
 }
 
-// fillBack gives up the victims that make no difference to what is lacking, the most valuable first. It returns the others.
+// fillBack puts back the victims that turn out to be unnecessary, starting with those whose loss hurts most. It returns the rest.
 func (sim *simulation) fillBack(victims []*victim, lacking func(*victim) vector.Vector) []*victim {
 	sortVictims(victims)
 	for _, v := range slices.Backward(victims) {

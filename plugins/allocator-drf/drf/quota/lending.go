@@ -17,30 +17,31 @@ import (
 //   - What is free and what can be taken back together cover all unmet guarantees.
 //   - What is free alone covers the part of these guarantees that isn't lent.
 //
-// A role lends only of its own part of a guarantee. The parts of its subroles follow their own terms.
+// A role lends only the part of its guarantee that isn't guaranteed to its subroles. Each subrole follows its own terms.
 
-// balance sums up the lending among some roles.
+// balance sums up the lending of a group of roles: the descendants of one role, or all roles. Several methods take slack, which is what
+// the group has free minus its unmet guarantees. Slack is negative while guarantees are lent.
 type balance struct {
-	Lendable    vector.Vector // the part of their unmet guarantees that needn't stay free
-	Awaited     vector.Vector // the part of lendable that its owners are waiting for, so nobody else gets it
-	Reclaimable vector.Vector // what they have borrowed on active agents, beyond their own guarantees
+	Lendable    vector.Vector // the part of the unmet guarantees that may be lent
+	Awaited     vector.Vector // the part of Lendable that owners are waiting for, so nobody else may get it
+	Reclaimable vector.Vector // what the roles have borrowed on active agents, beyond their own guarantees
 }
 
-// Covered returns how much may be given away for good under both rules. beyond is what is free minus the unmet guarantees.
-func (b *balance) Covered(name int, beyond int64) int64 {
-	return beyond + min(b.Lendable.Get(name), b.Reclaimable.Get(name))
+// Covered returns how much can go into ordinary offers without breaking either rule. It's negative if a rule is already broken.
+func (b *balance) Covered(name int, slack int64) int64 {
+	return slack + min(b.Lendable.Get(name), b.Reclaimable.Get(name))
 }
 
-// surplus is like covered, but leaves out what owners are waiting for.
-func (b *balance) surplus(name int, beyond int64) int64 {
-	return beyond + min(b.Lendable.Get(name)-b.Awaited.Get(name), b.Reclaimable.Get(name))
+// surplus is like Covered, but leaves out what owners are waiting for.
+func (b *balance) surplus(name int, slack int64) int64 {
+	return slack + min(b.Lendable.Get(name)-b.Awaited.Get(name), b.Reclaimable.Get(name))
 }
 
 // unused returns the unmet part of the role's guarantee, without that of its subroles.
 func (q *Role) unused(name int) int64 { return max(-q.Excess(name), 0) }
 
-// lendable returns how much of its unused guarantee the role lends, and how much of that it's waiting for.
-func (q *Role) lendable(name int) (lendable, recalled int64) {
+// lendable returns how much of its unused guarantee the role lends, and how much of that amount the role needs back.
+func (q *Role) lendable(name int) (lendable, awaited int64) {
 	lendable = min(q.unused(name), q.LendingLimit.Get(name))
 	return lendable, max(lendable-(q.LendingLimit.Get(name)-q.awaited.Get(name)), 0)
 }
@@ -63,14 +64,14 @@ func (q *Set) rebalance(one *Role, name int) {
 	}
 	for ; one != nil; one = one.Parent {
 		above := q.poolOf(one.Parent)
-		lendable, recalled := one.lendable(name)
+		lendable, awaited := one.lendable(name)
 		pass(&above.Lendable, &one.contribution.Lendable, one.pool.Lendable.Get(name)+lendable)
-		pass(&above.Awaited, &one.contribution.Awaited, one.pool.Awaited.Get(name)+recalled)
+		pass(&above.Awaited, &one.contribution.Awaited, one.pool.Awaited.Get(name)+awaited)
 		pass(&above.Reclaimable, &one.contribution.Reclaimable, min(one.pool.Reclaimable.Get(name), max(one.Excess(name), 0)))
 	}
 }
 
-// CountLoan counts a loan as reclaimable, or no longer if sign is -1. What is on an inactive agent would be of no use to its owner.
+// CountLoan counts a loan as reclaimable, or no longer if sign is -1. Loans on inactive agents don't count: no owner could use them.
 func (q *Set) CountLoan(ag *allocator.Agent, role string, amounts vector.Vector, sign int64) {
 	if !ag.Active || q.IsEmpty() {
 		return
@@ -85,7 +86,7 @@ func (q *Set) CountLoan(ag *allocator.Agent, role string, amounts vector.Vector,
 	}
 }
 
-// roomWithLending is room for a cluster with lending. With borrow, it includes what others lend.
+// roomWithLending implements RoomFor in a cluster with lending.
 func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (int64, allocator.ReasonCode) {
 	room := int64(math.MaxInt64)
 	for top := one; top != nil && len(top.Path) > len(owner); top = top.Parent {
@@ -104,19 +105,18 @@ func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (i
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
-// roomBelow returns how much a role can get of what is left under the limit of top, or in the cluster if top is nil. beyond is what
-// is left minus the unmet guarantees there.
+// roomBelow returns how much the role one can get within the limit of top, or within the cluster if top is nil.
 //
-// A role uses up its own guarantee first and then those of its ancestors, and of each the part that isn't lent first. It gets
-// the lent part only as far as that is back: otherwise, it would get what has to stay free for others.
-func (q *Set) roomBelow(top, one *Role, name int, beyond int64, borrow bool) (room int64) {
+// A role uses its own guarantee first, and then those of its ancestors. Of each guarantee, it can always have the part that isn't lent. It
+// gets the lent part only as far as borrowers have returned it, because the remaining free resources must stay free for other roles.
+func (q *Set) roomBelow(top, one *Role, name int, slack int64, borrow bool) (room int64) {
 	pool := q.poolOf(top)
-	back := max(beyond+pool.Lendable.Get(name), 0)
+	back := max(slack+pool.Lendable.Get(name), 0)
 	forOthers := pool.Awaited.Get(name)
 	for ; one != top; one = one.Parent {
-		lendable, recalled := one.lendable(name)
-		forOthers -= recalled
-		got := min(lendable, max(min(recalled, back), back-forOthers))
+		lendable, awaited := one.lendable(name)
+		forOthers -= awaited
+		got := min(lendable, max(min(awaited, back), back-forOthers))
 		room, back = room+one.unused(name)-lendable+got, back-got
 		if got < lendable {
 			return room
@@ -124,7 +124,7 @@ func (q *Set) roomBelow(top, one *Role, name int, beyond int64, borrow bool) (ro
 	}
 	more := back - forOthers
 	if !borrow {
-		more = min(more, beyond+pool.Reclaimable.Get(name))
+		more = min(more, slack+pool.Reclaimable.Get(name))
 	}
 	return room + max(more, 0)
 }
@@ -142,7 +142,7 @@ func (t Terms) MayBorrow(role string) bool {
 	return false
 }
 
-// Notice returns how long borrowers have when the role needs resources back. A role without a setting has that of its nearest ancestor.
+// Notice returns how long borrowers have to leave when the role needs its guarantee back. A role inherits this from its nearest ancestor.
 func (t Terms) Notice(role string) time.Duration {
 	for ok := true; ok; role, ok = resource.ParentRole(role) {
 		if one := t[role]; one.NoticeSeconds != nil {
@@ -170,7 +170,7 @@ func (q *Set) ApplyTerms(n *vector.Names, t Terms) {
 	}
 }
 
-// AwaitedAmount is an entry of quota.needed.
+// AwaitedAmount is how much of one resource a role needs back.
 type AwaitedAmount struct {
 	quota  *Role
 	name   int
@@ -180,7 +180,8 @@ type AwaitedAmount struct {
 // Shrank reports whether the role now waits for less than when the entry was made.
 func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
 
-// NoteAwaited records that the owner's roles lend only what will be left of their guarantees. The draft must still be counted.
+// NoteAwaited records that an owner's role and its ancestors may lend only what the owner leaves of their guarantees. The owner's amounts
+// must be counted as consumed when it's called.
 func (q *Set) NoteAwaited(one *Role, amounts vector.Vector) {
 	for ; one != nil; one = one.Parent {
 		for name, lend := range one.LendingLimit {
@@ -199,7 +200,7 @@ func (q *Set) ApplyAwaited() {
 	}
 }
 
-// ClearAwaited lets all roles lend as much as their terms say again. It returns what they needed before.
+// ClearAwaited lets all roles lend up to their lending limits again. It returns what they were waiting for.
 func (q *Set) ClearAwaited() []AwaitedAmount {
 	before := q.awaited
 	for _, n := range before {
@@ -224,7 +225,8 @@ func (q *Set) HeldBack(one *Role) (held, borrowable vector.Vector) {
 	return held, borrowable
 }
 
-// Lent returns how much of a role's guarantee others use. A loan has no certain lender, so all lenders have lent the same fraction.
+// Lent returns how much of a role's guarantee other roles use. A loan has no particular lender, so all lenders count as having lent the
+// same fraction.
 func (q *Set) Lent(one *Role) (lent vector.Vector) {
 	for name := range one.LendingLimit {
 		fraction := q.Pool.lentFraction(name, q.Headroom.Get(name)-q.Required.Get(name))
@@ -241,9 +243,9 @@ func (q *Set) Lent(one *Role) (lent vector.Vector) {
 	return lent
 }
 
-// lentFraction returns how much of what is lendable is in use. beyond is what is free minus the unmet guarantees.
-func (b *balance) lentFraction(name int, beyond int64) float64 {
-	lent := min(-beyond, b.Lendable.Get(name), b.Reclaimable.Get(name))
+// lentFraction returns which fraction of the lendable amount is in use.
+func (b *balance) lentFraction(name int, slack int64) float64 {
+	lent := min(-slack, b.Lendable.Get(name), b.Reclaimable.Get(name))
 	if lent <= 0 {
 		return 0
 	}

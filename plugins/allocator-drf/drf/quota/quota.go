@@ -1,3 +1,5 @@
+// Package quota decides how much a role may get: within its limits, without using what is guaranteed to others, and with or without
+// borrowing. In Kueue's terms, a guarantee is a nominal quota, and the whole cluster is one cohort. The package may import vector.
 package quota
 
 import (
@@ -23,7 +25,7 @@ type Set struct {
 	Source  map[string]allocator.Quota // what the host has sent
 	Lends   bool                       // a role lends, or something has been borrowed; until then, all balances are zero
 	Pool    balance                    // of the whole cluster
-	awaited []AwaitedAmount            // the entries of all roles' needed
+	awaited []AwaitedAmount            // the entries of Role.awaited, of all roles
 }
 
 // Role is a role's quota. Nil stands for a role that no quota applies to.
@@ -35,12 +37,13 @@ type Role struct {
 	consumed  vector.Vector
 	Below     vector.Vector // what is missing for the guarantees of its descendants
 
-	LendingLimit vector.Vector // the most that it lends
-	awaited      vector.Vector // how much less than that it lends for now, because it's waiting for resources itself
-	pool         balance       // of its descendants, and of what its own frameworks have borrowed
-	contribution balance       // its part of the parent's pool
+	LendingLimit vector.Vector // the most that the role lends of its guarantee
+	awaited      vector.Vector // the part of LendingLimit that the role needs back, and so doesn't lend for now
+	pool         balance       // of the role's descendants, plus what the role's own frameworks have borrowed
+	contribution balance       // what the role adds to its parent's pool
 }
 
+// Limit is the most that a role may consume of one resource.
 type Limit struct {
 	Name   int
 	Amount int64
@@ -75,6 +78,7 @@ func (q *Set) add(path string) *Role {
 	return q.Roles[path]
 }
 
+// IsEmpty reports whether no role has a quota.
 func (q *Set) IsEmpty() bool { return len(q.Roles) == 0 }
 
 // Of returns the quota of the role, or else of its nearest ancestor that has one.
@@ -162,7 +166,8 @@ func (q *Set) addSpare(ag *allocator.Agent, spare *vector.Vector, name int, chan
 	}
 }
 
-// Unmet returns how much of what is kept free the role's frameworks may take.
+// Unmet returns how much is missing from the guarantees of the role and its ancestors. The role's frameworks may take that much of what is
+// held back.
 func (q *Role) Unmet(name int) (sum int64) {
 	for ; q != nil; q = q.Parent {
 		sum += max(-q.Excess(name), 0)
@@ -200,7 +205,7 @@ func (q *Set) Room(one *Role, owner string, name int) (int64, allocator.ReasonCo
 	return q.RoomFor(one, owner, name, false)
 }
 
-// RoomFor implements room. With borrow, it includes what others lend.
+// RoomFor implements Room. With borrow, the result includes what other roles lend.
 func (q *Set) RoomFor(one *Role, owner string, name int, borrow bool) (int64, allocator.ReasonCode) {
 	if q.Lends {
 		return q.roomWithLending(one, owner, name, borrow)
@@ -328,6 +333,7 @@ func (q *Set) OverLimit() bool {
 	return false
 }
 
+// Exceeds reports whether the role is over the limit, or would be if its descendants had their guarantees.
 func (q *Role) Exceeds(l Limit) bool {
 	left := l.Amount - q.consumed.Get(l.Name)
 	return left < 0 || q.pool.Covered(l.Name, left-q.Below.Get(l.Name)) < 0

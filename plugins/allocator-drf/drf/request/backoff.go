@@ -9,13 +9,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// Kept room is idle. If it was kept for nothing, the tenant's requests keep nothing for twice as long. They still get ordinary offers.
-// A request that was only too large for the fair share doesn't stop those that fit.
+// Kept room is idle, so a tenant must not ask for it in vain. If a tenant doesn't use its room, nothing is kept for the tenant for twice
+// as long as the room was idle. The tenant still gets ordinary offers. If a request only failed because it exceeded the fair share, the
+// back-off applies only to such large requests.
 
 const (
 	// useWithin is how long a framework has to launch tasks on the room that it was offered.
 	useWithin = 10 * time.Second
-	// leastAtShare is how long a request may stay at its fair share without getting more, unless it took longer to get there.
+	// leastAtShare is the shortest time that a request may keep its whole fair share without getting more. A request that took longer to
+	// collect its share may keep it for that long.
 	leastAtShare = time.Minute
 	// maxPause is the longest back-off.
 	maxPause = 10 * time.Minute
@@ -47,12 +49,12 @@ func (q *Queue) pauseOf(r *Request) (time.Time, pauseScope) {
 // attempt is the progress of a request since it got in line.
 type attempt struct {
 	began        time.Time
-	launched     vector.Vector // client.launched at that time
+	launched     vector.Vector // Client.Launched at that time
 	firstKept    time.Time     // when something was first kept, or zero
 	mostKept     vector.Vector // the most that has been kept
-	grew         time.Time     // when that last grew
-	atShareSince time.Time     // since when it has been at its share without growing, or zero
-	fitted       bool          // it has been within the fair share
+	grew         time.Time     // when mostKept last grew
+	atShareSince time.Time     // when the request reached its fair share and stopped growing, or zero
+	fitted       bool          // the request has fitted into the fair share at some time
 }
 
 // keptFor returns for how long room has been kept.
@@ -63,35 +65,35 @@ func (t *attempt) keptFor(now time.Time) time.Duration {
 	return now.Sub(t.firstKept)
 }
 
-// launchCheck waits for a framework to use the room that it was given.
+// launchCheck checks whether a framework launches tasks on the room that was kept for it.
 type launchCheck struct {
 	client    *cluster.Client
 	tenant    cluster.Tenant
-	scope     pauseScope // of the back-off if it fails
+	scope     pauseScope // which requests back off if the check fails
 	room      vector.Vector
-	launched  vector.Vector // client.launched before
+	launched  vector.Vector // Client.Launched when the check began
 	deadline  time.Time
 	keptFor   time.Duration
 	offered   []*Assignment // nil if the request was withdrawn before it was offered its room
-	preempted bool          // the room was offered to an owner
-	finished  bool          // it has passed, or its deadline has
+	preempted bool          // the request was an owner's, so tasks may have been preempted for it
+	finished  bool          // the check has passed, or the deadline is over
 }
 
 // passed reports whether the framework has launched tasks on at least half of the room. Both are measured by their dominant share of the
 // cluster, so using a megabyte that was asked for doesn't make up for idle CPUs.
-func (t *launchCheck) passed(total vector.Vector) bool {
-	return t.client.Launched.Beyond(t.launched).AtMost(t.room).FractionOf(total) >= t.room.FractionOf(total)/2
+func (check *launchCheck) passed(total vector.Vector) bool {
+	return check.client.Launched.Beyond(check.launched).AtMost(check.room).FractionOf(total) >= check.room.FractionOf(total)/2
 }
 
-// wasted returns for how long the room of a failed trial has been kept and offered.
-func (t *launchCheck) wasted(now time.Time) time.Duration {
-	if t.offered == nil {
-		return t.keptFor
+// wasted returns how long the room of a failed check has been idle, first kept and then offered.
+func (check *launchCheck) wasted(now time.Time) time.Duration {
+	if check.offered == nil {
+		return check.keptFor
 	}
-	return t.keptFor + useWithin + now.Sub(t.deadline)
+	return check.keptFor + useWithin + now.Sub(check.deadline)
 }
 
-// trackAttempt notes how much is kept for a request, and gives up on one that has been at its share for too long.
+// trackAttempt records how much is kept for a request. If the request has been stuck at its fair share for too long, its tenant backs off.
 func (q *Queue) trackAttempt(now time.Time, r *Request, kept vector.Vector) {
 	t := &r.attempt
 	if more := kept.Beyond(t.mostKept); !more.IsZero() {
@@ -111,66 +113,69 @@ func (q *Queue) trackAttempt(now time.Time, r *Request, kept vector.Vector) {
 	}
 }
 
-// awaitLaunch begins the trial of a request that has been offered its room.
+// awaitLaunch starts the launch check of a request that has been offered its room.
 func (q *Queue) awaitLaunch(now time.Time, r *Request) {
-	t := q.startCheck(now, r, r.Sum, slices.Clone(r.Client.Launched))
-	t.offered, t.preempted = r.assignments, r.pinned
+	check := q.startCheck(now, r, r.Sum, slices.Clone(r.Client.Launched))
+	check.offered, check.preempted = r.assignments, r.pinned
 	q.dequeue(r, offered)
 }
 
-// abandon releases the room of a request that its framework no longer waits for. The work may have started on ordinary offers.
+// abandon releases the room of a request that its framework no longer waits for. The tenant backs off unless the work starts anyway, for
+// example on ordinary offers.
 func (q *Queue) abandon(now time.Time, r *Request) {
 	if r.attempt.keptFor(now) >= q.cluster.Interval {
-		if t := q.startCheck(now, r, r.attempt.mostKept, r.attempt.launched); !r.attempt.fitted {
-			t.scope = largeRequests
+		if check := q.startCheck(now, r, r.attempt.mostKept, r.attempt.launched); !r.attempt.fitted {
+			check.scope = largeRequests
 		}
 	}
 	q.dequeue(r, pending)
 }
 
 func (q *Queue) startCheck(now time.Time, r *Request, room, launched vector.Vector) *launchCheck {
-	t := &launchCheck{
-		client: r.Client, tenant: r.Client.Tenant(), room: room, launched: launched, deadline: now.Add(useWithin), keptFor: r.attempt.keptFor(now),
+	check := &launchCheck{
+		client: r.Client, tenant: r.Client.Tenant(), room: room, launched: launched,
+		deadline: now.Add(useWithin), keptFor: r.attempt.keptFor(now),
 	}
-	q.checks = append(q.checks, t)
-	return t
+	q.checks = append(q.checks, check)
+	return check
 }
 
-// runChecks ends the trials that are decided, and the pauses that are over. A trial that has failed goes on while the framework holds on to the
-// room. Otherwise, the pause could be over before the offers are back, and a new request would get them again ahead of everybody.
+// runChecks ends the launch checks that have a result, and the back-offs that are over. A failed check goes on while the framework still
+// holds the offers. Otherwise the back-off could end before the offers are back, and a new request would get the same room again.
 func (q *Queue) runChecks(now time.Time) {
 	maps.DeleteFunc(q.pauses, func(_ pauseKey, until time.Time) bool { return !now.Before(until) })
-	q.checks = slices.DeleteFunc(q.checks, func(t *launchCheck) bool {
-		passed := t.passed(q.cluster.Tree.Total)
-		if !passed && now.Before(t.deadline) {
+	q.checks = slices.DeleteFunc(q.checks, func(check *launchCheck) bool {
+		passed := check.passed(q.cluster.Tree.Total)
+		if !passed && now.Before(check.deadline) {
 			return false
 		}
-		if !t.finished {
-			q.finishCheck(now, t, passed)
+		if !check.finished {
+			q.finishCheck(now, check, passed)
 		}
 		if passed {
 			return true
 		}
-		q.pause(now, pauseKey{t.tenant, t.scope}, t.wasted(now))
-		return !slices.ContainsFunc(t.offered, func(c *Assignment) bool { return !q.cluster.OfferedTo(t.client, c.Agent).AtMost(c.Need).IsZero() })
+		q.pause(now, pauseKey{check.tenant, check.scope}, check.wasted(now))
+		held := func(c *Assignment) bool { return !q.cluster.OfferedTo(check.client, c.Agent).AtMost(c.Need).IsZero() }
+		return !slices.ContainsFunc(check.offered, held)
 	})
 }
 
-// finishCheck lets the request of a trial get in line again.
-func (q *Queue) finishCheck(now time.Time, t *launchCheck, passed bool) {
-	t.finished = true
-	if r := q.byClient[t.client]; r != nil && r.State == offered {
+// finishCheck lets the checked request get in line again, and updates the tenant's back-off from preemption.
+func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
+	check.finished = true
+	if r := q.byClient[check.client]; r != nil && r.State == offered {
 		if r.State = pending; !r.retryAt.IsZero() { // the pieces haven't changed, but the framework may be about to withdraw them
 			r.retryAt = now.Add(q.cluster.Interval)
 		}
 	}
-	if t.preempted {
-		q.updatePreemptionPause(now, t.tenant, passed)
+	if check.preempted {
+		q.updatePreemptionPause(now, check.tenant, passed)
 	}
 }
 
-// pause makes a tenant back off, because room was kept for so long in vain. A pause of all requests includes what is left of one for
-// the large ones, so taking turns with both kinds gains nothing.
+// pause makes a tenant back off for twice as long as its room was kept in vain. A back-off of all requests is extended by what is left of
+// a back-off of large requests, so that alternating between the two kinds gains nothing.
 func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	pauses, length := q.pauses, 2*keptFor
 	if large := pauses[pauseKey{key.Tenant, largeRequests}]; key.scope == allRequests && large.After(now) {
@@ -187,14 +192,15 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	if !now.Before(until) {
 		return false
 	}
-	if scope == largeRequests { // or a request could grow to avoid its trial
+	if scope == largeRequests { // otherwise, a request could avoid its launch check by growing
 		q.abandon(now, r)
 	}
 	q.dequeue(r, backingOff)
 	return true
 }
 
-// leastPreemptionPause is how long nothing is taken back for a tenant that hasn't used what it asked for. It doubles each time, up to maxPause.
+// leastPreemptionPause is how long nothing is taken back for a tenant that left its room unused. The pause doubles each time, up to
+// maxPause.
 const leastPreemptionPause = time.Minute
 
 // preemptionPause is the time in which nothing is taken back for a tenant.
@@ -203,7 +209,7 @@ type preemptionPause struct {
 	length time.Duration
 }
 
-// updatePreemptionPause notes whether an owner has used the room that it was offered.
+// updatePreemptionPause ends a tenant's back-off from preemption if the tenant used its room, and otherwise starts a longer one.
 func (q *Queue) updatePreemptionPause(now time.Time, t cluster.Tenant, used bool) {
 	if used {
 		delete(q.preemptionPauses, t)

@@ -21,8 +21,10 @@ const (
 // that no agent has ever had.
 const maxUnknownNames, maxUnknownLength = 4, 64
 
+// Waiter describes a request for operators.
 func (q *Queue) Waiter(now time.Time, r *Request) allocator.Waiter {
-	w := allocator.Waiter{Framework: r.Client.Framework.ID, Since: r.Since, Wants: r.wants(q.cluster.Names), Kept: r.Client.Node.Kept.ByName(q.cluster.Names)}
+	c, names := r.Client, q.cluster.Names
+	w := allocator.Waiter{Framework: c.Framework.ID, Since: r.Since, Wants: r.wants(names), Kept: c.Node.Kept.ByName(names)}
 	w.Code, w.Text = q.WhyWaiting(now, r)
 	return w
 }
@@ -48,7 +50,8 @@ func (r *Request) wants(n *vector.Names) map[string]float64 {
 // WhyWaiting describes the state of a request.
 func (q *Queue) WhyWaiting(now time.Time, r *Request) (allocator.ReasonCode, string) {
 	if r.deferred != nil {
-		return ReasonTooMany, fmt.Sprintf("The principal has more than %d requests. Nothing is kept for this one until older ones are withdrawn.", MaxRequestsEach)
+		return ReasonTooMany, fmt.Sprintf(
+			"The principal has more than %d requests. Nothing is kept for this one until older ones are withdrawn.", MaxRequestsEach)
 	}
 	switch r.State {
 	case inactive:
@@ -73,7 +76,8 @@ func (q *Queue) WhyWaiting(now time.Time, r *Request) (allocator.ReasonCode, str
 			return ReasonBackingOff, fmt.Sprintf(
 				"The request is larger than what is left of the role's fair share. For another %s, room is kept only for requests that fit into that.", left.Round(time.Second))
 		}
-		return ReasonBackingOff, fmt.Sprintf("Resources were kept for a request that didn't use them. Nothing is kept for another %s.", left.Round(time.Second))
+		return ReasonBackingOff, fmt.Sprintf(
+			"Resources were kept for a request that didn't use them. Nothing is kept for another %s.", left.Round(time.Second))
 	case keeping:
 		return ReasonKeeping, "Resources are kept for the request as they become free, until it fits."
 	case atShare:

@@ -11,11 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// offerRoom proposes a request's room on all of its agents at once, whatever its framework has declined there.
-func (q *Queue) offerRoom(now time.Time, r *Request, stakes []*progress) error {
-	for _, s := range stakes {
-		s.Agent.DropFilters(r.Client)
-		if _, err := q.offerTaken(now, r, s); err != nil {
+// offerRoom proposes a request's room on all of its agents at once, even if the framework has declined those resources before.
+func (q *Queue) offerRoom(now time.Time, r *Request, parts []*allocationProgress) error {
+	for _, pr := range parts {
+		pr.Agent.DropFilters(r.Client)
+		if _, err := q.offerTaken(now, r, pr); err != nil {
 			return err
 		}
 	}
@@ -24,21 +24,21 @@ func (q *Queue) offerRoom(now time.Time, r *Request, stakes []*progress) error {
 	return nil
 }
 
-// offerRest proposes what a request lacks beyond its fair share, where that is free and it's the role's turn. The framework can hold or
-// decline these offers like any other. The cycle wouldn't get there: its offers have all of an agent's free memory and disk, so holding
-// the first would put the role last for the second.
-func (q *Queue) offerRest(now time.Time, r *Request, stakes []*progress) error {
+// offerRest proposes what a request lacks beyond its fair share, if that is free and it's the role's turn. These are ordinary offers,
+// which the framework can hold or decline. The cycle can't do this: its offers include all of an agent's free memory and disk, so holding
+// one offer would put the role last in line for the next.
+func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress) error {
 	var held vector.Vector
-	for _, s := range stakes {
-		held.AddAll(s.offered.AtMost(s.want), 1)
+	for _, pr := range parts {
+		held.AddAll(pr.offered.AtMost(pr.want), 1)
 	}
-	for _, s := range stakes {
-		free := q.cluster.AmountsFor(r.Client, s.Agent.Available().Unreserved()).AtMost(s.free.Beyond(s.taken))
-		rest := q.cluster.Names.WholeGPUs(s.missing().AtMost(free).AtMost(q.quotaLeft(r)))
+	for _, pr := range parts {
+		free := q.cluster.AmountsFor(r.Client, pr.Agent.Available().Unreserved()).AtMost(pr.free.Beyond(pr.taken))
+		rest := q.cluster.Names.WholeGPUs(pr.missing().AtMost(free).AtMost(q.quotaLeft(r)))
 		if rest.IsZero() || !r.isNextFor(rest, held) {
 			continue
 		}
-		offered, err := q.offerTaken(now, r, &progress{Assignment: s.Assignment, taken: rest})
+		offered, err := q.offerTaken(now, r, &allocationProgress{Assignment: pr.Assignment, taken: rest})
 		if err != nil {
 			return err
 		} else if offered {
@@ -48,8 +48,8 @@ func (q *Queue) offerRest(now time.Time, r *Request, stakes []*progress) error {
 	return nil
 }
 
-// isNextFor reports whether no role that competes for some resources has less of them, by weight, than the request's role with the
-// offers that it holds.
+// isNextFor reports whether it's the role's turn for some resources. That is so unless a competing role has less of them, relative to its
+// weight. held is what the request's role has in offers.
 func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	for n := r.Client.Node.Parent; n.Parent != nil; n = n.Parent {
 		for _, other := range n.Parent.Kids {
@@ -67,8 +67,8 @@ func (r *Request) isNextFor(resources, held vector.Vector) bool {
 // MaxRepeats is how often room on an agent is offered again after it has come back unused.
 const MaxRepeats = 2
 
-// offerAgain proposes the room of a request that has come back unused. The framework may have had it in several offers, and have
-// returned those to get them as one. Or it may have declined a part just before the rest arrived.
+// offerAgain repeats the offer of room that has come back unused. The framework may have returned several small offers to get them back as
+// one, or it may have declined one part just before the rest arrived.
 func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	unsuitable := func(c *Assignment) bool {
 		suitable, _ := q.cluster.Suits(now, r.Client, c.Agent)
@@ -78,30 +78,30 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 		r.offeredPlan = nil
 		return nil
 	}
-	stakes := q.progressOf(r, r.offeredPlan, nil)
-	missing := q.distribute(stakes, q.quotaLeft(r))
-	stakes = slices.DeleteFunc(stakes, func(s *progress) bool { return s.taken.IsZero() })
-	if !missing.IsZero() || slices.ContainsFunc(stakes, func(s *progress) bool { return s.repeats == MaxRepeats }) {
+	parts := q.progressOf(r, r.offeredPlan, nil)
+	missing := q.distribute(parts, q.quotaLeft(r))
+	parts = slices.DeleteFunc(parts, func(pr *allocationProgress) bool { return pr.taken.IsZero() })
+	if !missing.IsZero() || slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return pr.repeats == MaxRepeats }) {
 		r.offeredPlan = nil
 		return nil
 	}
-	if waits, err := q.awaitRest(now, r, stakes); waits || err != nil {
+	if waits, err := q.awaitRest(now, r, parts); waits || err != nil {
 		return err
 	}
-	for _, s := range stakes {
-		s.repeats++
-		s.Agent.DropFilters(r.Client)
-		if _, err := q.offerTaken(now, r, s); err != nil {
+	for _, pr := range parts {
+		pr.repeats++
+		pr.Agent.DropFilters(r.Client)
+		if _, err := q.offerTaken(now, r, pr); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// awaitRest keeps returned room for an interval while the framework has more of it on the same agent, and reports whether it does. Offers
-// that are declined together can arrive one by one. If each were offered again immediately, they would never be joined.
-func (q *Queue) awaitRest(now time.Time, r *Request, stakes []*progress) (bool, error) {
-	split := slices.ContainsFunc(stakes, func(s *progress) bool { return !s.offered.AtMost(s.want).IsZero() })
+// awaitRest keeps returned room for one interval if the framework still holds other offers of the same agent, and reports whether it does
+// so. Offers that are declined together can come back one by one. If each were repeated at once, they would never be merged.
+func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
+	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
 	if split && r.joinUntil.IsZero() {
 		r.joinUntil = now.Add(q.cluster.Interval)
 	}
@@ -109,9 +109,9 @@ func (q *Queue) awaitRest(now time.Time, r *Request, stakes []*progress) (bool, 
 		r.joinUntil = time.Time{}
 		return false, nil
 	}
-	for _, s := range stakes {
-		if err := q.keep(r.Client, s); err != nil {
-			return false, fmt.Errorf("keep returned resources on agent %s: %w", s.Agent.ID, err)
+	for _, pr := range parts {
+		if err := q.keep(r.Client, pr); err != nil {
+			return false, fmt.Errorf("keep returned resources on agent %s: %w", pr.Agent.ID, err)
 		}
 	}
 	return true, nil
@@ -127,23 +127,23 @@ func (r *Request) isGuaranteed() bool {
 	return false
 }
 
-// holdsPiece reports whether a stake has taken enough for one of the request's pieces.
-func (s *progress) holdsPiece(r *Request) bool {
+// holdsPiece reports whether enough is set aside on the agent for one of the request's pieces.
+func (pr *allocationProgress) holdsPiece(r *Request) bool {
 	return slices.ContainsFunc(r.Pieces, func(p Piece) bool {
-		return (p.Agent == "" || p.Agent == s.Agent.ID) && p.Amounts.Beyond(s.taken).IsZero()
+		return (p.Agent == "" || p.Agent == pr.Agent.ID) && p.Amounts.Beyond(pr.taken).IsZero()
 	})
 }
 
-// offerTaken proposes what a stake has taken, unless the framework has declined that. It reports whether it did.
-func (q *Queue) offerTaken(now time.Time, r *Request, s *progress) (bool, error) {
-	offer, err := q.buildOffer(now, r, s)
+// offerTaken proposes what was set aside on an agent, unless the framework has declined that. It reports whether it made a proposal.
+func (q *Queue) offerTaken(now time.Time, r *Request, pr *allocationProgress) (bool, error) {
+	offer, err := q.buildOffer(now, r, pr)
 	if err != nil {
-		return false, fmt.Errorf("offer kept resources on agent %s: %w", s.Agent.ID, err)
+		return false, fmt.Errorf("offer kept resources on agent %s: %w", pr.Agent.ID, err)
 	}
-	if _, filtered := s.Agent.Filtered(now, r.Client, offer); filtered || offer.IsEmpty() {
+	if _, filtered := pr.Agent.Filtered(now, r.Client, offer); filtered || offer.IsEmpty() {
 		return false, nil
 	}
-	proposed, err := q.cluster.Propose(s.Agent, r.Client, offer, false)
+	proposed, err := q.cluster.Propose(pr.Agent, r.Client, offer, false)
 	if err != nil {
 		return false, err
 	}
@@ -151,19 +151,19 @@ func (q *Queue) offerTaken(now time.Time, r *Request, s *progress) (bool, error)
 	return true, nil
 }
 
-// buildOffer returns the offer for a stake: what it has taken, and what an ordinary offer would have of reservations and of resources
-// that the request doesn't name. It's empty if the framework has all of the room in offers already.
-func (q *Queue) buildOffer(now time.Time, r *Request, s *progress) (resource.Resources, error) {
-	if s.taken.IsZero() && s.Need.Beyond(s.offered).IsZero() {
+// buildOffer returns what was set aside on an agent, plus the role's reservations and the resources that the request doesn't name. The
+// offer is empty if the framework's outstanding offers already cover the assignment.
+func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (resource.Resources, error) {
+	if pr.taken.IsZero() && pr.Need.Beyond(pr.offered).IsZero() {
 		return resource.Resources{}, nil
 	}
-	free := s.Agent.Available()
-	room, err := q.cluster.Names.Cut(free.Unreserved(), s.taken)
+	free := pr.Agent.Available()
+	room, err := q.cluster.Names.Cut(free.Unreserved(), pr.taken)
 	if err != nil {
 		return room, err
 	}
-	ordinary := q.offers.Fit(now, r.Client, s.Agent, &offer.Reduction{}).Resources
-	if ordinary.IsEmpty() { // it's below the minimum, which doesn't apply to what a framework has asked for
+	ordinary := q.offers.Fit(now, r.Client, pr.Agent, &offer.Reduction{}).Resources
+	if ordinary.IsEmpty() { // the minimum for offers doesn't apply to what a framework has asked for
 		ordinary = r.Client.Framework.Capabilities.Usable(free.Reserved().AllocatableTo(r.Client.Role))
 	}
 	return room.Add(ordinary.Filter(func(x resource.Resource) bool {
@@ -171,10 +171,10 @@ func (q *Queue) buildOffer(now time.Time, r *Request, s *progress) (resource.Res
 	}))
 }
 
-// offerByBorrowing offers a request its room at once if it fits with what the client can borrow, and reports whether it did. Otherwise, the CPUs
-// that are kept for the request would be missing from each borrowed offer of GPUs. The work may be unable to borrow, so filters apply,
-// and the request stays in line. allowed is how much the client can get without borrowing.
-func (q *Queue) offerByBorrowing(now time.Time, r *Request, stakes []*progress, allowed vector.Vector) (bool, error) {
+// offerByBorrowing offers a request its room at once if the request fits by borrowing, and reports whether it did. Without this step, the
+// CPUs that are kept for the request would be missing from every borrowed offer of GPUs. The waiting work may be unable to borrow, so
+// filters apply and the request stays in line. allowed is how much the client can get without borrowing.
+func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {
 	c := r.Client
 	if !q.cluster.Quotas.Lends || r.pinned || !q.offers.MayBorrow(c) {
 		return false, nil
@@ -183,48 +183,48 @@ func (q *Queue) offerByBorrowing(now time.Time, r *Request, stakes []*progress, 
 	for name := range room {
 		room[name], _ = q.cluster.Quotas.RoomFor(c.Node.Quota, "", name, true)
 	}
-	if !q.distribute(stakes, room).IsZero() || slices.ContainsFunc(stakes, func(s *progress) bool { return s.declined(now, q, c) }) {
+	if !q.distribute(parts, room).IsZero() || slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return pr.declined(now, q, c) }) {
 		return false, nil
 	}
-	var borrowing []*progress
-	for _, s := range stakes {
-		if !s.taken.Beyond(allowed).IsZero() {
-			borrowing = append(borrowing, s)
+	var borrowing []*allocationProgress
+	for _, pr := range parts {
+		if !pr.taken.Beyond(allowed).IsZero() {
+			borrowing = append(borrowing, pr)
 			continue
 		}
-		allowed = allowed.Beyond(s.taken)
-		if _, err := q.offerTaken(now, r, s); err != nil {
+		allowed = allowed.Beyond(pr.taken)
+		if _, err := q.offerTaken(now, r, pr); err != nil {
 			return false, err
 		}
 	}
-	for _, s := range borrowing {
-		if err := q.offerBorrowed(now, r, s); err != nil {
-			return false, fmt.Errorf("lend resources on agent %s: %w", s.Agent.ID, err)
+	for _, pr := range borrowing {
+		if err := q.offerBorrowed(now, r, pr); err != nil {
+			return false, fmt.Errorf("lend resources on agent %s: %w", pr.Agent.ID, err)
 		}
 	}
 	return true, nil
 }
 
-// declined reports whether the client has declined what the stake has taken, or still has a borrowed offer of its agent.
-func (s *progress) declined(now time.Time, a *Queue, c *cluster.Client) bool {
-	taken, err := a.cluster.Names.Cut(s.Agent.Available().Unreserved(), s.taken)
-	_, filtered := s.Agent.Filtered(now, c, taken)
-	return err != nil || filtered && !taken.IsEmpty() || !s.Agent.BorrowedOffersOf(c).IsZero()
+// declined reports whether the client has declined what was set aside, or still holds a borrowed offer of the agent.
+func (pr *allocationProgress) declined(now time.Time, q *Queue, c *cluster.Client) bool {
+	taken, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
+	_, filtered := pr.Agent.Filtered(now, c, taken)
+	return err != nil || filtered && !taken.IsEmpty() || !pr.Agent.BorrowedOffersOf(c).IsZero()
 }
 
-// offerBorrowed proposes what a stake has taken as a borrowed offer, with the resources that the request doesn't name.
-func (q *Queue) offerBorrowed(now time.Time, r *Request, s *progress) error {
-	offer, err := q.cluster.Names.Cut(s.Agent.Available().Unreserved(), s.taken)
+// offerBorrowed proposes what was set aside as a borrowed offer, plus the resources that the request doesn't name.
+func (q *Queue) offerBorrowed(now time.Time, r *Request, pr *allocationProgress) error {
+	offer, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
 	if err != nil {
 		return err
 	}
-	offer, err = offer.Add(q.offers.FitBorrowed(now, r.Client, s.Agent).Resources.Filter(func(x resource.Resource) bool {
+	offer, err = offer.Add(q.offers.FitBorrowed(now, r.Client, pr.Agent).Resources.Filter(func(x resource.Resource) bool {
 		return !vector.Fungible(x) || r.Sum.Get(q.cluster.Names.Of(x.Name)) == 0
 	}))
 	if err != nil {
 		return err
 	}
-	proposed, err := q.cluster.Propose(s.Agent, r.Client, offer, true)
+	proposed, err := q.cluster.Propose(pr.Agent, r.Client, offer, true)
 	if err != nil {
 		return err
 	}

@@ -10,42 +10,45 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// progress is how a claim stands while its request is served.
-type progress struct {
+// allocationProgress tracks how much of an assignment's need is offered, set aside or still missing while its request is served.
+type allocationProgress struct {
 	*Assignment
-	want    vector.Vector // the need, less what is reserved for the role and free: other roles can't take that
-	free    vector.Vector // unreserved, and not promised to another request
-	offered vector.Vector // in outstanding offers
-	taken   vector.Vector // the part of free that goes to the request
+	want    vector.Vector // the need, minus the role's free reservations, which other roles can't take anyway
+	free    vector.Vector // the agent's unreserved free resources that no earlier request needs
+	offered vector.Vector // what the client has in outstanding offers
+	taken   vector.Vector // the part of free that is set aside for the request
 }
 
-// missing returns what the claim still lacks.
-func (s *progress) missing() vector.Vector { return s.want.Beyond(s.offered).Beyond(s.taken) }
+// missing returns what is neither offered nor set aside yet.
+func (pr *allocationProgress) missing() vector.Vector {
+	return pr.want.Beyond(pr.offered).Beyond(pr.taken)
+}
 
-// collect offers a request its room if all pieces fit, and otherwise keeps what it may. It adds what is still missing to promised.
-func (q *Queue) collect(now time.Time, r *Request, promised map[*cluster.Agent]vector.Vector) error {
+// collect offers a request its room if all pieces fit, and otherwise keeps as much as the fair share and the quotas allow. It adds what is
+// still missing to ahead, so that later requests don't count on those resources.
+func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) error {
 	if r.position == 0 {
 		q.lastPosition++
 		r.position, r.attempt = q.lastPosition, attempt{began: now, grew: now, launched: slices.Clone(r.Client.Launched)}
 	}
 	r.attempt.fitted = r.attempt.fitted || !r.exceedsShare()
-	stakes := q.progressOf(r, r.assignments, promised)
+	parts := q.progressOf(r, r.assignments, ahead)
 	share, allowed := r.shareLeft(), q.quotaLeft(r)
-	missing := q.distribute(stakes, allowed)
+	missing := q.distribute(parts, allowed)
 	if missing.IsZero() {
-		q.topUp(stakes, allowed.AtMost(share))
-		return q.offerRoom(now, r, stakes)
+		q.topUp(parts, allowed.AtMost(share))
+		return q.offerRoom(now, r, parts)
 	}
-	if lent, err := q.offerByBorrowing(now, r, stakes, allowed); lent || err != nil {
+	if lent, err := q.offerByBorrowing(now, r, parts, allowed); lent || err != nil {
 		r.State = keeping
 		return err
 	}
-	missing = q.distribute(stakes, allowed.AtMost(share))
-	kept := q.topUp(stakes, allowed.AtMost(share))
+	missing = q.distribute(parts, allowed.AtMost(share))
+	kept := q.topUp(parts, allowed.AtMost(share))
 	guaranteed := r.isGuaranteed()
-	for _, s := range stakes {
-		promised[s.Agent] = promised[s.Agent].Plus(s.missing())
-		if err := q.keepOrOffer(now, r, s, guaranteed); err != nil {
+	for _, pr := range parts {
+		ahead[pr.Agent] = ahead[pr.Agent].Plus(pr.missing())
+		if err := q.keepOrOffer(now, r, pr, guaranteed); err != nil {
 			return err
 		}
 	}
@@ -56,35 +59,36 @@ func (q *Queue) collect(now time.Time, r *Request, promised map[*cluster.Agent]v
 		}
 	}
 	if q.trackAttempt(now, r, kept); r.State == atShare {
-		return q.offerRest(now, r, stakes)
+		return q.offerRest(now, r, parts)
 	}
 	return nil
 }
 
-// keepOrOffer keeps what a stake has taken. But a role may use its guarantee as it likes, so it's first offered room that is enough for a piece.
-func (q *Queue) keepOrOffer(now time.Time, r *Request, s *progress, guaranteed bool) error {
-	if guaranteed && s.holdsPiece(r) {
-		if offered, err := q.offerTaken(now, r, s); offered || err != nil {
+// keepOrOffer keeps what was set aside on an agent. If the request is within its role's guarantee and a whole piece fits, the room is
+// offered first, because a role may use its guarantee as it likes.
+func (q *Queue) keepOrOffer(now time.Time, r *Request, pr *allocationProgress, guaranteed bool) error {
+	if guaranteed && pr.holdsPiece(r) {
+		if offered, err := q.offerTaken(now, r, pr); offered || err != nil {
 			return err
 		}
 	}
-	if err := q.keep(r.Client, s); err != nil {
-		return fmt.Errorf("keep resources on agent %s: %w", s.Agent.ID, err)
+	if err := q.keep(r.Client, pr); err != nil {
+		return fmt.Errorf("keep resources on agent %s: %w", pr.Agent.ID, err)
 	}
 	return nil
 }
 
-func (q *Queue) progressOf(r *Request, claims []*Assignment, promised map[*cluster.Agent]vector.Vector) []*progress {
-	stakes := make([]*progress, len(claims))
-	for i, c := range claims {
+func (q *Queue) progressOf(r *Request, plan []*Assignment, ahead map[*cluster.Agent]vector.Vector) []*allocationProgress {
+	parts := make([]*allocationProgress, len(plan))
+	for i, c := range plan {
 		free := c.Agent.Available()
-		stakes[i] = &progress{
+		parts[i] = &allocationProgress{
 			Assignment: c, want: c.Need.Beyond(q.cluster.AmountsFor(r.Client, free.Reserved())),
-			free:    q.cluster.AmountsFor(r.Client, free.Unreserved()).Beyond(promised[c.Agent]),
+			free:    q.cluster.AmountsFor(r.Client, free.Unreserved()).Beyond(ahead[c.Agent]),
 			offered: q.cluster.OfferedTo(r.Client, c.Agent).Beyond(c.Agent.BorrowedOffersOf(r.Client)),
 		}
 	}
-	return stakes
+	return parts
 }
 
 // quotaLeft returns how much more of the request's resources quotas allow its role.
@@ -96,38 +100,39 @@ func (q *Queue) quotaLeft(r *Request) vector.Vector {
 	return left
 }
 
-// distribute gives the stakes what their offers lack, within a budget. It returns what is still missing.
-func (q *Queue) distribute(stakes []*progress, budget vector.Vector) (missing vector.Vector) {
-	for _, s := range stakes {
-		s.taken = q.cluster.Names.WholeGPUs(s.want.Beyond(s.offered).AtMost(s.free).AtMost(budget))
-		budget = budget.Beyond(s.taken)
-		missing.AddAll(s.missing(), 1)
+// distribute sets aside what each assignment lacks beyond its offers, within a budget. It returns what is still missing.
+func (q *Queue) distribute(parts []*allocationProgress, budget vector.Vector) (missing vector.Vector) {
+	for _, pr := range parts {
+		pr.taken = q.cluster.Names.WholeGPUs(pr.want.Beyond(pr.offered).AtMost(pr.free).AtMost(budget))
+		budget = budget.Beyond(pr.taken)
+		missing.AddAll(pr.missing(), 1)
 	}
 	return missing
 }
 
-// topUp uses the rest of a budget to stand in for offers, which the framework may be about to decline. It returns all that is taken.
-func (q *Queue) topUp(stakes []*progress, budget vector.Vector) (taken vector.Vector) {
-	for _, s := range stakes {
-		taken.AddAll(s.taken, 1)
+// topUp uses the rest of the budget to set aside resources that are also covered by offers, because the framework may be about to decline
+// those offers. It returns the sum of all that is set aside.
+func (q *Queue) topUp(parts []*allocationProgress, budget vector.Vector) (taken vector.Vector) {
+	for _, pr := range parts {
+		taken.AddAll(pr.taken, 1)
 	}
-	for _, s := range stakes {
-		more := q.cluster.Names.WholeGPUs(s.want.AtMost(s.free).Beyond(s.taken).AtMost(budget.Beyond(taken)))
-		s.taken.AddAll(more, 1)
+	for _, pr := range parts {
+		more := q.cluster.Names.WholeGPUs(pr.want.AtMost(pr.free).Beyond(pr.taken).AtMost(budget.Beyond(taken)))
+		pr.taken.AddAll(more, 1)
 		taken.AddAll(more, 1)
 	}
 	return taken
 }
 
-// keep withholds what a stake has taken from offers, along with the ports that its pieces need.
-func (q *Queue) keep(c *cluster.Client, s *progress) error {
-	if s.taken.IsZero() {
+// keep withholds what was set aside on an agent from ordinary offers, along with the ports that the pieces need.
+func (q *Queue) keep(c *cluster.Client, pr *allocationProgress) error {
+	if pr.taken.IsZero() {
 		return nil
 	}
-	ag := s.Agent
-	kept, err := q.cluster.Names.Cut(ag.Available().Unreserved(), s.taken)
-	if err == nil && s.Ports > 0 {
-		kept, err = kept.Add(cluster.HighestPorts(cluster.PortsIn(ag.Available()), min(s.Ports, max(cluster.CountPorts(ag.Total)/4, 1))))
+	ag := pr.Agent
+	kept, err := q.cluster.Names.Cut(ag.Available().Unreserved(), pr.taken)
+	if err == nil && pr.Ports > 0 {
+		kept, err = kept.Add(cluster.HighestPorts(cluster.PortsIn(ag.Available()), min(pr.Ports, max(cluster.CountPorts(ag.Total)/4, 1))))
 	}
 	if err != nil {
 		return err
@@ -136,8 +141,8 @@ func (q *Queue) keep(c *cluster.Client, s *progress) error {
 	if err != nil {
 		return err
 	}
-	s.kept, ag.Kept, ag.Fresh = kept, all, false
-	q.countKept(c, s.Assignment, 1)
+	pr.kept, ag.Kept, ag.Fresh = kept, all, false
+	q.countKept(c, pr.Assignment, 1)
 	return nil
 }
 
@@ -174,7 +179,7 @@ func (q *Queue) countKept(c *cluster.Client, cl *Assignment, sign int64) {
 	}
 }
 
-// markReleased has the agents offered again on which less is kept than before.
+// markReleased schedules new offers for the agents on which less is kept than before.
 func (q *Queue) markReleased() {
 	var released []*cluster.Agent
 	for ag, before := range q.changed {

@@ -10,23 +10,24 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// leastQuiet is how long a request waits for agents on which no task ends before it prefers others. They may be full of services.
+// leastQuiet is how long a request waits for an agent on which no task ends before it prefers other agents. The agent may be full of
+// services.
 const leastQuiet = 30 * time.Second
 
-// Assignment is the part of a request that is planned on one agent.
+// Assignment is the part of a request that is planned on one agent. A request's assignments are its plan.
 type Assignment struct {
 	Agent   *cluster.Agent
 	Need    vector.Vector
 	Ports   uint64
-	kept    resource.Resources // part of agent.kept
-	repeats int                // how often it has been offered again
+	kept    resource.Resources // included in Agent.Kept
+	repeats int                // how often offerAgain has repeated the offer
 }
 
 // Candidate is an agent that a planner considers.
 type Candidate struct {
 	Assignment
 	Room     vector.Vector // what the request can have now
-	capacity vector.Vector // what it can have in the end
+	capacity vector.Vector // what the request could have if the agent were idle
 	quiet    bool          // no task has ended there for a long time
 	score    float64
 }
@@ -36,24 +37,24 @@ type planner struct {
 	*Queue
 	now     time.Time
 	request *Request
-	// promised is what requests that are ahead in line still need.
-	promised map[*cluster.Agent]vector.Vector
+	// ahead has what the requests that are ahead in line still need on each agent.
+	ahead map[*cluster.Agent]vector.Vector
 
 	candidates []*Candidate
-	seen       map[*cluster.Agent]*Candidate // nil for those that aren't suitable
-	scanned    int                           // number of agents in Allocator.list that have been looked at
+	seen       map[*cluster.Agent]*Candidate // nil for agents that the request can't use
+	scanned    int                           // number of agents in State.AgentList that have been looked at
 	throttled  bool                          // the principal has no effort left, so the plan is incomplete
 }
 
-// Pin replaces a request's plan with one that stays until the pieces change, one of its agents goes, or the room is offered. The
-// request is then first in line, and room is kept for it even if nobody else wants offers.
-func (q *Queue) Pin(r *Request, claims []*Assignment) {
+// Pin gives a request a fixed plan, which lasts until the pieces change, one of its agents goes away, or the room is offered. A pinned
+// request is first in line, and room is kept for it even if no other framework wants offers.
+func (q *Queue) Pin(r *Request, plan []*Assignment) {
 	q.release(r)
-	r.assignments, r.pinned = claims, true
+	r.assignments, r.pinned = plan, true
 	q.wake()
 }
 
-// Unpin undoes pin.
+// Unpin undoes Pin.
 func (q *Queue) Unpin(r *Request) {
 	if r.pinned {
 		r.pinned, r.retryAt = false, time.Time{}
@@ -61,44 +62,45 @@ func (q *Queue) Unpin(r *Request) {
 	}
 }
 
-// plan returns false if the pieces don't fit, or if the planner is tired. No room may be kept when it's called.
-func (p *planner) plan() (claims []*Assignment, fits bool) {
+// plan assigns the request's pieces to agents. It returns false if they don't fit, or if the planner is throttled. The caller must release
+// all kept room first.
+func (p *planner) plan() (plan []*Assignment, fits bool) {
 	p.seen = make(map[*cluster.Agent]*Candidate)
 	for _, c := range p.request.assignments { // among equals, the agents of the last plan stay
 		p.candidateOf(c.Agent)
 	}
-	for _, one := range p.request.Pieces {
-		if !p.place(one) {
+	for _, piece := range p.request.Pieces {
+		if !p.place(piece) {
 			return nil, false
 		}
 	}
-	for _, s := range p.candidates {
-		if !s.Need.IsZero() {
-			claims = append(claims, &Assignment{Agent: s.Agent, Need: s.Need, Ports: s.Ports})
+	for _, cand := range p.candidates {
+		if !cand.Need.IsZero() {
+			plan = append(plan, &Assignment{Agent: cand.Agent, Need: cand.Need, Ports: cand.Ports})
 		}
 	}
-	return claims, len(claims) > 0
+	return plan, len(plan) > 0
 }
 
 // place puts pieces where they fit now, and the rest where the least is lacking.
-func (p *planner) place(one Piece) bool {
-	if one.Agent != "" {
-		s := p.candidateOf(p.cluster.Agents[one.Agent])
-		return s != nil && s.Add(one, s.capacity, one.Count) == one.Count
+func (p *planner) place(piece Piece) bool {
+	if piece.Agent != "" {
+		cand := p.candidateOf(p.cluster.Agents[piece.Agent])
+		return cand != nil && cand.Add(piece, cand.capacity, piece.Count) == piece.Count
 	}
-	left := one.Count
+	left := piece.Count
 	for i := 0; left > 0 && (i < len(p.candidates) || p.scan()); i++ {
-		left -= p.candidates[i].Add(one, p.candidates[i].Room, left)
+		left -= p.candidates[i].Add(piece, p.candidates[i].Room, left)
 	}
 	open := slices.Clone(p.candidates)
 	for left > 0 && len(open) > 0 && p.work(len(open)) {
-		open = slices.DeleteFunc(open, func(s *Candidate) bool { return s.FitCount(one, s.capacity) == 0 })
-		for _, s := range open {
-			s.score = s.shortfall(one)
+		open = slices.DeleteFunc(open, func(cand *Candidate) bool { return cand.FitCount(piece, cand.capacity) == 0 })
+		for _, cand := range open {
+			cand.score = cand.shortfall(piece)
 		}
 		slices.SortStableFunc(open, func(x, y *Candidate) int { return cmp.Compare(x.score, y.score) })
-		for _, s := range open[:min(left, len(open))] {
-			left -= s.Add(one, s.capacity, 1)
+		for _, cand := range open[:min(left, len(open))] {
+			left -= cand.Add(piece, cand.capacity, 1)
 		}
 	}
 	return left == 0
@@ -110,7 +112,7 @@ func (p *planner) work(agents int) bool {
 	return !p.throttled
 }
 
-// scan adds the next suitable agent to the spots. It returns false if there is none.
+// scan adds the next suitable agent to the candidates. It returns false if there is none.
 func (p *planner) scan() bool {
 	for before := len(p.candidates); p.scanned < len(p.cluster.AgentList) && !p.throttled; {
 		p.candidateOf(p.cluster.AgentList[p.scanned])
@@ -121,10 +123,10 @@ func (p *planner) scan() bool {
 	return false
 }
 
-// candidateOf returns the spot of an agent, or nil if the request can't use the agent.
+// candidateOf returns the candidate for an agent, or nil if the request can't use the agent.
 func (p *planner) candidateOf(ag *cluster.Agent) *Candidate {
-	if s, seen := p.seen[ag]; seen || ag == nil || !p.work(ag.Weight) {
-		return s
+	if cand, seen := p.seen[ag]; seen || ag == nil || !p.work(ag.Weight) {
+		return cand
 	}
 	c := p.request.Client
 	suitable, known := p.cluster.Suits(p.now, c, ag)
@@ -132,15 +134,15 @@ func (p *planner) candidateOf(ag *cluster.Agent) *Candidate {
 		p.seen[ag] = nil
 		return nil
 	}
-	s := &Candidate{Assignment: Assignment{Agent: ag}, Room: p.cluster.AmountsFor(c, ag.Available()).Beyond(p.promised[ag])}
-	s.Room.AddAll(p.cluster.OfferedTo(c, ag), 1)
-	s.capacity, s.quiet = p.cluster.AmountsFor(c, ag.Total), p.isQuiet(ag)
-	p.seen[ag], p.candidates = s, append(p.candidates, s)
-	return s
+	cand := &Candidate{Assignment: Assignment{Agent: ag}, Room: p.cluster.AmountsFor(c, ag.Available()).Beyond(p.ahead[ag])}
+	cand.Room.AddAll(p.cluster.OfferedTo(c, ag), 1)
+	cand.capacity, cand.quiet = p.cluster.AmountsFor(c, ag.Total), p.isQuiet(ag)
+	p.seen[ag], p.candidates = cand, append(p.candidates, cand)
+	return cand
 }
 
-// isQuiet reports whether no task has ended on the agent during the second half of the request's wait. That span grows, so a
-// request stops moving on once it has waited longer than tasks take.
+// isQuiet reports whether no task has ended on the agent during the second half of the request's wait. That period grows with the wait, so
+// a request stops switching agents once it has waited longer than tasks usually run.
 func (p *planner) isQuiet(ag *cluster.Agent) bool {
 	if p.request.position == 0 {
 		return false
@@ -150,35 +152,35 @@ func (p *planner) isQuiet(ag *cluster.Agent) bool {
 }
 
 // FitCount returns how many more pieces fit into the room.
-func (s *Candidate) FitCount(one Piece, room vector.Vector) int {
-	n := int64(one.Count)
-	for name, amount := range one.Amounts {
+func (cand *Candidate) FitCount(piece Piece, room vector.Vector) int {
+	n := int64(piece.Count)
+	for name, amount := range piece.Amounts {
 		if amount > 0 {
-			n = min(n, (room.Get(name)-s.Need.Get(name))/amount)
+			n = min(n, (room.Get(name)-cand.Need.Get(name))/amount)
 		}
 	}
 	return int(max(n, 0))
 }
 
 // Add places as many pieces as fit into the room, but no more than most. It returns how many.
-func (s *Candidate) Add(one Piece, room vector.Vector, most int) int {
-	n := min(s.FitCount(one, room), most)
+func (cand *Candidate) Add(piece Piece, room vector.Vector, most int) int {
+	n := min(cand.FitCount(piece, room), most)
 	if n > 0 {
-		s.Need.AddAll(one.Amounts, int64(n))
-		s.Ports = min(s.Ports+one.ports*uint64(min(n, cluster.MaxSparePorts)), cluster.MaxSparePorts)
+		cand.Need.AddAll(piece.Amounts, int64(n))
+		cand.Ports = min(cand.Ports+piece.ports*uint64(min(n, cluster.MaxSparePorts)), cluster.MaxSparePorts)
 	}
 	return n
 }
 
-// shortfall says how far one more piece is from fitting: the sum of the fractions of its resources that are lacking. Quiet agents come last.
-func (s *Candidate) shortfall(one Piece) (sum float64) {
-	for name, amount := range one.Amounts {
+// shortfall scores how far one more piece is from fitting, by adding up the missing fraction of each resource. Quiet agents come last.
+func (cand *Candidate) shortfall(piece Piece) (sum float64) {
+	for name, amount := range piece.Amounts {
 		if amount > 0 {
-			sum += float64(min(max(s.Need.Get(name)+amount-s.Room.Get(name), 0), amount)) / float64(amount)
+			sum += float64(min(max(cand.Need.Get(name)+amount-cand.Room.Get(name), 0), amount)) / float64(amount)
 		}
 	}
-	if s.quiet {
-		sum += float64(len(one.Amounts))
+	if cand.quiet {
+		sum += float64(len(piece.Amounts))
 	}
 	return sum
 }

@@ -1,3 +1,12 @@
+// Package request decides for which requests room is kept, on which agents, and when the room is offered. A request is what a client waits
+// for: a list of pieces, such as the tasks of a gang, that must all fit at once.
+//
+// Offers alone starve large work: each task that ends frees too little, and smaller tasks take that. So if a role is below its fair share,
+// the Queue plans its request on agents (plan.go), keeps what becomes free there (keep.go), and offers the room when all pieces fit
+// (handover.go). A tenant that wastes kept room has to back off (backoff.go). Kept room counts for quotas, but not in the order of shares.
+// Before a cycle sees newly freed resources, the Queue releases all kept room and keeps it anew, in the order of the requests.
+//
+// The package may import offer, cluster, quota and vector.
 package request
 
 import (
@@ -21,16 +30,16 @@ type Queue struct {
 	byClient       map[*cluster.Client]*Request
 	All            []*Request
 	lastPosition   uint64
-	Stale          bool      // there have been updates since they were last served
-	served         time.Time // when that was
+	Stale          bool      // there have been updates since the requests were last served
+	served         time.Time // when the requests were last served
 	Updated        time.Time // the time of the latest update
-	Due            time.Time // when to serve them even if no cycle runs; zero if there is no need
+	Due            time.Time // when to serve the requests even if no cycle runs, or zero
 	SharesComputed time.Time // when the fair shares were computed; zero if they are out of date
-	// changed has what was kept on an agent when the requests were last served, if that may have changed since.
+	// changed has the agents whose kept room is being recomputed, each with what was kept there before.
 	changed map[*cluster.Agent]resource.Resources
 	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
 	checks  []*launchCheck
-	pauses  map[pauseKey]time.Time // when each ends
+	pauses  map[pauseKey]time.Time // when each back-off ends
 
 	preemptionPauses map[cluster.Tenant]preemptionPause
 	backlogs         map[string]*backlog // by principal
@@ -52,18 +61,13 @@ func (q *Queue) Reset() {
 	*q = *empty
 }
 
-// wake has the requests served soon.
+// wake schedules the next round of serving for as soon as allowed.
 func (q *Queue) wake() {
 	q.Stale, q.Due = true, q.served.Add(cluster.PromptInterval)
 }
 
-// Offers alone starve large work: each task that ends frees too little for it, and smaller tasks take that. So if a role is below its fair
-// share, the allocator plans its request on agents, and keeps what becomes free there. Kept room isn't available for offers. It counts for
-// quotas, but not in the order of shares, so a request for more than the fair share can be offered the rest; see offerRest.
-//
-// Before a cycle sees what has become free, all kept room is released and kept anew, in the order of the requests.
-
-// ServeIfDue serves the requests if a cycle is about to offer what they may need, or if it's time. It returns up to most proposals for them.
+// ServeIfDue serves the requests if they are due, or if a cycle is about to offer resources that they may need. It returns up to most
+// proposals.
 func (q *Queue) ServeIfDue(now time.Time, most int) ([]allocator.Allocation, error) {
 	if q.Due.IsZero() && len(q.ready) == 0 {
 		return nil, nil
@@ -104,10 +108,10 @@ func (q *Queue) serve(now time.Time) error {
 			return err
 		}
 	}
-	promised := make(map[*cluster.Agent]vector.Vector)
+	ahead := make(map[*cluster.Agent]vector.Vector)
 	for _, r := range q.All {
-		if q.admit(now, r) && q.replan(now, r, promised) {
-			if err := q.collect(now, r, promised); err != nil {
+		if q.admit(now, r) && q.replan(now, r, ahead) {
+			if err := q.collect(now, r, ahead); err != nil {
 				return err
 			}
 		}
@@ -119,7 +123,8 @@ func (q *Queue) serve(now time.Time) error {
 	return nil
 }
 
-// compareRequests puts pinned requests first, then the others that are in line, and then the rest by how little of their share they use.
+// compareRequests puts pinned requests first, and then those that are already in line. The rest follow by how little of its fair share
+// each role uses.
 func compareRequests(x, y *Request) int {
 	switch {
 	case x.pinned != y.pinned && x.pinned:
@@ -148,7 +153,7 @@ func (q *Queue) admit(now time.Time, r *Request) bool {
 	case r.Pieces == nil || r.exceedsLimit():
 		q.dequeue(r, inadmissible)
 		r.retryAt = now.Add(q.cluster.Interval)
-	case r.pinned: // taking back has its own pauses; see updatePreemptionPause
+	case r.pinned: // preemption has its own back-off; see updatePreemptionPause
 		return true
 	case q.backsOff(now, r):
 	case q.cluster.Tree.Root.Each(func(other *cluster.Client) bool { return other.Framework == c.Framework }):
@@ -177,7 +182,8 @@ func (r *Request) exceedsLimit() bool {
 	return false
 }
 
-// exceedsShare reports whether the request needs more than is left of its role's fair share. No room may be kept for it.
+// exceedsShare reports whether the request needs more than is left of its role's fair share. The caller must release the request's room
+// first.
 func (r *Request) exceedsShare() bool { return !r.Sum.Beyond(r.shareLeft()).IsZero() }
 
 // hasItsShare reports whether the role has its fair share of one of the request's resources.
@@ -190,14 +196,16 @@ func (r *Request) hasItsShare() bool {
 	return false
 }
 
-// replan makes a new plan once in an interval, or if an agent of the plan has gone. It reports whether the request has a plan.
-func (q *Queue) replan(now time.Time, r *Request, promised map[*cluster.Agent]vector.Vector) bool {
+// replan makes a new plan once per interval, or sooner if a planned agent has become unsuitable. It reports whether the request has a
+// plan.
+func (q *Queue) replan(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) bool {
 	broken := slices.ContainsFunc(r.assignments, func(c *Assignment) bool {
 		suitable, known := q.cluster.Suits(now, r.Client, c.Agent)
 		return known && !suitable
 	})
 	if broken {
-		r.assignments, r.pinned, r.retryAt = slices.DeleteFunc(r.assignments, func(c *Assignment) bool { return c.Agent.Gone }), false, time.Time{}
+		r.assignments = slices.DeleteFunc(r.assignments, func(c *Assignment) bool { return c.Agent.Gone })
+		r.pinned, r.retryAt = false, time.Time{}
 	}
 	if r.pinned || r.position != 0 && now.Before(r.retryAt) {
 		return true
@@ -205,13 +213,13 @@ func (q *Queue) replan(now time.Time, r *Request, promised map[*cluster.Agent]ve
 	if r.State == pending && now.Before(r.retryAt) {
 		return false
 	}
-	p := planner{Queue: q, now: now, request: r, promised: promised}
-	claims, fits := p.plan()
+	p := planner{Queue: q, now: now, request: r, ahead: ahead}
+	plan, fits := p.plan()
 	outdated := r.retryAt.IsZero()
 	r.retryAt = now.Add(q.cluster.Interval)
 	switch {
 	case fits:
-		r.assignments = claims
+		r.assignments = plan
 	case !p.throttled:
 		q.dequeue(r, inadmissible)
 	case outdated || r.position == 0:
@@ -220,7 +228,7 @@ func (q *Queue) replan(now time.Time, r *Request, promised map[*cluster.Agent]ve
 	return len(r.assignments) > 0
 }
 
-// UpdateFairShares computes the fair shares, unless they are from this interval.
+// UpdateFairShares recomputes the fair shares, at most once per interval.
 func (q *Queue) UpdateFairShares(now time.Time) {
 	if now.Sub(q.SharesComputed).Abs() < q.cluster.Interval {
 		return
@@ -229,7 +237,7 @@ func (q *Queue) UpdateFairShares(now time.Time) {
 	q.cluster.Tree.Divide(q.cluster.Quotas, q.addDemand)
 }
 
-// addDemand adds what the client could use. As long as it takes offers, that's everything of the resources that it occupies or waits for.
+// addDemand adds what the client could use. A client that takes offers could use all of each resource that it occupies or waits for.
 func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
 	r := q.byClient[c]
 	for name, all := range q.cluster.Tree.Total {
@@ -241,13 +249,13 @@ func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
 	}
 }
 
-// shareLeft returns how much more of the request's resources may be kept for it. Its role and all ancestors must stay within their
-// fair shares, unless a guarantee entitles the role to more.
+// shareLeft returns how much more of each resource may be kept for the request. The role and its ancestors must stay within their fair
+// shares, unless the role's guarantee allows more. A pinned request has no such limit, because an owner also needs CPUs beside its GPUs.
 func (r *Request) shareLeft() vector.Vector {
 	left := make(vector.Vector, len(r.Sum))
 	for name := range left {
 		amount := int64(vector.Unlimited)
-		for n := r.Client.Node.Parent; n.Parent != nil && !r.pinned; n = n.Parent { // an owner also needs the CPUs beside its GPUs
+		for n := r.Client.Node.Parent; n.Parent != nil && !r.pinned; n = n.Parent {
 			amount = min(amount, n.Fair.Get(name)-n.Occupied.Get(name)-n.Kept.Get(name))
 		}
 		if q := r.Client.Node.Quota; q != nil && q.Path == r.Client.Role {

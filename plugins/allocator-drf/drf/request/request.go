@@ -15,18 +15,18 @@ import (
 type state int
 
 const (
-	pending      state = iota // it hasn't been looked at since it changed, or since it was served
-	inactive                  // its framework is disconnected or has suppressed the role
+	pending      state = iota // not considered yet since it changed or was served
+	inactive                  // the framework is disconnected or has suppressed the role
 	Uncontended               // no other framework wants offers
-	overShare                 // its role has its fair share
-	inadmissible              // it wouldn't even fit an idle cluster
-	backingOff                // its tenant has wasted room; see backoff.go
-	keeping                   // what becomes free on the agents of its plan is kept
+	overShare                 // the role already has its fair share
+	inadmissible              // the request wouldn't even fit an idle cluster
+	backingOff                // the tenant has wasted kept room; see backoff.go
+	keeping                   // whatever becomes free on the planned agents is kept
 	atShare                   // as much is kept as the fair share allows, and the rest has to come as ordinary offers
-	offered                   // it has been offered its room
+	offered                   // all of the room has been offered
 )
 
-// maxShapes is how many different pieces without an agent a request may have. Each takes a pass over all agents.
+// maxShapes is how many different pieces a request may have, not counting those that name an agent. Each takes a pass over all agents.
 const maxShapes = 64
 
 // Request is what a client waits for.
@@ -37,20 +37,20 @@ type Request struct {
 	State  state
 
 	backlog  *backlog
-	deferred *list.Element // its place in the backlog; nil if the allocator considers it
+	deferred *list.Element // the request's place in the backlog; nil if it's in Queue.All
 
 	Pieces []Piece // in the order in which they are placed; nil if they can't be placed at all
 	Sum    vector.Vector
 
-	// position is its place in line while room is kept for it, and otherwise 0. Lower tickets take room from higher ones, so two
-	// requests never wait for each other.
+	// position is the request's place in line while room is kept for it, and otherwise 0. An earlier request takes room from later ones, so
+	// two requests never wait for each other.
 	position    uint64
-	assignments []*Assignment // its plan
-	pinned      bool          // the plan stays as it is; see pin
+	assignments []*Assignment // the plan
+	pinned      bool          // the plan is fixed; see Pin
 	retryAt     time.Time     // when to make a new plan
 	attempt     attempt
-	offeredPlan []*Assignment // the plan that it was offered, while offerAgain may repeat that
-	joinUntil   time.Time     // see awaitRest; zero if it isn't waiting
+	offeredPlan []*Assignment // the plan that was offered, as long as offerAgain may repeat the offer
+	joinUntil   time.Time     // when awaitRest stops waiting, or zero
 }
 
 // Piece is an allocator.Piece with numbers instead of names.
@@ -119,7 +119,8 @@ func (q *Queue) Withdraw(c *cluster.Client) {
 	q.wake()
 }
 
-// resolve converts the pieces. It leaves none if there are too many shapes, or if no agent has ever had one of the resources.
+// resolve converts the pieces to vectors. It leaves no pieces if there are too many shapes, or if no agent has ever had one of the
+// resources.
 func (r *Request) resolve(n *vector.Names) {
 	r.Pieces, r.Sum = nil, nil
 	var pieces []Piece
@@ -150,7 +151,7 @@ func (r *Request) resolve(n *vector.Names) {
 	r.Pieces, r.Sum = pieces, sum
 }
 
-// newPiece returns false if a resource is unknown. Numbering it would let frameworks make every vector longer.
+// newPiece returns false if a resource is unknown. Giving that resource a number would let frameworks make every vector longer.
 func newPiece(n *vector.Names, in allocator.Piece) (Piece, bool) {
 	p := Piece{Agent: in.Agent, Count: max(in.Count, 1)}
 	for text, amount := range in.Amounts.All() {
@@ -178,10 +179,10 @@ func (r *Request) JustServed(now time.Time) bool {
 // lists them in one message. Without a limit, a principal with thousands of roles could hold up everybody's offers.
 const MaxRequestsEach = 1000
 
-// backlog has the requests of a principal that are beyond MaxRequestsEach.
+// backlog has a principal's requests that have to wait, because the principal already has MaxRequestsEach.
 type backlog struct {
 	principal  string
-	considered int       // how many of its requests are in requests.all
+	considered int       // how many of the principal's requests are in Queue.All
 	deferred   list.List // of *request, the oldest first
 }
 

@@ -13,7 +13,7 @@ import (
 // A role's fair share is its part of each resource under weighted max-min fairness, level by level of the tree. It's at least the
 // role's guarantee and at most its limit, and what one role doesn't want goes to the others.
 
-// entitlement is a node's part in the division of the cluster.
+// entitlement has the bounds and the weight with which a node competes for its parent's fair share.
 type entitlement[C any] struct {
 	node        *Node[C]
 	weight      float64
@@ -22,8 +22,11 @@ type entitlement[C any] struct {
 	kids        []*entitlement[C]
 }
 
-// Divide computes the fair share of each role. addDemand adds what a client could use.
-func (t *Tree[C]) Divide(quotas *quota.Set, addDemand func(*C, *vector.Vector)) {
+// demandFunc adds what a client could use to a sum.
+type demandFunc[C any] func(client *C, sum *vector.Vector)
+
+// Divide computes the fair share of each role.
+func (t *Tree[C]) Divide(quotas *quota.Set, addDemand demandFunc[C]) {
 	own, aside := make(map[*Node[C]]*quota.Role), make(map[*Node[C]]vector.Vector)
 	for path, q := range quotas.Roles {
 		parent := t.Root
@@ -41,7 +44,8 @@ func (t *Tree[C]) Divide(quotas *quota.Set, addDemand func(*C, *vector.Vector)) 
 }
 
 // entitlementOf determines the least and the most that a node and those below it get.
-func (t *Tree[C]) entitlementOf(n *Node[C], own map[*Node[C]]*quota.Role, aside map[*Node[C]]vector.Vector, addDemand func(*C, *vector.Vector)) *entitlement[C] {
+func (t *Tree[C]) entitlementOf(n *Node[C], own map[*Node[C]]*quota.Role,
+	aside map[*Node[C]]vector.Vector, addDemand demandFunc[C]) *entitlement[C] {
 	p := &entitlement[C]{node: n, weight: n.Weight, aside: aside[n], least: slices.Clone(aside[n]), most: slices.Clone(aside[n])}
 	for _, kid := range n.Kids {
 		if kid.Client != nil {
@@ -81,7 +85,7 @@ func (p *entitlement[C]) divide() {
 	}
 }
 
-// at returns how much of a resource the portion gets if a weight of 1 gets the level.
+// at returns how much of a resource the node gets if a weight of 1 gets the level.
 func (p *entitlement[C]) at(name int, level float64) int64 {
 	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
 }

@@ -1,3 +1,6 @@
+// Package share decides whose turn it is, and what each role's fair share is. A share is the largest fraction of any resource that a role
+// or a framework has, divided by its weight. The type parameter C is the caller's type for a framework in a role. The package may import
+// quota and vector.
 package share
 
 import (
@@ -54,7 +57,7 @@ type Node[C any] struct {
 	// Only requests need these. They cover the node and those below it.
 	Occupied vector.Vector // alloc without offers
 	Kept     vector.Vector
-	Fair     vector.Vector // see fairshare.go
+	Fair     vector.Vector // see fair.go
 
 	Kids   map[string]*Node[C]
 	order  []*Node[C] // the active children, the smallest share first

@@ -1,3 +1,4 @@
+// Package vector does fast arithmetic on amounts of resources, by giving each resource name a number. It imports only the SDK.
 package vector
 
 import (
@@ -19,10 +20,12 @@ const (
 	Mem
 )
 
+// NewNames returns names that know only cpus and mem.
 func NewNames() *Names {
 	return &Names{Index: make(map[string]int), List: []string{CPUs: "cpus", Mem: "mem"}}
 }
 
+// Of returns the number of a name, and assigns one if the name is new.
 func (n *Names) Of(name string) int {
 	switch name {
 	case "cpus":
@@ -47,6 +50,7 @@ func (n *Names) Of(name string) int {
 // with the checked arithmetic of package resource.
 type Vector []int64
 
+// Get returns the amount of a resource.
 func (v Vector) Get(i int) int64 {
 	if i < len(v) {
 		return v[i]
@@ -54,6 +58,7 @@ func (v Vector) Get(i int) int64 {
 	return 0
 }
 
+// Add adds to the amount of a resource.
 func (v *Vector) Add(i int, amount int64) {
 	if more := i + 1 - len(*v); more > 0 {
 		*v = append(slices.Grow(*v, max(more, 4)), make(Vector, more)...)
@@ -74,7 +79,7 @@ func (v *Vector) AddAll(o Vector, sign int64) {
 func (v *Vector) Reset() { *v = (*v)[:0] }
 
 // Scalars adds the amounts of the scalar resources. It leaves out shared
-// volumes, which count once per agent; see node.shared.
+// volumes, which count once per agent; see share.Node.
 func (v *Vector) Scalars(n *Names, r resource.Resources) {
 	for x := range r.All() {
 		if x.Kind == resource.KindScalar && !x.Shared {
