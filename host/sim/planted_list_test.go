@@ -186,7 +186,7 @@ var plantedBugs = []planted{
 	},
 	{
 		"nothing is kept for a request", drf + "request/keep.go",
-		"if s.taken.IsZero() {", "if true {",
+		"if pr.taken.IsZero() {", "if true {",
 	},
 	{
 		"a request keeps more than its fair share", drf + "request/queue.go",
