@@ -121,7 +121,7 @@ func TestBackfill(t *testing.T) {
 	m.expect(m.running(), "map[beside:1 head:2]")
 }
 
-// Jobs without a priority don't wait for each other.
+// At first, jobs without a priority don't wait for each other.
 func TestPlainJobsPassEachOther(t *testing.T) {
 	t.Parallel()
 	for rank, want := range []string{"map[first:1 small:1]", "map[first:1]"} {

@@ -46,7 +46,7 @@ func (s *Spec) CanQueue() bool {
 	return s.Type != System && len(s.Roles)+len(t.Revocable)+len(t.Request().Custom) == 0 && !t.IsPod() && !t.Resident()
 }
 
-// Queues reports whether the queue reserves room for the job when the job is first in line.
+// Queues reports whether the queue reserves room for the job as soon as the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
 // InOrder compares jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.

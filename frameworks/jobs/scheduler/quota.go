@@ -12,7 +12,8 @@ import (
 // ancestors. It asks the master only if the team uses the queue, or may have to move instances off one of the agents.
 func (t *Team) roleLimits(ctx context.Context, agents []*fleet.Agent) (limits, unused map[string]float64, _ error) {
 	if !mayMove(t.State(), agents) && !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
-		return !j.Stopped && (j.Current().Spec.Queues() || j.Current().Spec.Preemptible)
+		waits := j.Waiting != "" && j.Wanted > 0
+		return !j.Stopped && (waits || j.Current().Spec.Queues() || j.Current().Spec.Preemptible)
 	}) {
 		return nil, nil, nil
 	}

@@ -47,6 +47,8 @@ type Entry struct {
 	Amended time.Time
 	// Killing is the time until which an agent may still be killing a task that the master has reported as gone.
 	Killing time.Time
+	// FirstSince is when the job became first in the queue, or zero. It's reset whenever the job launches an instance.
+	FirstSince time.Time
 	// GPUFailures has the recent times at which an instance lost its GPU, and was replaced without using a retry.
 	GPUFailures []time.Time
 

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.InOrder. The head is the first gang or job with a
-// priority that would fit once the team's batch instances have ended. It gets a booking, and the batch jobs behind it start only if they don't
-// delay that.
+// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.InOrder. The head is the first gang,
+// job with a priority or starving job that would fit once the team's batch instances have ended. It gets a booking, and the batch jobs
+// behind it start only if they don't delay that.
 
 const (
 	// startTime is how long an instance is expected to take from its launch until its timeout begins.
@@ -34,6 +34,17 @@ type booking struct {
 	spare *placement.Allowance
 	// soon is set if the head waits only for instances that are ending.
 	soon bool
+}
+
+// explain says why a job that is behind the head waits.
+func (b *booking) explain(now time.Time) string {
+	why := "the free room is kept for " + b.head.Name + ", which is ahead"
+	if b.start.IsZero() {
+		why += ", and waits for a job without restart.timeout"
+	} else if b.start.After(now) {
+		why += "; a job can pass it if its restart.timeout is short enough"
+	}
+	return why
 }
 
 // allowanceOf returns what a job may take without delaying the head.
@@ -58,9 +69,11 @@ func (q *Queue) behind(e *cache.Entry) bool {
 }
 
 // NoteLaunch records a launch. Unless the job is behind the head, it may have taken booked room, so the booking becomes invalid.
+// A starving job's booking lasts until the job's next review, because planning again after each launch would slow down older arrays.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
 	q.request.noteLaunch(e, q.Now)
-	if q.presentSites = nil; q.booking != nil && !q.behind(e) {
+	q.presentSites, e.FirstSince = nil, time.Time{}
+	if b := q.booking; b != nil && !q.behind(e) && (q.ranked || b.head.Spec().Queues() || b.head == e) {
 		q.validity = overtaken
 	}
 }
@@ -75,14 +88,18 @@ func (q *Queue) waitingInOrder() []*cache.Entry {
 	return waiting
 }
 
+// keepsRoomFor reports whether a waiting job can become the head at a given time, and so block the jobs behind it.
+func (q *Queue) keepsRoomFor(e *cache.Entry, at time.Time) bool {
+	return e.Spec().Queues() || (q.ranked || starves(e, at)) && e.Spec().CanQueue()
+}
+
 // planQueue books room for the head, preempts for it, and chooses the gang that may hold offers.
 func (q *Queue) planQueue() {
 	before, was := q.booking, q.validity
 	q.validity, q.planned, q.booking, q.admission.next = fresh, q.Now, nil, nil
 	q.ranked = len(q.cache.Find(func(e *cache.Entry) bool { return e.Spec().Priority < 0 && (len(e.Instances) > 0 || e.Wanting()) })) > 0
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
-		s := e.Spec()
-		return !s.Queues() && (!q.ranked || !s.CanQueue()) || e.Demands[0].Admissibility == placement.Inadmissible || s.Gang && e.Stalled
+		return !q.keepsRoomFor(e, q.Now) || e.Demands[0].Admissibility == placement.Inadmissible || e.Spec().Gang && e.Stalled
 	})
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
 		if q.booking = q.book(e); q.booking != nil {
@@ -128,10 +145,10 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 				continue
 			case u.ending:
 				u.ends, u.victim = o.Since.Add(o.spec.Task.KillTimeout.Value()), false
-			case s.Type != job.Batch:
+			case u.victim: // only a batch job can be preemptible
+			case !endsByItself(s):
 				staying = append(staying, o)
 				continue
-			case u.victim:
 			case s.Restart.Timeout.Value() == 0:
 				u.ends = time.Time{}
 			default:

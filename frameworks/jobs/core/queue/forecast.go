@@ -53,15 +53,12 @@ func (q *Queue) Forecast() map[string]time.Time {
 		if !start.IsZero() {
 			starts[e.Name] = start
 		}
-		if f.work > forecastWork || !complete && q.keepsRoomFor(e) {
+		if f.work > forecastWork || !complete && q.keepsRoomFor(e, q.Now.Add(starvationTime)) {
 			break
 		}
 	}
 	return starts
 }
-
-// keepsRoomFor reports whether the queue would reserve room for a waiting job, and so block the jobs behind it.
-func (q *Queue) keepsRoomFor(e *cache.Entry) bool { return q.ranked || e.Spec().Queues() }
 
 // endOf returns the latest time at which an instance frees its resources, or zero if that's unknown. An array's
 // instance doesn't free them, because the next index takes over.

@@ -39,7 +39,7 @@ func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	case room < size:
 		return fmt.Sprintf("all %d instances must start together, and there is room for %d", size, room)
 	case q.booking != nil && allowed != nil && len(q.placers.Try(d, d.Indexes, sites, allowed).Missing) > 0:
-		return q.keptFor()
+		return q.booking.explain(q.Now)
 	case q.isHeldBack(&d.Version.Spec, size):
 		return guaranteedToOthers
 	}

@@ -90,13 +90,16 @@ const (
 
 // NoteReview must be called before a job is reviewed.
 func (q *Queue) NoteReview(e *cache.Entry) {
-	if q.ranked || e.Spec().Queues() || q.booking != nil && q.booking.head == e {
+	if q.ranked || e.Spec().Queues() || starves(e, q.Now) || q.booking != nil && q.booking.head == e {
 		q.validity = max(q.validity, doubtful)
 	}
 }
 
 // NoteReviewed must be called after a job is reviewed.
 func (q *Queue) NoteReviewed(e *cache.Entry) {
+	if !e.Wanting() {
+		e.FirstSince = time.Time{}
+	}
 	if slices.Contains(q.request.jobs, e) && !e.Wanting() {
 		q.request.noteChange(q.Now)
 	} else if e.Wanting() {
@@ -144,8 +147,14 @@ const flowTime = 3 * time.Second
 // flowing reports whether a job is an array whose instances keep starting and ending. Such a job doesn't say why its
 // other indexes wait, because finding out would mean looking at all agents in every step.
 func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
-	return s.IsArray() && q.allowanceOf(e, s) == nil && slices.ContainsFunc(slices.Concat(step.Last(e.Ended, 1), step.Last(e.Instances, 1)),
-		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
+	if !s.IsArray() {
+		return false
+	}
+	latest := step.Last(e.Instances, 1)
+	if q.allowanceOf(e, s) == nil { // behind the head, the room of an instance that has ended may be kept
+		latest = slices.Concat(step.Last(e.Ended, 1), latest)
+	}
+	return slices.ContainsFunc(latest, func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
 // explainQueue sets e.Waiting if a job would fit, but lacks quota or must leave the room to the queue's head or to other teams.
@@ -155,7 +164,7 @@ func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.P
 	case e.Queued && q.lacksQuota(&d.Version.Spec):
 		e.Waiting = "the team's quota limit has no room for another instance"
 	case q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil:
-		e.Waiting = q.keptFor()
+		e.Waiting = q.booking.explain(q.Now)
 	case q.isHeldBack(&d.Version.Spec, 1):
 		e.Waiting = guaranteedToOthers
 	}
@@ -175,16 +184,6 @@ func (q *Queue) ExplainPreemption(e *cache.Entry) {
 	if b := q.booking; b != nil && b.head == e && b.soon && e.Queued && len(e.Instances) == 0 && e.Waiting != job.WaitingForOffers {
 		e.Waiting = "waiting for preempted or stopped instances to end"
 	}
-}
-
-func (q *Queue) keptFor() string {
-	why := "the free room is kept for " + q.booking.head.Name + ", which is ahead"
-	if q.booking.start.IsZero() {
-		why += ", and waits for a job without restart.timeout"
-	} else if q.booking.start.After(q.Now) {
-		why += "; a job can pass it if its restart.timeout is short enough"
-	}
-	return why
 }
 
 const (

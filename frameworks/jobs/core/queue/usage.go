@@ -74,6 +74,7 @@ func (q *Queue) FindOthers() {
 		q.others[id] = a.Total.Amounts.Minus(a.Free.Amounts).Minus(q.freed[id])
 	}
 	clear(q.freed)
+	q.noteFirst()
 }
 
 // project returns the room on each agent, and the unused quota, assuming that the team has only the instances in staying.
