@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,32 +26,23 @@ type jobScheduler struct {
 }
 
 // withJobs runs a job scheduler while something is measured. With a secret, it signs in as the team.
-func (c *cluster) withJobs(ctx context.Context, secret string, measure func(jobScheduler) ([]figure, error)) ([]figure, error) {
+// The scheduler's client uses the team "bench". others are the blocks of further teams.
+func (c *cluster) withJobs(ctx context.Context, secret string, measure func(jobScheduler) ([]figure, error), others ...string) ([]figure, error) {
+	ports, err := freePorts(1)
 	account, settings, secretFile := leader.Config{Masters: []string{c.master}}, `user = "root"`, filepath.Join(c.dir, "jobs.secret")
 	if secret != "" {
 		account.Principal, account.Secret = team, secret
 		settings = fmt.Sprintf("role = %q\nprincipal = %q\nsecret_file = %q", teamRole, team, secretFile)
 	}
-	if err := os.WriteFile(secretFile, []byte(secret), 0o600); err != nil {
-		return nil, err
-	}
-	return c.withTeams(ctx, account, "team \"bench\" {\n"+settings+"\n}\n", "bench", measure)
-}
-
-// withTeams is like withJobs, for a scheduler with the given team blocks. The client uses firstTeam until UseTeam is called.
-func (c *cluster) withTeams(ctx context.Context, account leader.Config, blocks, firstTeam string,
-	measure func(jobScheduler) ([]figure, error),
-) ([]figure, error) {
-	ports, err := freePorts(1)
 	login, loginErr := leader.New(account)
-	if err := cmp.Or(err, loginErr); err != nil {
+	if err := cmp.Or(err, loginErr, os.WriteFile(secretFile, []byte(secret), 0o600)); err != nil {
 		return nil, err
 	}
 	config := filepath.Join(c.dir, "jobs.hcl")
-	text := fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [%q]\n%s", filepath.Join(c.dir, "jobs"), ports[0], c.master, blocks)
+	text := fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [%q]\nteam \"bench\" {\n%s\n}\n", filepath.Join(c.dir, "jobs"), ports[0], c.master, settings)
 	s := jobScheduler{process: exec.Command(filepath.Join(c.bin, "mezzo"), "job", "scheduler", config)}
-	s.Client, err = api.NewClient(login, ports, firstTeam)
-	if err := cmp.Or(err, os.WriteFile(config, []byte(text), 0o600)); err != nil {
+	s.Client, err = api.NewClient(login, ports, "bench")
+	if err := cmp.Or(err, os.WriteFile(config, []byte(text+strings.Join(others, "")), 0o600)); err != nil {
 		return nil, err
 	}
 	if err := s.process.Start(); err != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -15,9 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
-	"github.com/mezzo-cluster/mezzo/sdk/framework"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -28,22 +24,29 @@ const finalDemand, lightDemand = 130, 80
 type replay struct {
 	masters
 
-	every, teams      int
-	seed              uint64
-	services, roundUp bool
-	curveFile         string
-	machines, tasks   []traceSize
-	launches          launchLog
+	every, teams, atOnce int
+	seed                 uint64
+	services             bool
+	curveFile            string
+	machines, tasks      []traceSize
+	// launches gets each task that an agent launches.
+	launches chan traceLaunch
 }
 
-type placedTask struct {
-	traceSize
+// traceJob is a task that was drawn.
+type traceJob struct {
+	name   string
+	size   traceSize
+	placed bool
+}
 
-	team string
+type traceLaunch struct {
+	machine *traceMachine
+	task    *mesos.TaskInfo
 }
 
 func newTrace(r *report, bin *string) *cobra.Command {
-	p := &replay{masters: masters{timeout: 4 * time.Hour}}
+	p := &replay{masters: masters{timeout: 4 * time.Hour}, launches: make(chan traceLaunch, 16)}
 	cmd := p.command(r, bin, "trace NODES TASKS", "Measure how tightly the job scheduler packs the tasks of a GPU cluster's trace", p.measure)
 	cmd.Long = `Draws tasks at random until they ask for 130% of the GPUs, and submits them one at a time. No task ends, and a
 task that doesn't fit is stopped. Both files are CSV with a header. NODES needs the columns cpu_milli, memory_mib
@@ -59,9 +62,9 @@ and gpu. TASKS needs cpu_milli, memory_mib, num_gpu and gpu_milli (thousandths o
 	}
 	countFlag(cmd, &p.every, "every", 1, "use only every Nth machine")
 	countFlag(cmd, &p.teams, "teams", 1, "number of teams that the tasks are dealt to; a team can have 2,000 jobs")
+	countFlag(cmd, &p.atOnce, "at-once", 1, "number of tasks that a team submits together; more is faster, but departs from the method")
 	cmd.Flags().Uint64Var(&p.seed, "seed", 1, "seed for drawing the tasks")
 	cmd.Flags().BoolVar(&p.services, "services", false, "submit services instead of batch jobs")
-	cmd.Flags().BoolVar(&p.roundUp, "whole-gpus", false, "give a whole GPU to each task that asks for a part; it still counts as the part")
 	cmd.Flags().StringVar(&p.curveFile, "curve", os.DevNull, "CSV file that gets the demand and the allocation after each task")
 	return cmd
 }
@@ -70,29 +73,25 @@ func (p *replay) measure(ctx context.Context) ([]figure, error) {
 	if err := p.startMachines(ctx); err != nil {
 		return nil, err
 	}
-	var teams strings.Builder
-	for n := range p.teams {
-		fmt.Fprintf(&teams, "team %[1]q {\nrole = %[1]q\nuser = \"root\"\n}\n", p.teamOf(n))
+	teams := []string{"bench"}
+	var blocks []string
+	for n := 1; n < p.teams; n++ {
+		teams = append(teams, fmt.Sprint("team-", n))
+		blocks = append(blocks, fmt.Sprintf("team %[1]q {\nrole = %[1]q\nuser = \"root\"\n}\n", teams[n]))
 	}
-	account := leader.Config{Masters: p.agent.Masters}
-	return p.all[0].withTeams(ctx, account, teams.String(), p.teamOf(0), func(s jobScheduler) ([]figure, error) { return p.run(ctx, s) })
+	return p.all[0].withJobs(ctx, "", func(s jobScheduler) ([]figure, error) { return p.run(ctx, s, teams) }, blocks...)
 }
-
-// teamOf returns the team that gets the nth task.
-func (p *replay) teamOf(n int) string { return fmt.Sprint("team-", n%p.teams) }
-
-func hostOf(machine int) string { return fmt.Sprint("machine-", machine) }
 
 // startMachines registers a simulated agent for each machine.
 func (p *replay) startMachines(ctx context.Context) error {
-	p.launches.byHost, p.crowd.OnLaunch = map[string][]*mesos.TaskInfo{}, p.launches.add
+	byHost := map[string]*traceMachine{}
+	p.crowd.OnLaunch = func(host string, task *mesos.TaskInfo) { p.launches <- traceLaunch{byHost[host], task} }
 	parts := []*mesos.Attribute{{Name: new(gpupart.Attribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")}}}
 	for n, m := range p.machines {
-		info := &mesos.AgentInfo{Hostname: new(hostOf(n)), Attributes: parts, Resources: []*mesos.Resource{
-			framework.Scalar("cpus", float64(m.milliCPUs)/1000),
-			framework.Scalar("mem", float64(m.memMiB)),
-			framework.Scalar("gpus", float64(m.milliGPUs/wholeGPU)),
+		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("machine-", n)), Attributes: parts, Resources: []*mesos.Resource{
+			scalar("cpus", float64(m.milliCPUs)/1000), scalar("mem", float64(m.memMiB)), scalar("gpus", float64(m.milliGPUs/wholeGPU)),
 		}}
+		byHost[info.GetHostname()] = &traceMachine{free: m, shared: map[string]int{}}
 		if err := p.crowd.Add(ctx, crowd.Registration(n, info), p.listeners, crowd.Direct("tcp", p.listeners[0])); err != nil {
 			return err
 		}
@@ -100,95 +99,104 @@ func (p *replay) startMachines(ctx context.Context) error {
 	return p.crowd.Registered(ctx, 0)
 }
 
-func (p *replay) run(ctx context.Context, s jobScheduler) ([]figure, error) {
-	curve, err := os.Create(p.curveFile)
-	if err != nil {
-		return nil, err
-	}
-	defer curve.Close()
-	fmt.Fprintln(curve, "demand_percent,allocated_percent")
+func (p *replay) run(ctx context.Context, s jobScheduler, teams []string) ([]figure, error) {
 	random := rand.New(rand.NewPCG(p.seed, 0)) //nolint:gosec // the seed must repeat the draw
-	onePercent := float64(totalGPUs(p.machines)) / 100
-	placed := map[string]placedTask{} // by task ID
-	var drawn, large, largePlaced int
-	var demand, allocated float64
-	began, cpu := time.Now(), p.countCPU()
-	for ; demand < finalDemand; drawn++ {
-		task := p.tasks[random.IntN(len(p.tasks))]
-		s.UseTeam(p.teamOf(drawn))
-		id, err := s.placeOrStop(ctx, p.specOf(drawn, task))
-		if err != nil {
-			return nil, fmt.Errorf("place task %d at a demand of %.1f%%: %w", drawn, demand, err)
+	var drawn []*traceJob
+	for missing := totalGPUs(p.machines) * finalDemand / 100; missing > 0; {
+		size := p.tasks[random.IntN(len(p.tasks))]
+		drawn = append(drawn, &traceJob{name: fmt.Sprintf("task-%06d", len(drawn)), size: size})
+		missing -= size.milliGPUs
+	}
+	for n := 0; n < len(drawn); n += p.atOnce {
+		if n%200 < p.atOnce {
+			progress("placing task %d of %d", n+1, len(drawn))
 		}
-		if task.milliGPUs == 8*wholeGPU && demand < lightDemand {
-			large++
-			if id != "" {
-				largePlaced++
-			}
-		}
-		demand += float64(task.milliGPUs) / onePercent
-		if id != "" {
-			placed[id] = placedTask{task, p.teamOf(drawn)}
-			allocated += float64(task.milliGPUs) / onePercent
-		}
-		if _, err := fmt.Fprintf(curve, "%.3f,%.3f\n", demand, allocated); err != nil {
-			return nil, err
-		}
-		if drawn%200 == 199 {
-			progress("%d tasks: %.1f%% of the GPUs asked for, %.1f%% allocated", drawn+1, demand, allocated)
+		s.UseTeam(teams[n/p.atOnce%len(teams)])
+		if err := p.placeOrStop(ctx, s, drawn[n:min(n+p.atOnce, len(drawn))]); err != nil {
+			return nil, fmt.Errorf("place %s: %w", drawn[n].name, err)
 		}
 	}
-	took := time.Since(began)
-	master, _ := cpu()
-	own, cpuErr := cpuTime(s.process.Process.Pid)
+	return p.summarize(drawn)
+}
+
+// summarize returns the figures of a replay, and writes its curve.
+func (p *replay) summarize(drawn []*traceJob) ([]figure, error) {
+	onePercent := float64(totalGPUs(p.machines)) / 100
+	curve := []byte("demand_percent,allocated_percent\n")
+	var demand, allocated float64
+	large := map[bool]int{} // by whether they were placed
+	for _, j := range drawn {
+		if j.size.milliGPUs == 8*wholeGPU && demand < lightDemand {
+			large[j.placed]++
+		}
+		demand += float64(j.size.milliGPUs) / onePercent
+		if j.placed {
+			allocated += float64(j.size.milliGPUs) / onePercent
+		}
+		curve = fmt.Appendf(curve, "%.3f,%.3f\n", demand, allocated)
+	}
 	return []figure{
 		{"gpus_allocated_percent", "%", allocated, ""},
-		{"tasks_drawn", "", drawn, ""},
-		{"tasks_placed", "", len(placed), ""},
-		{"early_8_gpu_tasks_drawn", "while demand is under 80%", large, ""},
-		{"early_8_gpu_tasks_placed", "", largePlaced, ""},
-		{"replay_seconds", "s", took.Seconds(), ""},
-		{"scheduler_cpu_seconds", "s", own, ""},
-		{"master_cpu_seconds", "s", master, ""},
-	}, cmp.Or(p.launches.check(p.machines, placed), cpuErr)
+		{"early_8_gpu_tasks_drawn", "while demand is under 80%", large[true] + large[false], ""},
+		{"early_8_gpu_tasks_placed", "", large[true], ""},
+	}, os.WriteFile(p.curveFile, curve, 0o600)
 }
 
-func (p *replay) specOf(n int, task traceSize) job.Spec {
-	spec := job.Spec{Name: fmt.Sprint("task-", n), Type: job.Batch, Task: job.Task{
-		Command: "serve", CPUs: float64(task.milliCPUs) / 1000, Mem: float64(task.memMiB), GPUs: (task.milliGPUs + wholeGPU - 1) / wholeGPU,
-	}}
-	if task.milliGPUs < wholeGPU && !p.roundUp {
-		spec.Task.GPUs, spec.Task.GPUFraction = 0, float64(task.milliGPUs)/wholeGPU
-	}
+func (p *replay) specOf(j *traceJob) job.Spec {
+	task := job.Task{Command: "serve", CPUs: float64(j.size.milliCPUs) / 1000, Mem: float64(j.size.memMiB)}
+	task.GPUs, task.GPUFraction = j.size.milliGPUs/wholeGPU, float64(j.size.milliGPUs%wholeGPU)/wholeGPU
 	if p.services {
-		spec.Type, spec.Update = job.Service, &job.Update{HealthyFor: "0s"}
+		return job.Spec{Name: j.name, Task: task, Update: &job.Update{HealthyFor: "0s"}}
 	}
-	return spec
+	return job.Spec{Name: j.name, Task: task, Type: job.Batch}
 }
 
-// placeOrStop submits a job with one instance, and returns the task's ID once the task runs. If the scheduler says that no agent fits,
-// placeOrStop purges the job and returns "". That answer is final even if the scheduler's list of agents is old, because no task ends.
-func (s jobScheduler) placeOrStop(ctx context.Context, spec job.Spec) (string, error) {
-	if err := s.Post(ctx, "/v1/jobs", job.Submission{Jobs: []job.Spec{spec}}, new(any)); err != nil {
-		return "", err
+// placeOrStop submits jobs with one instance each, and returns once each job has been launched or stopped.
+func (p *replay) placeOrStop(ctx context.Context, s jobScheduler, jobs []*traceJob) error {
+	var submission job.Submission
+	waiting := map[string]*traceJob{}
+	for _, j := range jobs {
+		submission.Jobs, waiting[j.name] = append(submission.Jobs, p.specOf(j)), j
 	}
-	for began := time.Now(); ; {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // this fails the replay, and never decides that a task doesn't fit
+	defer cancel()
+	err := s.Post(ctx, "/v1/jobs", submission, new(any))
+	for pause := time.Duration(0); err == nil && len(waiting) > 0; pause = 200 * time.Millisecond {
+		select {
+		case l := <-p.launches:
+			name, _, _ := strings.Cut(l.task.GetTaskId().GetValue(), ".")
+			err = l.machine.take(l.task, waiting[name])
+			delete(waiting, name)
+		case <-time.After(pause):
+			err = s.stopUnfit(ctx, waiting)
+		}
+	}
+	if err != nil || p.teams == 1 {
+		return err
+	}
+	// Wait until the team has declined its offers, so that the next team's choice doesn't depend on timing.
+	var metrics map[string]float64
+	return until(ctx, func() bool {
+		return p.client.GetJSON(ctx, nil, "/metrics/snapshot", &metrics) == nil && metrics["master/outstanding_offers"] == 0
+	})
+}
+
+// stopUnfit purges the jobs of which the scheduler says that no agent fits, and removes them from waiting. That answer is final even
+// if the scheduler's list of agents is old, because no task ends.
+func (s jobScheduler) stopUnfit(ctx context.Context, waiting map[string]*traceJob) error {
+	var unfit []string
+	for name := range waiting {
 		var status api.Status
-		if err := s.Get(ctx, "/v1/jobs/"+spec.Name, &status); err != nil {
-			return "", err
+		if err := s.Get(ctx, "/v1/jobs/"+name+"?brief", &status); err != nil {
+			return err
 		}
-		switch launched := len(status.Instances) > 0; {
-		case len(status.Ended) > 0:
-			return "", fmt.Errorf("the task has ended: %s", status.Ended[0].Message)
-		case launched && status.Instances[0].Phase == job.Running:
-			return status.Instances[0].ID, nil
-		case !launched && strings.HasPrefix(status.Waiting, "no agent fits"):
-			return "", s.Post(ctx, "/v1/jobs", job.Submission{Stop: []string{spec.Name}, Purge: true}, new(any))
-		case time.Since(began) > 2*time.Minute:
-			return "", fmt.Errorf("the task neither runs nor is refused after two minutes: %s", status.Waiting)
-		}
-		if err := backoff.Sleep(ctx, 3*time.Millisecond+time.Since(began)/8); err != nil {
-			return "", err
+		if strings.HasPrefix(status.Waiting, "no agent fits") {
+			unfit = append(unfit, name)
+			delete(waiting, name)
 		}
 	}
+	if len(unfit) == 0 {
+		return nil
+	}
+	return s.Post(ctx, "/v1/jobs", job.Submission{Stop: unfit, Purge: true}, new(any))
 }
