@@ -116,6 +116,9 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 	if err := t.decideAliases(ctx, steps, all); err != nil {
 		return nil, err
 	}
+	if err := decideGPUParts(ctx, t, steps, all); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 

@@ -33,6 +33,11 @@ func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) er
 func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []string, _ error) {
 	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.team.Masters, Unavailable: job.ErrUnavailable}}
 	tasks, executor := t.team.Preview(v)
+	if v.Spec.Task.GPUFraction > 0 {
+		_, holder := job.HolderOf(&job.Instance{}, v)
+		more, _ := t.team.Preview(holder)
+		tasks = append(tasks, more...)
+	}
 	launch := remoteauth.Question{Action: authorizer.RunTask, Framework: t.team.FrameworkInfo(), Tasks: tasks, Executor: executor}
 	answer, err := master.Authorize(ctx, "", launch)
 	if err != nil {

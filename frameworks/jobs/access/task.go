@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
@@ -79,6 +80,7 @@ func (d *demands) addTask(t *mesos.TaskInfo) {
 	d.audiences = append(d.audiences, audiencesOf(t)...)
 	d.add("images", image)
 	d.addResources(t.GetResources())
+	d.addGPUPart(t.GetLabels())
 	d.addVolumes(c)
 	d.addPrivileges(c)
 	d.addProfile(c)
@@ -92,6 +94,16 @@ func (d *demands) addResources(all []*mesos.Resource) {
 			for n := ports.GetBegin(); n <= min(ports.GetEnd(), 1023); n++ {
 				d.add("low_ports", strconv.FormatUint(n, 10))
 			}
+		}
+	}
+}
+
+// addGPUPart counts a part of a GPU as gpus, although only the GPU's holder has that resource.
+func (d *demands) addGPUPart(labels *mesos.Labels) {
+	for _, l := range labels.GetLabels() {
+		if l.GetKey() == gpupart.FractionLabel {
+			fraction, _ := strconv.ParseFloat(l.GetValue(), 64) // only the scheduler sets the label
+			d.amounts["gpus"] += fraction
 		}
 	}
 }

@@ -130,6 +130,7 @@ type Demand struct {
 	Mem         float64   `json:"mem"`
 	Disk        float64   `json:"disk,omitempty"`
 	GPUs        int       `json:"gpus,omitempty"`
+	GPUFraction float64   `json:"gpu_fraction,omitempty"`
 	Since       time.Time `json:"since"`
 }
 
@@ -144,7 +145,7 @@ func demandOf(j *job.Job) *Demand {
 func needsOf(j *job.Job) *Demand {
 	v := j.Current()
 	s, t := &v.Spec, v.Spec.Task.Request()
-	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, v.Time}
+	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, v.Time}
 	if s.Type == job.Batch {
 		d.Since = j.LastRun().Started
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -253,4 +254,132 @@ func TestPartsConverge(t *testing.T) {
 		w.wantFill(slices.Repeat([]int{1000}, 6)...)
 		w.checkCommitted()
 	})
+}
+
+func TestPreemptionEndsOnlyThePartsThatAreInTheWay(t *testing.T) {
+	t.Parallel()
+	const yields, urgent = typeBatch + "; preemptible = true", typeBatch + "; priority = 1"
+	w := newSharingWorld(t, 2)
+	w.run("low", 8, 0.25, yields)
+	w.run("half", 1, 0.5, urgent)
+	w.pass(3)
+	w.wantFill(1000, 1000)
+	w.equal([]int{len(w.state.Instances("half")), len(w.state.Job("low").Ended)}, "[1 2]")
+	w.run("whole", 1, 1, urgent)
+	w.pass(5)
+	w.wantFill(1000)
+	w.equal([]int{len(w.state.Instances("whole")), len(w.state.Instances("half")), len(w.state.Job("low").Ended)}, "[1 1 6]")
+}
+
+func TestLaterPartsDoNotKeepTheHeadFromAWholeGPU(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1)
+	w.run("first", 1, 0.25, typeBatch)
+	w.run("whole", 1, 1, typeBatch+"; priority = 1")
+	w.run("later", 1, 0.25, typeBatch)
+	w.wantFill(250)
+	w.contains(w.state.Job("later").Waiting, "kept for whole")
+	w.stopJobs("first")
+	w.pass(2)
+	w.equal(len(w.state.Instances("whole")), "1")
+}
+
+func TestPlanCountsSharedGPUs(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1)
+	w.run("a", 1, 0.5, "")
+	for text, want := range map[string]string{
+		`job "b" { count = 2; task { command = "x"; gpus = 0.25 } }`:                  "",
+		`job "b" { count = 3; task { command = "x"; gpus = 0.25 } }`:                  "no room for 1 of 3 instances; no agent fits: 1 without 0.25 of a GPU free",
+		`job "a" { task { command = "x"; gpus = 1 } update { max_unavailable = 1 } }`: "",
+	} {
+		plans, err := w.Planner()(w.state, w.parse(text), func() error { return nil })
+		w.must(err)
+		w.equal(plans[0].Problem, want)
+	}
+}
+
+func TestADrainMovesPartsAndEndsTheirHolder(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1, 1)
+	w.machines[1].Closed = true
+	w.run("a", 2, 0.25, "")
+	w.machines[0].Draining, w.machines[1].Closed = true, false
+	w.pass(40)
+	w.equal(w.layout(), "[0 3]")
+}
+
+func TestUsageCountsPartsButNotHolders(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 1)
+	w.run("a", 3, 0.25, "")
+	start := w.time.Truncate(time.Hour).Add(time.Hour)
+	w.contains(w.state.Apply(job.Change{Metered: start}).Ledger(start.Add(time.Hour)), "gpus:0.75 ")
+}
+
+// newSharingCounter has agents that can share their GPUs.
+func newSharingCounter(t *testing.T) *counter {
+	t.Helper()
+	c := newCounter(t)
+	for _, a := range c.agents {
+		a.Attributes[gpupart.Attribute] = "true"
+	}
+	return c
+}
+
+func part(fraction float64) func(*job.Spec) {
+	return func(s *job.Spec) { s.Task.GPUFraction = fraction }
+}
+
+func TestABorrowedGPUHasOnlyPreemptiblePartsAndGoesBackWhole(t *testing.T) {
+	c := newSharingCounter(t)
+	c.submit(batchJob("loose", 2, 0, 1, part(0.25), preemptible))
+	c.lend(0)
+	c.submit(batchJob("firm", 1, 0, 1, part(0.25)))
+	c.submit(batchJob("other", 1, 0, 1, part(0.25), preemptible))
+	c.offer(0, "cpus:8;mem:10000", "")
+	if parts := c.state.Instances("other"); len(parts) != 1 || !parts[0].GPU.Borrowed || len(c.state.Instances("firm")) > 0 {
+		t.Fatalf("the preemptible job has %v, and the other has %v", parts, c.state.Instances("firm"))
+	}
+	c.takeBack("a0", "gpus:1", c.Now)
+	c.expect(slices.Sorted(slices.Values(c.killed)), "[loose loose other]")
+	c.killed = nil
+	c.report("loose", mesos.TaskState_TASK_KILLED, nil)
+	c.expect(c.killed, "[]")
+	c.report("other", mesos.TaskState_TASK_KILLED, nil)
+	c.expect([]any{c.killed, c.state.Job("loose").LastRun().Attempts}, "[[GPU-holder] [0 0]]")
+}
+
+func TestSeveralOffersOfAnAgentDoNotOverfillAGPU(t *testing.T) {
+	c := newSharingCounter(t)
+	c.submit(batchJob("a", 3, 0, 1, part(0.5)))
+	c.offer(0, "cpus:0.11;mem:1000;gpus:1", "")
+	a := c.agents[0]
+	a.Free = roomOf("cpus:8;mem:1000")
+	c.Queue.Offered(fleet.Offer{ID: "first", Agent: a})
+	c.Queue.Offered(fleet.Offer{ID: "second", Agent: a})
+	c.step()
+	c.expect(len(c.state.Instances("a")), "2")
+}
+
+func TestPartsRequestWholeGPUsWithinTheGuarantee(t *testing.T) {
+	c := newSharingCounter(t)
+	c.submit(batchJob("a", 3, 0, 1, part(0.25)))
+	c.expect(c.request(), "1x1a0")
+	c.submit(batchJob("b", 1, 0, 1, part(0.25)))
+	c.submit(batchJob("c", 5, 0, 1, part(0.6)))
+	c.Queue.SetGuarantee(map[string]float64{"gpus": 3})
+	c.step()
+	c.expect(c.request(), "1x1a0 2x0a0 1x0a0 2x1a0")
+}
+
+func TestTheQuotaCountsWholeGPUs(t *testing.T) {
+	t.Parallel()
+	w := newSharingWorld(t, 2)
+	w.run("a", 1, 0.5, "")
+	w.Queue.SetLimit(map[string]float64{"gpus": 1}, map[string]float64{"gpus": 0})
+	w.SetAgents(w.list())
+	w.submit(`job "fits" { type = "batch"; task { command = "x"; gpus = 0.5 } } job "over" { type = "batch"; task { command = "x"; gpus = 0.6 } }`)
+	w.equal(w.state.Job("fits").Waiting, job.WaitingForOffers)
+	w.contains(w.state.Job("over").Waiting, "quota limit has no room")
 }

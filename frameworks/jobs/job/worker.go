@@ -52,7 +52,7 @@ func StatusOfDispatch(j *Job, instances []*Instance, waiting string) DispatchSta
 	}
 	s.State, s.Message = stateOfDispatch(j, instances, waiting)
 	for _, i := range instances {
-		s.Borrowing, s.Idle = s.Borrowing || i.Borrowed, s.Idle || i.Idle
+		s.Borrowing, s.Idle = s.Borrowing || i.Borrowed || i.GPU.Borrowed, s.Idle || i.Idle
 		if s.State != DispatchWaiting && (s.Address == "" || i.Index == 0) {
 			s.Address = cmp.Or(i.IP, i.Address)
 		}

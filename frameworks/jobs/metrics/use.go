@@ -43,9 +43,10 @@ func (u *use) add(r job.Request, s Sample) {
 	u.requested.CPUs += r.CPUs
 	u.requested.Mem += r.Mem
 	u.requested.GPUs += r.GPUs
+	u.requested.GPUFraction += r.GPUFraction
 	u.cpus.add(s.cpus)
 	u.mem.add(s.Mem)
-	if r.GPUs > 0 {
+	if r.GPUAmount() > 0 {
 		u.gpus.add(s.GPUs)
 	}
 }
@@ -59,8 +60,8 @@ func (u use) collect(send sender) {
 	if u.mem.known() {
 		send(memUsed, u.mem.sum*megabyte)
 	}
-	if u.requested.GPUs > 0 {
-		send(gpusRequested, float64(u.requested.GPUs))
+	if u.requested.GPUAmount() > 0 {
+		send(gpusRequested, u.requested.GPUAmount())
 	}
 	if u.gpus.measured > 0 {
 		send(gpusUsed, u.gpus.sum)

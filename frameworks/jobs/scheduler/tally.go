@@ -37,7 +37,7 @@ func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Ta
 				continue
 			}
 			samples[i.ID] = metrics.Sample{Time: u.Time, CPUSeconds: u.CPU, Mem: u.Mem}
-			if j.TaskOf(i).Request().GPUs > 0 {
+			if j.TaskOf(i).Request().GPUAmount() > 0 {
 				withGPUs[i.Agent] = append(withGPUs[i.Agent], i.ID)
 			}
 		}

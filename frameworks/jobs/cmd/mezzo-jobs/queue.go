@@ -130,7 +130,8 @@ func (r *queueReport) print(now time.Time) {
 		}
 		needs := "-" // it waits for something other than room
 		if j.Missing > 0 {
-			needs = fmt.Sprintf("%d x %s", j.Missing, amountsText(map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs)}))
+			amounts := map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs) + d.GPUFraction}
+			needs = fmt.Sprintf("%d x %s", j.Missing, amountsText(amounts))
 		}
 		return []any{j.Team, place, j.Name, d.Priority, needs, timeSpan(now.Sub(d.Since)), startText(j.Start, now), cmp.Or(j.Waiting, "-")}
 	})

@@ -100,10 +100,12 @@ func (a *app) printStatus(s api.Status) {
 		}
 		state := stateOf(i)
 		if i.Phase.Active() {
-			state += marksOf(i.Borrowed, i.Idle)
+			state += marksOf(i.Borrowed || i.GPU.Borrowed, i.Idle)
 		}
 		return []any{i.ID, i.Index, i.Version, state, address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
+	parts, _ := job.Split(s.Instances, func(i *job.Instance) bool { return i.Phase.Active() && i.GPU.Holder != "" })
+	table("\nINSTANCE GPU HOLDER", parts, func(i *job.Instance) []any { return []any{i.ID, i.GPU.Fraction, i.GPU.Holder} })
 	printTasks(s)
 }
 

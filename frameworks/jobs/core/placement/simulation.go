@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/gang"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
@@ -126,12 +127,18 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 			continue
 		}
 		i := &job.Instance{ID: fmt.Sprint("instance ", index), Job: s.Name, Index: index, Phase: job.Starting}
-		i.GPU = at.Room.PartFor(at.Need, fmt.Sprint(len(at.Room.Shared), " on ", at.Agent.ID))
-		at.Room.TakePart(i.GPU)
+		i.GPU = at.SimulatePart(at.Need)
 		at.Room.Take(at.Need, i.ID)
 		p.Occupy(at, i)
 	}
 	return left
+}
+
+// SimulatePart takes a task's part of a GPU from the site, if the task needs a part. A new holder gets a made-up ID.
+func (s *Site) SimulatePart(n *fleet.Need) job.GPUPart {
+	part := s.Room.PartFor(n, strconv.Itoa(len(s.Room.Shared))+" on "+s.Agent.ID)
+	s.Room.TakePart(part)
+	return part
 }
 
 // Spare returns what is left for other jobs after a placement.

@@ -1,8 +1,13 @@
 package queue
 
 import (
+	"math"
+	"slices"
+
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -42,4 +47,40 @@ func usedBy(instances []occupant) (used fleet.Amounts) {
 		}
 	}
 	return used.Plus(fleet.HolderAmounts().Times(len(holders)))
+}
+
+// piecesOn returns the pieces for some instances on a site. If the instances need parts of GPUs, the first part of each new
+// shared GPU includes its holder, and piecesOn subtracts these holders from the site and the quota.
+func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.Allowance) []Piece {
+	holders := 0
+	for range count {
+		holders += step.Rank(s.Room.NeedsHolder(need))
+		quota.Take("", &fleet.Need{Part: need.Part, Holder: s.SimulatePart(need).Holder})
+	}
+	pieces := []Piece{{s.Agent.ID, need.Amounts.Plus(fleet.HolderAmounts()), holders}, {s.Agent.ID, need.Amounts, count - holders}}
+	return slices.DeleteFunc(pieces, func(p Piece) bool { return p.Count == 0 })
+}
+
+// borrowingHolders is like borrowers, for borrowed GPUs that are shared. Such a GPU comes back only if all of its parts end.
+func (q *Queue) borrowingHolders(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
+	for _, h := range q.fleet.Holders.ByID {
+		idle := len(h.Parts) > 0 && !slices.ContainsFunc(h.Parts, func(i *job.Instance) bool { return !i.Idle })
+		if !h.Borrowed || !match(&job.Instance{Agent: h.Agent, Idle: idle}) {
+			continue
+		}
+		b := &borrower{instances: slices.Clone(h.Parts), amounts: fleet.HolderAmounts(), priority: math.MinInt, idle: idle}
+		for _, i := range h.Parts {
+			e := q.cache.Jobs[i.Job]
+			b.priority, b.launched = max(b.priority, e.Spec().Priority), step.Earlier(b.launched, i.Launched)
+			if i.Borrowed {
+				b.amounts = b.amounts.Plus(fleet.NeedOf(e.TaskOf(i)).Amounts)
+			}
+		}
+		if h.InUse() {
+			all = append(all, b)
+		} else {
+			ending = ending.Plus(b.amounts)
+		}
+	}
+	return all, ending
 }

@@ -144,7 +144,7 @@ func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
 	return i.Idle && !slices.ContainsFunc(ns.open, func(n notice) bool { return n.isHere(i) })
 }
 
-// borrower is a set of instances that end together: a gang, or a single instance.
+// borrower is a set of instances that end together: a gang, the parts of a GPU, or a single instance.
 type borrower struct {
 	instances []*job.Instance
 	// amounts is the total of the instances that borrow and match the search. launched is the launch time of one of them.
@@ -156,9 +156,10 @@ type borrower struct {
 
 // borrowers returns the matching instances that borrow, in the order in which to stop them. ending is what is already being freed.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
+	all, ending = q.borrowingHolders(match)
 	gangs := map[string]*borrower{}
 	for _, i := range q.cache.Instances {
-		if !i.Borrowed || !match(i) {
+		if !i.Borrowed || i.GPU.Borrowed || !match(i) {
 			continue
 		}
 		e := q.cache.Jobs[i.Job]

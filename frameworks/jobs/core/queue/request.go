@@ -141,16 +141,18 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 		return r
 	}
 	unmet, room, left := q.guarantee.Minus(usedBy(own)), q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
+	// Parts of a GPU can need more whole GPUs than they add up to, so the simulation must stay within the guarantee, too.
+	room.quota.Total = room.quota.Total.Minus(room.quota.Total.Minus(unmet))
 	for _, e := range waiting {
 		d := firstDemand(e)
-		need, gang := fleet.NeedOf(&d.Version.Spec.Task).Amounts, d.Version.Spec.Gang
-		n := min(q.timesGuaranteed(need, unmet), len(d.Indexes))
+		need, gang := fleet.NeedOf(&d.Version.Spec.Task), d.Version.Spec.Gang
+		n := min(q.timesGuaranteed(need.Amounts.Plus(fleet.Amounts{fleet.GPUs: need.Part}), unmet), len(d.Indexes))
 		var pieces []Piece
 		if gang && n == len(d.Indexes) && (n <= left || len(r.jobs) == 0) || !gang && n > 0 {
 			pieces = q.fit(e, min(n, left), room)
 		}
 		for _, p := range pieces {
-			unmet, left = unmet.Minus(need.Times(p.Count)), left-p.Count
+			unmet, left = unmet.Minus(p.Amounts.Times(p.Count)), left-p.Count
 		}
 		if len(pieces) > 0 {
 			r.pieces, r.jobs = append(r.pieces, pieces...), append(r.jobs, e)
@@ -217,9 +219,10 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 	if len(f.Missing) == len(indexes) || d.Version.Spec.Gang && len(f.Missing) > 0 {
 		return nil
 	}
-	constrained := f.Constrained()
+	need.Preemptible = d.Version.Spec.Preemptible
+	constrained := f.Constrained() || need.Part > 0 // parts must be with their holders
 	if constrained {
-		sites := q.emptiestFirst(room.sites, need.Amounts)
+		sites := q.emptiestFirst(room.sites, need)
 		try := func(last int) placement.Fit { return q.placers.Try(d, indexes, sites[:last+1], room.quota) }
 		f = try(sort.Search(len(sites)-1, func(last int) bool { return len(try(last).Missing) <= len(f.Missing) }))
 	}
@@ -227,7 +230,7 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 	for _, s := range room.sites {
 		if count := counts[s.Agent.ID]; count > 0 {
 			s.Room.Amounts, total = s.Room.Amounts.Minus(need.Amounts.Times(count)), total+count
-			pieces = append(pieces, Piece{s.Agent.ID, need.Amounts, count})
+			pieces = append(pieces, piecesOn(s, need, count, room.quota)...)
 		}
 	}
 	if room.quota.Total = room.quota.Total.Minus(need.Amounts.Times(total)); !constrained {
@@ -238,13 +241,14 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 
 // emptiestFirst orders sites by how close they are to having room for a need. Room that the allocator keeps counts as
 // free, so a request sticks to its agents unless other agents come closer.
-func (q *Queue) emptiestFirst(sites []*placement.Site, need fleet.Amounts) []*placement.Site {
+func (q *Queue) emptiestFirst(sites []*placement.Site, need *fleet.Need) []*placement.Site {
 	times := make(map[*placement.Site]float64, len(sites))
 	for _, s := range sites {
 		times[s] = math.MaxFloat64
+		cost := s.Room.Cost(need)
 		for n, free := range s.Room.Amounts.Minus(q.others[s.Agent.ID]) {
-			if need[n] > 0 {
-				times[s] = min(times[s], free.Float()/need[n].Float())
+			if cost[n] > 0 {
+				times[s] = min(times[s], free.Float()/cost[n].Float())
 			}
 		}
 	}

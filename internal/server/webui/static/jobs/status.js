@@ -58,6 +58,6 @@ export function noteOf(job) {
 // groupOf returns the path before a job's last name, such as "shop/".
 export const groupOf = ({ name }) => name.slice(0, name.lastIndexOf('/') + 1);
 
-export const resourcesOf = ({ cpus, mem, disk, gpus }) => amounts([cpus, mem, disk, gpus]);
+export const resourcesOf = ({ cpus, mem, disk, gpus, gpu_fraction }) => amounts([cpus, mem, disk, gpus || gpu_fraction]);
 export const jobLink = ({ name }) => html`<a href=${link(['jobs', name])} title=${name}>${name}</a>`;
 export const brief = (text, most = 300) => text?.length > most ? `${text.slice(0, most)}…` : text;
