@@ -52,7 +52,8 @@ os.execl("/bin/sleep", "/bin/sleep", "100000")`, d.Root + "/dev/nvidia0"}
 	user := sleeping(t, f.Await("user", mesos.TaskState_TASK_RUNNING))[1].PID
 
 	image := inImage(push(t, serveRegistry(t, nil)+"/plain:1", busybox(t, v1.Config{})))
-	f.Launch(quarterOf("holder", cluster.Shell("plain", show+openAll(d))), quarterOf("holder", cluster.Shell("image", show+"nvidia-smi", image)))
+	f.Launch(quarterOf("holder", cluster.Shell("plain", show+openAll(d))))
+	f.Launch(quarterOf("holder", cluster.Shell("image", show+"nvidia-smi", image)))
 	for id, want := range map[string]string{"plain": "GPU-aaaa 0.25\nusable\ndenied\n", "image": "GPU-aaaa 0.25\nthe driver works\n"} {
 		f.End(id, "STARTING RUNNING FINISHED")
 		if got := f.SandboxFile(a, id, "stdout"); got != want {

@@ -52,7 +52,7 @@ func (i *Isolator) acquire(ctx context.Context, s isolator.Spec) (gpus []GPU, h 
 // acquireToShare is acquire for a holder.
 func (i *Isolator) acquireToShare(ctx context.Context, s isolator.Spec) ([]GPU, handle, error) {
 	if !s.CommandTask || amount(s.Resources) != 1 {
-		return nil, handle{}, sdk.Errorf(sdk.InvalidArgument, "a task with the label %s needs exactly 1 GPU, and no executor", gpupart.SharedLabel)
+		return nil, handle{}, sdk.Errorf(sdk.InvalidArgument, "the label %s needs exactly 1 GPU, and no executor", gpupart.SharedLabel)
 	}
 	gpus, err := i.await(ctx, s)
 	if slices.ContainsFunc(gpus, GPU.isMIG) {
@@ -74,7 +74,7 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	}
 	name := nameOf(s.Labels[gpupart.HolderLabel], s)
 	if !poll(ctx, holderTimeout, func() bool { return i.ledger.join(s.Container.ID, name, fraction) }) {
-		return sdk.Errorf(sdk.FailedPrecondition, "%s: this agent has no holder %.100q of the same framework and role", gpupart.HolderGone, name.Task)
+		return sdk.Errorf(sdk.FailedPrecondition, "%s: no holder %.100q in this framework and role", gpupart.HolderGone, name.Task)
 	}
 	return nil
 }
