@@ -22,11 +22,8 @@ func sizeOf(a fleet.Amounts) packing.Size {
 
 func (at *Candidate) hasGPUs() bool { return at.Agent.Total.Amounts[fleet.GPUs] > 0 }
 
-// growthOn returns how much an instance adds to a candidate's fragmentation. It's computed only when needed, and kept until the room changes.
+// growthOn returns how much an instance adds to a candidate's fragmentation. The result is cached until the candidate's room changes.
 func (p *Placer) growthOn(at *Candidate) float64 {
-	if !at.hasGPUs() {
-		return 0
-	}
 	if at.growth == nil {
 		m := packing.Machine{Total: sizeOf(at.total.Amounts), Free: sizeOf(at.Room.Amounts)}
 		for _, gpu := range at.Room.Shared {
@@ -39,13 +36,18 @@ func (p *Placer) growthOn(at *Candidate) float64 {
 	return *at.growth
 }
 
-// comparePacking orders candidates by the growth of their fragmentation, and then by their free GPUs, so that empty machines stay empty.
-// Keeping borrowers apart from other instances comes first.
+// comparePacking puts the candidate first that keeps borrowers apart from other instances, and then the one whose fragmentation grows
+// least. Ties go to the fuller machine and then to the smaller machine, so that large, empty machines stay free.
 func (p *Placer) comparePacking(a, b *Candidate) int {
-	if order := step.Rank(p.mixes(a)) - step.Rank(p.mixes(b)); order != 0 {
-		return order
+	if !a.hasGPUs() || !b.hasGPUs() {
+		return 0
 	}
-	return cmp.Or(cmp.Compare(p.growthOn(a), p.growthOn(b)), cmp.Compare(a.Room.Amounts[fleet.GPUs], b.Room.Amounts[fleet.GPUs]))
+	return cmp.Or(
+		step.Rank(p.mixes(a))-step.Rank(p.mixes(b)),
+		cmp.Compare(p.growthOn(a), p.growthOn(b)),
+		cmp.Compare(a.Room.Amounts[fleet.GPUs], b.Room.Amounts[fleet.GPUs]),
+		cmp.Compare(a.total.Amounts[0], b.total.Amounts[0]),
+	)
 }
 
 // Awaited is the best agent in the list of agents, whose offer a demand waits for. An offer that is as good will do, too.
