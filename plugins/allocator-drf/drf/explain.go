@@ -3,12 +3,14 @@ package drf
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/offer"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -214,4 +216,55 @@ func (a *Allocator) explainShare(c *cluster.Client, tallies map[allocator.Reason
 	r.Text += fmt.Sprintf("Frameworks with a higher priority: %d. Share of role %s: %.4f (weight %g), of the framework: %.4f.",
 		before, c.Role, role.Share*role.Weight, role.Weight, c.Node.Share)
 	return append(out, r)
+}
+
+// Shares implements allocator.ShareReporter.
+func (a *Allocator) Shares(r allocator.SharesRequest) ([]allocator.Share, error) {
+	a.requests.UpdateFairShares(r.Now)
+	waiters := make(map[string][]allocator.Waiter)
+	for _, one := range a.requests.All {
+		w := a.requests.Waiter(r.Now, one)
+		a.preemptor.Describe(r.Now, one, &w)
+		waiters[one.Client.Role] = append(waiters[one.Client.Role], w)
+	}
+	roles := cluster.SetOf(slices.Collect(maps.Keys(a.cluster.Quotas.Roles)))
+	for role, n := range a.cluster.Tree.Roles {
+		if !n.Occupied.IsZero() || len(waiters[role]) > 0 {
+			roles[role] = true
+		}
+	}
+	for role := range a.cluster.Terms {
+		roles[role] = true
+	}
+	borrowed := map[string]vector.Vector{}
+	for _, ag := range a.cluster.AgentList {
+		for _, l := range ag.Loans {
+			if l.Task != "" {
+				borrowed[l.Role] = borrowed[l.Role].Plus(l.Amounts)
+			}
+		}
+	}
+	var out []allocator.Share
+	for _, role := range slices.Sorted(maps.Keys(roles)) {
+		out = append(out, a.shareOf(role, waiters[role], borrowed[role]))
+	}
+	return out, nil
+}
+
+func (a *Allocator) shareOf(role string, waiters []allocator.Waiter, borrowed vector.Vector) allocator.Share {
+	slices.SortFunc(waiters, func(x, y allocator.Waiter) int {
+		return cmp.Or(x.Since.Compare(y.Since), cmp.Compare(x.Framework, y.Framework))
+	})
+	names, quotas := a.cluster.Names, a.cluster.Quotas
+	s := allocator.Share{Role: role, Waiters: waiters, Borrow: a.cluster.Terms[role].Borrow, Borrowed: borrowed.ByName(names)}
+	held, borrowable := quotas.HeldBack(quotas.Of(role))
+	s.HeldBack, s.Borrowable = held.ByName(names), borrowable.ByName(names)
+	if q := quotas.Roles[role]; q != nil {
+		s.Fair = q.Guarantee.ByName(names) // for a role without frameworks
+		s.Lendable, s.Lent = q.LendingLimit.ByName(names), quotas.Lent(q).ByName(names)
+	}
+	if n := a.cluster.Tree.Roles[role]; n != nil {
+		s.Fair = n.Fair.ByName(names)
+	}
+	return s
 }

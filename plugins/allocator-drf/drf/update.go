@@ -62,8 +62,20 @@ func (a *Allocator) apply(now time.Time, u allocator.Update) error {
 		a.cluster.SetInUse(now, u)
 	case allocator.AgentsExpected:
 		a.recovery.expected = u.Count
-	case allocator.Borrowed, allocator.Returned, allocator.BorrowedOffer, allocator.OfferSettled, allocator.Noticed:
-		a.applyLending(u)
+	case allocator.Borrowed:
+		a.cluster.AddLoan(u)
+	case allocator.Returned:
+		a.cluster.RemoveLoan(a.cluster.Agents[u.Agent], u.Framework, u.Task)
+	case allocator.BorrowedOffer:
+		for role, r := range u.Resources.ByAllocationRole {
+			a.cluster.CountBorrowedOffer(a.cluster.Agents[u.Agent], cluster.LoanKey{Framework: u.Framework, Role: role}, r, 1)
+		}
+	case allocator.OfferSettled:
+		for role, r := range u.Resources.ByAllocationRole {
+			a.cluster.CountBorrowedOffer(a.cluster.Agents[u.Agent], cluster.LoanKey{Framework: u.Framework, Role: role}, r, -1)
+		}
+	case allocator.Noticed:
+		a.preemptor.AdoptNotice(u.Notice)
 	default:
 		// Requested doesn't matter here. Nor do kinds of updates that newer hosts send:
 		// an error would make the host send everything again, over and over.
@@ -88,26 +100,6 @@ func (a *Allocator) setQuotas(now time.Time, in map[string]allocator.Quota) {
 	a.requests.SharesComputed = time.Time{}
 	a.cluster.ReplaceQuotas(in)
 	a.preemptor.QuotasChanged(now)
-}
-
-// applyLending applies an update about borrowed resources. Unknown agents and tasks are ignored: at worst, less is taken back.
-func (a *Allocator) applyLending(u allocator.Update) {
-	switch u := u.(type) {
-	case allocator.Borrowed:
-		a.cluster.AddLoan(u)
-	case allocator.Returned:
-		a.cluster.RemoveLoan(a.cluster.Agents[u.Agent], u.Framework, u.Task)
-	case allocator.BorrowedOffer:
-		for role, r := range u.Resources.ByAllocationRole {
-			a.cluster.CountBorrowedOffer(a.cluster.Agents[u.Agent], cluster.LoanKey{Framework: u.Framework, Role: role}, r, 1)
-		}
-	case allocator.OfferSettled:
-		for role, r := range u.Resources.ByAllocationRole {
-			a.cluster.CountBorrowedOffer(a.cluster.Agents[u.Agent], cluster.LoanKey{Framework: u.Framework, Role: role}, r, -1)
-		}
-	case allocator.Noticed:
-		a.preemptor.AdoptNotice(u.Notice)
-	}
 }
 
 // SetTerms says which roles lend and borrow. A plugin reads that from its document lending.TermsDocument instead, and a change of

@@ -85,7 +85,7 @@ func (st *State) joinEffort(f *Framework, principal string) {
 	f.Effort.frameworks++
 }
 
-// leaveEffort undoes share.
+// leaveEffort undoes joinEffort.
 func (st *State) leaveEffort(f *Framework) {
 	if f.Effort == nil {
 		return
@@ -95,7 +95,7 @@ func (st *State) leaveEffort(f *Framework) {
 	f.Effort = nil
 }
 
-// forgetIfIdle removes a principal that has neither frameworks nor filters. Filters outlast their framework until the next compact.
+// forgetIfIdle removes a principal that has neither frameworks nor filters. Filters outlast their framework until the next Compact.
 func (st *State) forgetIfIdle(e *Effort) {
 	if e.frameworks == 0 && e.Expiries == 0 {
 		delete(st.Efforts, e.principal)
@@ -132,7 +132,7 @@ func (st *State) hasEffortLeft(now time.Time, e *Effort) bool {
 	return e.Spent < MaxEffort
 }
 
-// Resume reactivates the waiting principals that have effort to spend again.
+// Resume reactivates the throttled principals that have effort to spend again.
 func (st *State) Resume(now time.Time) {
 	st.Throttled = slices.DeleteFunc(st.Throttled, func(e *Effort) bool {
 		if st.alone(e) {

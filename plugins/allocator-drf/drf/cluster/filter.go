@@ -140,10 +140,10 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	}
 }
 
-// recountInterval is how often a principal at its limit may cause a compact. Until then, its cleared filters still count.
+// recountInterval is how often a principal at its limit may cause a Compact. Until then, its cleared filters still count.
 const recountInterval = 10 * time.Second
 
-// LeastCompact is the number of expiries below which compact isn't worth calling.
+// LeastCompact is the number of expiries below which Compact isn't worth calling.
 const LeastCompact = 1024
 
 // Compact removes filters that were cleared or replaced, and their expiries. Without it, a framework that

@@ -25,7 +25,7 @@ type LoanKey struct {
 	Task            string // empty for offers
 }
 
-// AddLoan records that a task borrows, or updates the task's amounts.
+// AddLoan records that a task borrows, or updates the task's amounts. It ignores unknown agents: at worst, less is taken back.
 func (st *State) AddLoan(u allocator.Borrowed) {
 	ag, roles := st.Agents[u.Agent], u.Resources.AllocationRoles()
 	if ag == nil || len(roles) == 0 || u.Task == "" {
@@ -120,7 +120,7 @@ func (st *State) CountBorrowedOffer(ag *Agent, key LoanKey, r resource.Resources
 // offersKey identifies the loan that has the client's borrowed offers.
 func (c *Client) offersKey() LoanKey { return LoanKey{Framework: c.Framework.ID, Role: c.Role} }
 
-// answerBorrowed handles the answer to a proposal, if that was a borrowed one.
+// answerBorrowed corrects the loans after the host has answered a proposal of a borrowed offer.
 func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 	switch {
 	case p.lentOn == nil:

@@ -124,7 +124,8 @@ func (q *Set) Consume(one *Role, owner string, name int, amount int64) {
 	}
 }
 
-// CountUse counts resources of an agent as allocated to a client, or no longer if sign is -1.
+// CountUse counts an agent's resources as allocated to a role, or no longer if sign is -1. It also updates spare, which is what the agent
+// has free and unreserved.
 func (q *Set) CountUse(n *vector.Names, ag *allocator.Agent, spare *vector.Vector, one *Role, r resource.Resources, sign int64) {
 	for x := range r.All() {
 		if !vector.Counted(&x) || x.Shared {

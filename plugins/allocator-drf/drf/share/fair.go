@@ -158,11 +158,12 @@ func (t *Tree[C]) restorePast(n *Node[C], role string) {
 	t.refresh(n)
 }
 
-// leastDiscount is the smallest factor for a weight, so that no past takes all of a role's fair share away.
+// leastDiscount is the smallest factor for a weight, so that past use never takes away all of a role's fair share.
 const leastDiscount = 1.0 / 64
 
-// discountPast lowers the weights with which siblings divide their parent's fair share, or their requests would undo the effect of past
-// use. As in Slurm, a weight is halved each time that the past use reaches the part that the weight stands for.
+// discountPast lowers the weights of siblings that have used much in the past. Otherwise, their requests would win back what past use has
+// cost them in the order of offers. As in Slurm, the factor is 2^(-use/part), where part is the sibling's fraction of all the weights. So
+// a role that has used exactly its part competes with half its weight.
 func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
 	sum := 0.0
 	for _, p := range siblings {
