@@ -27,7 +27,9 @@ type jobScheduler struct {
 
 // withJobs runs a job scheduler while something is measured. With a secret, it signs in as the team.
 // The scheduler's client uses the team "bench". others are the blocks of further teams.
-func (c *cluster) withJobs(ctx context.Context, secret string, measure func(jobScheduler) ([]figure, error), others ...string) ([]figure, error) {
+func (c *cluster) withJobs(ctx context.Context, secret string,
+	measure func(jobScheduler) ([]figure, error), others ...string,
+) ([]figure, error) {
 	ports, err := freePorts(1)
 	account, settings, secretFile := leader.Config{Masters: []string{c.master}}, `user = "root"`, filepath.Join(c.dir, "jobs.secret")
 	if secret != "" {
