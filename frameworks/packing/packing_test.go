@@ -21,14 +21,14 @@ func TestGrowth(t *testing.T) {
 		task          Size
 		better, worse Machine
 	}{
-		"an empty machine stays whole, even without a workload": {nil, size(4, 1), machine(60, 7), machine(64, 8)},
-		"the largest machine stays whole longest":               {nil, size(4, 1), machine(64, 8), large},
-		"room for the usual size stays":                         {map[Size]int{size(4, 4): 1}, size(4, 1), machine(52, 5), machine(48, 4)},
-		"a part fills a gap that others can't use":              {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 300), machine(40, 4, 600)},
-		"a part leaves room for the usual part":                 {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 800), machine(40, 4, 600)},
-		"a part opens no GPU while one has room":                {map[Size]int{size(4, 1): 1}, size(4, 0.5), machine(40, 4, 100, 700), machine(40, 4, 100)},
-		"a free GPU keeps the CPUs that the usual task needs":   {map[Size]int{size(12, 1): 1}, size(4, 0), machine(16, 1), machine(14, 1)},
-		"CPUs are taken where no GPU needs them":                {nil, size(16, 0), machine(32, 0), machine(64, 8)},
+		"an empty machine stays whole":     {nil, size(4, 1), machine(60, 7), machine(64, 8)},
+		"the largest machine is used last": {nil, size(4, 1), machine(64, 8), large},
+		"room for the usual size stays":    {map[Size]int{size(4, 4): 1}, size(4, 1), machine(52, 5), machine(48, 4)},
+		"a part fills a useless gap":       {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 300), machine(40, 4, 600)},
+		"room for the usual part stays":    {map[Size]int{size(4, 0.5): 1}, size(4, 0.3), machine(40, 4, 800), machine(40, 4, 600)},
+		"a part uses a shared GPU first":   {map[Size]int{size(4, 1): 1}, size(4, 0.5), machine(40, 4, 100, 700), machine(40, 4, 100)},
+		"a free GPU keeps its CPUs":        {map[Size]int{size(12, 1): 1}, size(4, 0), machine(16, 1), machine(14, 1)},
+		"spare CPUs are used first":        {nil, size(16, 0), machine(32, 0), machine(64, 8)},
 	} {
 		w, before := NewWorkload(c.workload), slices.Clone(c.better.Shared)
 		if better, worse := w.Growth(c.better, c.task), w.Growth(c.worse, c.task); better >= worse {
