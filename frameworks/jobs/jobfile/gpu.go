@@ -20,7 +20,8 @@ func takeGPUFraction(body *hclsyntax.Body, scope *hcl.EvalContext) (float64, hcl
 	body.Attributes = maps.Clone(body.Attributes)
 	delete(body.Attributes, "gpus")
 	if gpus < 0 || gpus > 1 {
-		return 0, hcl.Diagnostics{problemAt(a.Range(), "Invalid gpus", "A task gets whole GPUs, as in gpus = 2, or a part of one GPU, as in gpus = 0.25")}
+		const advice = "A task gets whole GPUs, as in gpus = 2, or a part of one GPU, as in gpus = 0.25"
+		return 0, hcl.Diagnostics{problemAt(a.Range(), "Invalid gpus", advice)}
 	}
 	return gpus, nil
 }
