@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // fullStep is how many bytes of new versions and secrets make a step full; see Full.
@@ -54,6 +55,8 @@ type Core struct {
 	placers   *placement.Placers
 	cache     *cache.Cache
 	runs      *batch.Runs
+	// failedParts has the statuses that wait for the status of a holder, by holder; see noteHolders.
+	failedParts map[string][]*mesos.TaskStatus
 
 	// Quota limits the total size of the team's versions, jobs and instances, in bytes. Less than 64 MiB counts as that.
 	Quota int64
@@ -63,7 +66,7 @@ type Core struct {
 
 // New continues from a stored state. The seed makes IDs unique, so it must differ every time.
 func New(s *job.State, seed string) *Core {
-	c := &Core{State: &step.State{Seed: seed}}
+	c := &Core{State: &step.State{Seed: seed}, failedParts: map[string][]*mesos.TaskStatus{}}
 	c.Fleet = fleet.New(c.State, s.Clones)
 	c.volumes = volume.New(c.State, c.Fleet, s.Homes, s.Volumes)
 	c.placers = placement.New(c.State, c.Fleet, c.volumes)

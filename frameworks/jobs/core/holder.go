@@ -23,8 +23,8 @@ func assignGPU(i *job.Instance, v *job.Version, at *placement.Candidate) {
 	at.Room.TakePart(i.GPU)
 }
 
-// noteHolders notes what a task's status says about shared GPUs. It reports whether the task is a known holder.
-func (c *Core) noteHolders(s *mesos.TaskStatus) bool {
+// noteHolders notes what a task's status says about shared GPUs. It reports whether the status needs no more work.
+func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	holders, id, phase := &c.Fleet.Holders, s.GetTaskId().GetValue(), phaseOf(s)
 	i := c.cache.Instances[id]
 	pod, _ := c.containerOf(id)
@@ -36,11 +36,16 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) bool {
 	if i != nil && holders.ByID[i.GPU.Holder] != nil && strings.Contains(s.GetMessage(), gpupart.HolderGone) {
 		c.cache.DismissParts(holders.ByID[i.GPU.Holder], gpupart.HolderGone)
 	}
-	h := holders.ByID[id]
-	if h != nil {
+	if h := holders.ByID[id]; h != nil {
 		c.updateHolder(h, s)
+		return true
 	}
-	return h != nil
+	// Reconciliation doesn't say why a part has failed. So a new leader first waits to hear whether the holder has ended, too.
+	if i != nil && phase == job.Failed && s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION && holders.IsUnaccounted(i.GPU.Holder) {
+		c.failedParts[i.GPU.Holder] = append(c.failedParts[i.GPU.Holder], s)
+		return true
+	}
+	return false
 }
 
 // updateHolder ends the parts of a holder that is ending.
@@ -60,4 +65,8 @@ func (c *Core) updateHolder(h *fleet.Holder, s *mesos.TaskStatus) {
 		c.Fleet.Holders.Remove(h)
 		c.Queue.NoteHolderFreed(h)
 	}
+	for _, failure := range c.failedParts[h.ID] {
+		c.Update(failure)
+	}
+	delete(c.failedParts, h.ID)
 }

@@ -188,6 +188,26 @@ func TestANewLeaderKeepsHoldersAndFillsThem(t *testing.T) {
 	}
 }
 
+func TestANewLeaderBlamesAFailedPartOnlyIfItsHolderRuns(t *testing.T) {
+	t.Parallel()
+	for holderState, want := range map[mesos.TaskState]job.Phase{
+		mesos.TaskState_TASK_KILLED: job.Running, mesos.TaskState_TASK_RUNNING: job.Failed,
+	} {
+		w := newSharingWorld(t, 1)
+		w.run("a", 1, 0.25, typeBatch)
+		id, holder := w.state.Instances("a")[0].ID, w.holderOf("a")
+		w.restart()
+		w.Update(&mesos.TaskStatus{
+			TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Reason: mesos.TaskStatus_REASON_RECONCILIATION.Enum(),
+		})
+		w.send(holder, holderState, "")
+		w.step()
+		if got := w.state.Job("a").LastRun().Phase; got != want || len(w.state.Instances("a")) > 0 {
+			t.Errorf("with a holder in %s, the run is %s with %d instances, want %s", holderState, got, len(w.state.Instances("a")), want)
+		}
+	}
+}
+
 func TestARestoreEndsNewerPartsBeforeItReusesTheirRoom(t *testing.T) {
 	t.Parallel()
 	w := newSharingWorld(t, 2)

@@ -19,7 +19,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
 	}
-	if isHolder := c.noteHolders(s); isHolder {
+	if done := c.noteHolders(s); done {
 		return
 	}
 	c.noteKill(s)

@@ -84,6 +84,9 @@ func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled
 	return settled
 }
 
+// IsUnaccounted reports whether a task is still in doubt; see SetUnaccounted.
+func (hs *Holders) IsUnaccounted(task string) bool { return hs.unaccounted[task] != "" }
+
 // InDoubt returns the agents whose shared GPUs must get no new parts; see SetUnaccounted.
 func (hs *Holders) InDoubt() map[string]bool {
 	agents := map[string]bool{}
