@@ -18,6 +18,8 @@ const (
 	// A job ignores its notice, and needs the whole grace period for its checkpoint. That's the worst case.
 	gracePeriod = time.Minute
 	restoreTime = time.Minute
+	// packPatience is how long a job waits for the offer of the agent where it packs best.
+	packPatience = time.Second
 )
 
 // trainingState is what a trainingJob does with its GPUs.
@@ -38,16 +40,18 @@ type trainingJob struct {
 	preemptible bool
 	work        time.Duration // that is left
 
-	state    trainingState
-	until    time.Time // when it has saved or restored its checkpoint; zero if it has none
-	tasks    []*lendTask
-	entitled time.Time // since when it has waited although it fits into the team's guarantee, or zero
+	state      trainingState
+	until      time.Time // when it has saved or restored its checkpoint; zero if it has none
+	tasks      []*lendTask
+	entitled   time.Time // since when it has waited although it fits into the team's guarantee, or zero
+	skipsUntil time.Time // when it stops waiting for a better offer; zero if it hasn't had room yet
 }
 
 // scenario is a variant of the workload. A shorter one has the first jobs of a longer one.
 type scenario struct {
 	length time.Duration
 	lend   bool
+	seed   uint64
 	// wholeAgents combines small tasks into ones with 8 GPUs, so that no agent is ever partly used.
 	wholeAgents bool
 }
@@ -96,7 +100,7 @@ func runWorkload(t testing.TB, s scenario) *workload {
 	w.addAgents(poolGPUs/gpusPerAgent, "cpus:64;mem:524288;gpus:8")
 	for i, guarantee := range []int{128, 64, 64} {
 		q := w.newQueue(fmt.Sprint("team", i), guarantee, s.lend)
-		q.future = s.submissions(rand.New(rand.NewPCG(1, uint64(i))), guarantee)
+		q.future = s.submissions(rand.New(rand.NewPCG(s.seed, uint64(i))), guarantee)
 		w.queues = append(w.queues, q)
 	}
 	for w.now.Sub(start) < s.length {
@@ -180,7 +184,7 @@ func (w *workload) percentOnTime() float64 {
 
 func TestOwnersOfWholeAgentsStartOnTime(t *testing.T) {
 	t.Parallel()
-	w := runWorkload(t, scenario{length: 4 * time.Hour, lend: true, wholeAgents: true})
+	w := runWorkload(t, scenario{length: 4 * time.Hour, seed: 1, lend: true, wholeAgents: true})
 	if wait := slices.Max(w.waits); w.interruptions == 0 || wait > reclaimWithin {
 		t.Errorf("an owner waited for %s after %d interruptions, want at most %s", wait, w.interruptions, reclaimWithin)
 	}
@@ -208,7 +212,9 @@ func BenchmarkSharing(b *testing.B) {
 	if testing.Short() {
 		length = time.Hour
 	}
-	run("lending", scenario{length: length, lend: true})
-	run("no-lending", scenario{length: length})
-	run("whole-agents", scenario{length: length, lend: true, wholeAgents: true})
+	for seed := uint64(1); seed <= 3; seed++ {
+		run(fmt.Sprint("lending-seed", seed), scenario{length: length, seed: seed, lend: true})
+	}
+	run("no-lending", scenario{length: length, seed: 1})
+	run("whole-agents", scenario{length: length, seed: 1, lend: true, wholeAgents: true})
 }

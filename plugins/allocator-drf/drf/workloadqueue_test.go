@@ -1,10 +1,13 @@
 package drf
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/preemption"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
@@ -17,6 +20,7 @@ type trainingQueue struct {
 	team      *lendTeam
 	guarantee int
 	sizes     map[int]resource.Resources // of a task, by its GPUs
+	submitted map[packing.Size]int       // counts the tasks so far
 
 	future, jobs []*trainingJob // in the order of submission
 	requested    []*trainingJob
@@ -26,7 +30,7 @@ type trainingQueue struct {
 
 func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueue {
 	q := &trainingQueue{w: w, team: w.team(role, allocator.BorrowingWanted), guarantee: guarantee}
-	q.sizes = map[int]resource.Resources{}
+	q.sizes, q.submitted = map[int]resource.Resources{}, map[packing.Size]int{}
 	for gpus := 1; gpus <= gpusPerAgent; gpus *= 2 {
 		q.sizes[gpus] = parse(w, fmt.Sprintf("gpus:%d;cpus:%d;mem:%d", gpus, 4*gpus, 32768*gpus))
 	}
@@ -42,8 +46,32 @@ func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueu
 func (q *trainingQueue) refresh() {
 	q.jobs = slices.DeleteFunc(q.jobs, func(j *trainingJob) bool { return j.state == jobFinished })
 	for len(q.future) > 0 && !q.w.now.Before(q.future[0].submitted) {
+		q.submitted[sizeOf(q.sizes[q.future[0].gpus])] += q.future[0].count
 		q.jobs, q.future = append(q.jobs, q.future[0]), q.future[1:]
 		q.revive()
+	}
+	q.startPatience()
+}
+
+// startPatience begins the wait for a better offer of each job that has room for the first time. It revives offers when a wait is over.
+func (q *trainingQueue) startPatience() {
+	used := map[string]int{}
+	for _, t := range q.w.tasks {
+		used[t.agent] += int(t.resources.Amount("gpus").Float())
+	}
+	mostFree := 0
+	for _, m := range q.w.machines {
+		mostFree = max(mostFree, gpusPerAgent-used[m.ID])
+	}
+	for _, j := range q.jobs {
+		switch {
+		case j.state != jobQueued || j.count > 1:
+		case j.skipsUntil.IsZero() && j.gpus <= mostFree:
+			j.skipsUntil = q.w.now.Add(packPatience)
+			q.revive()
+		case j.skipsUntil.Equal(q.w.now):
+			q.revive()
+		}
 	}
 }
 
@@ -91,12 +119,9 @@ func (q *trainingQueue) answer() {
 // offeredRoom is what is left of a framework's offers on an agent, and what its new tasks use.
 type offeredRoom struct{ all, ordinary, used resource.Resources }
 
-// start launches a job if all of its tasks fit. They take the smallest offers, and borrow only if they have to.
+// start launches a job if all of its tasks fit. They borrow only if they have to.
 func (q *trainingQueue) start(j *trainingJob, agents []string, rooms map[string]offeredRoom) {
 	size := q.sizes[j.gpus]
-	slices.SortStableFunc(agents, func(x, y string) int {
-		return int(rooms[x].all.Amount("gpus") - rooms[y].all.Amount("gpus"))
-	})
 	var ordinary, borrowed []string
 	for _, id := range agents {
 		if rooms[id].ordinary.Contains(size) {
@@ -108,6 +133,13 @@ func (q *trainingQueue) start(j *trainingJob, agents []string, rooms map[string]
 	if len(ordinary)+len(borrowed) < j.count {
 		return
 	}
+	forOrdinary := q.rank(size, false)
+	slices.SortStableFunc(ordinary, forOrdinary.compare)
+	slices.SortStableFunc(borrowed, q.rank(size, true).compare)
+	if len(ordinary) > 0 && q.awaitsBetter(j, forOrdinary, ordinary[0], rooms) {
+		return
+	}
+	j.skipsUntil = time.Time{}
 	for i, id := range append(ordinary, borrowed...)[:j.count] {
 		q.w.launched++
 		t := &lendTask{
@@ -127,6 +159,53 @@ func (q *trainingQueue) start(j *trainingJob, agents []string, rooms map[string]
 	if q.w.endWait(j); slices.Contains(q.requested, j) {
 		q.most = 0
 	}
+}
+
+// ranking compares the agents for a task, by the job scheduler's rules. A task that borrows avoids the team's tasks that don't, and the
+// other way around. Then it goes where fragmentation grows least, and then to the fewest free GPUs.
+type ranking struct {
+	free   map[string]resource.Resources
+	mixes  map[string]int
+	growth map[string]float64
+}
+
+func (q *trainingQueue) rank(task resource.Resources, borrows bool) ranking {
+	r := ranking{free: maps.Clone(q.w.total), mixes: map[string]int{}, growth: map[string]float64{}}
+	for _, t := range q.w.tasks {
+		r.free[t.agent] = r.free[t.agent].Minus(t.resources.Unallocate())
+		if t.team == q.team && t.borrowed != borrows {
+			r.mixes[t.agent] = 1
+		}
+	}
+	seen := packing.NewWorkload(q.submitted)
+	for id, free := range r.free {
+		if free.Contains(task) {
+			r.growth[id] = seen.Growth(packing.Machine{Total: sizeOf(q.w.total[id]), Free: sizeOf(free)}, sizeOf(task))
+		}
+	}
+	return r
+}
+
+func (r ranking) compare(x, y string) int {
+	freeX, freeY := r.free[x].Amount("gpus"), r.free[y].Amount("gpus")
+	return cmp.Or(r.mixes[x]-r.mixes[y], cmp.Compare(r.growth[x], r.growth[y]), cmp.Compare(freeX, freeY))
+}
+
+// awaitsBetter reports whether a job skips its best offer, because a better agent has room and hasn't been offered.
+func (q *trainingQueue) awaitsBetter(j *trainingJob, r ranking, best string, rooms map[string]offeredRoom) bool {
+	if !q.w.now.Before(j.skipsUntil) {
+		return false
+	}
+	for id := range r.growth {
+		if _, offered := rooms[id]; !offered && r.compare(id, best) < 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func sizeOf(r resource.Resources) packing.Size {
+	return packing.Size{CPUs: int64(r.Amount("cpus")), Mem: int64(r.Amount("mem")), GPUs: int64(r.Amount("gpus"))}
 }
 
 // wanted returns the waiting jobs that fit into the unmet guarantee, or else the first one.

@@ -83,13 +83,14 @@ func (o *Offerer) nextPrompt() time.Time {
 	return o.lastPrompt.Add(min(cluster.PromptInterval, o.cluster.Interval))
 }
 
-// begin starts a cycle if it's time for one. The order of agents is random, so that none always comes first.
+// begin starts a cycle if it's time for one. The order of agents is random, so that none always comes first. An urgent cycle,
+// such as the one after a framework has revived offers, also packs GPUs.
 func (o *Offerer) begin(now time.Time) {
 	full := o.Due(now) || len(o.cluster.Prompt) > 0 && !now.Before(o.lastCycle.Add(o.cluster.Interval))
 	if !full && (len(o.cluster.Prompt) == 0 || now.Before(o.nextPrompt())) {
 		return
 	}
-	agents := o.cluster.Prompt
+	agents, urgent := o.cluster.Prompt, o.cluster.Urgent
 	for _, ag := range agents {
 		if ag.Prompt = false; full {
 			o.cluster.Mark(ag)
@@ -103,6 +104,9 @@ func (o *Offerer) begin(now time.Time) {
 	}
 	o.cluster.Tree.Freshen()
 	o.cluster.Random.Shuffle(len(agents), func(i, j int) { agents[i], agents[j] = agents[j], agents[i] })
+	if urgent { // later cycles stay random, so that a framework that can't use the packed agents is offered the others
+		o.packGPUs(agents)
+	}
 	o.cycle, o.cluster.Prompt, o.lastPrompt = &cycle{agents: agents, prompt: !full}, nil, now
 }
 

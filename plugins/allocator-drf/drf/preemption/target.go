@@ -15,15 +15,17 @@ type candidate struct {
 	request.Candidate
 	reserved vector.Vector // the part of the room that is reserved for the owner's role
 	victims  []*victim
+	gpuUse   cluster.GPUUse  // zero unless the owner needs GPUs
 	cost     *preemptionCost // to fit one more of the piece that is being placed
 }
 
 // preemptionCost describes the victims that have to go so that more pieces fit on a candidate.
 type preemptionCost struct {
-	pieces int // 0 if none would fit
-	tasks  int
-	sizes  [victimKinds]float64
-	oldest time.Time
+	pieces       int // 0 if none would fit
+	tasks        int
+	sizes        [victimKinds]float64
+	oldest       time.Time
+	ordinaryGPUs int64 // of the candidate; see cluster.GPUUse
 }
 
 func (cand *candidate) lacking() vector.Vector {
@@ -121,11 +123,24 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 		}
 		all = append(all, victims...)
 	}
+	sim.packGPUs(o)
 	sortVictims(everywhere.victims)
 	for name := range o.need {
 		o.surplus.Add(name, min(max(sim.cluster.Quotas.Surplus(name), 0), vector.Unlimited))
 	}
 	return slices.DeleteFunc(all, func(v *victim) bool { return o.request == nil && v.kind == ordinaryOffers })
+}
+
+// packGPUs sorts the candidates of a request for GPUs, so that the owner's tasks join other ordinary tasks.
+func (sim *simulation) packGPUs(o *Owner) {
+	gpus, known := sim.cluster.Names.Index["gpus"]
+	if !known || o.request == nil || o.need.Get(gpus) == 0 {
+		return
+	}
+	for _, cand := range o.candidates {
+		cand.gpuUse = cand.Agent.GPUUse(gpus)
+	}
+	slices.SortStableFunc(o.candidates, func(x, y *candidate) int { return x.gpuUse.Compare(y.gpuUse) })
 }
 
 func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims []*victim) *candidate {
@@ -229,7 +244,7 @@ func (sim *simulation) takeFor(o *Owner, cand *candidate, piece request.Piece) [
 
 func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *preemptionCost {
 	taken := sim.takeFor(o, cand, piece)
-	p := &preemptionCost{pieces: cand.FitCount(piece, cand.Room), oldest: sim.now}
+	p := &preemptionCost{pieces: cand.FitCount(piece, cand.Room), oldest: sim.now, ordinaryGPUs: cand.gpuUse.Ordinary}
 	for _, v := range taken {
 		sim.setTaken(v, false)
 		if p.sizes[v.kind] += v.size; v.task != nil {
@@ -240,8 +255,8 @@ func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *p
 	return p
 }
 
-// compare orders costs by the resources that are taken per piece, then by the tasks that end per piece. Younger tasks break ties. Room for
-// more pieces than are left doesn't count.
+// compare orders costs by the resources that are taken per piece, then by packing, and then by the tasks that end per piece. Younger
+// tasks break ties. Room for more pieces than are left doesn't count.
 func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	const rounding = 1e-9
 	mine, theirs := float64(min(p.pieces, left)), float64(min(o.pieces, left))
@@ -250,7 +265,11 @@ func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 			return cmp.Compare(x, y)
 		}
 	}
-	return cmp.Or(cmp.Compare(float64(p.tasks)/mine, float64(o.tasks)/theirs), o.oldest.Compare(p.oldest))
+	return cmp.Or(
+		cmp.Compare(o.ordinaryGPUs, p.ordinaryGPUs),
+		cmp.Compare(float64(p.tasks)/mine, float64(o.tasks)/theirs),
+		o.oldest.Compare(p.oldest),
+	)
 }
 
 // overQuota returns the part of an owner's need that the quotas don't allow yet. An owner never takes back more than its

@@ -1,0 +1,51 @@
+package offer
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/cluster"
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
+)
+
+// packGPUs sorts those agents of a cycle that have free GPUs. The other agents keep their places.
+//
+// While a guarantee of GPUs is unmet, only some of the free GPUs can be offered, and the first agents of the cycle supply them. So the
+// agents that are best for ordinary tasks come first, until they cover the ordinary offers. The agents that are best for loans follow.
+func (o *Offerer) packGPUs(agents []*cluster.Agent) {
+	gpus, known := o.cluster.Names.Index["gpus"]
+	if !known || o.cluster.Quotas.Required.Get(gpus) == 0 {
+		return
+	}
+	var places []int
+	var sorted []*cluster.Agent
+	uses := make(map[*cluster.Agent]cluster.GPUUse)
+	for i, ag := range agents {
+		if ag.Active && ag.Spare.Get(gpus) > 0 {
+			places, sorted = append(places, i), append(sorted, ag)
+			uses[ag] = ag.GPUUse(gpus)
+		}
+	}
+	slices.SortStableFunc(sorted, func(x, y *cluster.Agent) int { return uses[x].Compare(uses[y]) })
+	forLoans := sorted
+	for room := o.ordinaryRoom(gpus); room > 0 && len(forLoans) > 0; forLoans = forLoans[1:] {
+		room -= forLoans[0].Spare.Get(gpus)
+	}
+	slices.SortStableFunc(forLoans, func(x, y *cluster.Agent) int { return uses[y].Compare(uses[x]) })
+	for i, place := range places {
+		agents[place] = sorted[i]
+	}
+}
+
+// ordinaryRoom estimates how much of a resource can go into ordinary offers: what no guarantee needs, and the unmet guarantees of the
+// roles that want offers.
+func (o *Offerer) ordinaryRoom(name int) int64 {
+	room, counted := max(o.cluster.Quotas.Surplus(name), 0), make(map[*quota.Role]bool)
+	o.cluster.Tree.Walk(o.cluster.Tree.Root, o.cluster.BelowGuarantee, func(c *cluster.Client) bool {
+		if !counted[c.Node.Quota] {
+			counted[c.Node.Quota] = true
+			room += c.Node.Quota.Unmet(name)
+		}
+		return true
+	})
+	return room
+}
