@@ -2,8 +2,12 @@ package core
 
 import (
 	"cmp"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -14,9 +18,14 @@ func (c *Core) noteKill(s *mesos.TaskStatus) {
 		return
 	}
 	i, _ := c.containerOf(s.GetTaskId().GetValue())
-	if i = cmp.Or(i, c.cache.Instances[s.GetTaskId().GetValue()]); i != nil && i.Killed == "" && !i.Dismissed {
-		c.cache.Edit(i)
-		i.Killed = reason
+	i = cmp.Or(i, c.cache.Instances[s.GetTaskId().GetValue()])
+	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a failed GPU can be why a gang is being dismissed
+		return
+	}
+	c.cache.Edit(i)
+	i.Killed = reason
+	if reason == job.GPUFailed {
+		c.excuseGPUFailure(i, s.GetMessage())
 	}
 }
 
@@ -28,8 +37,30 @@ func killReason(s *mesos.TaskStatus) job.KillReason {
 		return job.OutOfDisk
 	case reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED:
 		return job.Preempted
+	case reason == mesos.TaskStatus_REASON_CONTAINER_LIMITATION && s.GetSource() == mesos.TaskStatus_SOURCE_AGENT &&
+		strings.HasPrefix(s.GetMessage(), gpupart.GPUFailed): // an executor can't send a status with that source
+		return job.GPUFailed
 	case s.GetState() == mesos.TaskState_TASK_KILLED && s.Healthy != nil && !s.GetHealthy():
 		return job.Unhealthy
 	}
 	return ""
+}
+
+// maxGPUFailures is how many failures of GPUs a job is excused for in a day. A program can itself put a GPU into need of a reset, and
+// with unlimited replacements, that program would break one GPU after another.
+const maxGPUFailures = 3
+
+// excuseGPUFailure dismisses an instance whose GPU has failed, so that the replacement uses no retry. Instances that ran at the same time
+// count as one failure, because all of a machine's GPUs can fail together.
+func (c *Core) excuseGPUFailure(i *job.Instance, message string) {
+	c.Fleet.Refuse(i.Agent, "one of its GPUs has just failed") // offers that are under way still include that GPU
+	e := c.cache.Jobs[i.Job]
+	e.GPUFailures = slices.DeleteFunc(e.GPUFailures, func(at time.Time) bool { return c.Now.Sub(at) >= 24*time.Hour })
+	if !slices.ContainsFunc(e.GPUFailures, i.Launched.Before) {
+		if len(e.GPUFailures) >= maxGPUFailures {
+			return
+		}
+		e.GPUFailures = append(e.GPUFailures, c.Now)
+	}
+	i.Dismissed, i.Message = true, job.Shorten(message)
 }

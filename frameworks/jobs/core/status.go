@@ -24,7 +24,6 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 	c.noteKill(s)
 	c.noteTakeBack(s)
-	c.noteGPUFailure(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
 		c.updateContainer(pod, n, s)
 		return

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
@@ -73,7 +74,8 @@ type Isolator struct {
 	memory  memory
 	ledger  *ledger
 	monitor *monitor
-	watches watches
+	// cleanups maps each watched container to a channel that is closed when the container has been cleaned up.
+	cleanups sync.Map
 
 	attributes map[string]string
 }
@@ -320,7 +322,7 @@ const recheckTimeout = 5 * time.Second
 
 // Cleanup takes the container's GPUs back. Nobody gets them until a check has found that it hasn't passed them on.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
-	defer i.watches.end(r.Container.ID)
+	defer i.endWatch(r.Container.ID)
 	i.ledger.endHolder(r.Container.ID) // the agent now kills a holder's parts; see Watch
 	poll(ctx, partsTimeout, func() bool { return i.ledger.sumFractions(r.Container.ID) == 0 })
 	gpus := i.ledger.of(r.Container.ID)

@@ -32,8 +32,6 @@ type monitor struct {
 	gpus    []GPU
 	missing []string
 	absence string // what the health says about the missing ones
-	// failing wakes Resources after a check has failed, so that the agent doesn't offer a GPU whose task has just ended because of it.
-	failing chan struct{}
 
 	mu    sync.Mutex
 	state map[string]*state // by UUID
@@ -61,7 +59,7 @@ func (e FailedError) Error() string { return e.Cause.Error() }
 
 // newMonitor returns when every GPU was checked, or when ctx ends.
 func newMonitor(ctx context.Context, check checker, gpus []GPU, missing []string) *monitor {
-	m := &monitor{check: check, gpus: gpus, missing: missing, failing: make(chan struct{}, 1), state: map[string]*state{}}
+	m := &monitor{check: check, gpus: gpus, missing: missing, state: map[string]*state{}}
 	for _, g := range gpus {
 		m.state[g.UUID] = &state{broken: errUnknown, wake: make(chan struct{}, 1)}
 	}
@@ -96,9 +94,6 @@ func (m *monitor) follow(uuid string, checked func()) {
 		s.usage, s.broken, s.asked = usage, err, time.Time{}
 		s.withheld -= len(waiting)
 		m.mu.Unlock()
-		if err != nil {
-			signal(m.failing)
-		}
 		for _, done := range waiting {
 			close(done)
 		}
@@ -109,14 +104,6 @@ func (m *monitor) follow(uuid string, checked func()) {
 		case <-time.After(checkInterval):
 		case <-s.wake:
 		}
-	}
-}
-
-// signal wakes the reader of a channel with a buffer, unless the reader has yet to take an earlier signal.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
 	}
 }
 
@@ -136,7 +123,10 @@ func (m *monitor) recheck(ctx context.Context, gpus []GPU) {
 	for _, g := range gpus {
 		s, done := m.state[g.UUID], make(chan struct{})
 		s.waiting, all = append(s.waiting, done), append(all, done)
-		signal(s.wake)
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
 	}
 	m.mu.Unlock()
 	for _, done := range all {
@@ -226,7 +216,7 @@ func gpus(n int) (resource.Resources, error) {
 
 // Resources reports the GPUs, and again when one of them fails or works again.
 func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, emit func(isolator.Contribution) error) error {
-	look := time.NewTicker(checkInterval / 4)
+	look := time.NewTicker(watchInterval / 2) // so that a failed GPU is usually reported before its task has ended
 	defer look.Stop()
 	for last, reported := "", false; ; {
 		now, err := i.monitor.contribution(i.ledger.abandoned())
@@ -242,7 +232,6 @@ func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, e
 		}
 		select {
 		case <-look.C:
-		case <-i.monitor.failing:
 		case <-ctx.Done():
 			return nil
 		}

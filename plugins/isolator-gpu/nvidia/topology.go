@@ -35,7 +35,8 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 			return nil, fmt.Errorf("%s is a MIG device, which has no links: %w", uuid, errors.ErrUnsupported)
 		}
 	}
-	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(deviceFilter{device.New(d.nvml), uuids}))
+	own := deviceFilter{device.New(d.nvml), uuids}
+	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(own))
 	if err != nil {
 		if strings.HasSuffix(err.Error(), nvml.ERROR_NOT_SUPPORTED.Error()) { // the library keeps only the text
 			err = errors.ErrUnsupported
