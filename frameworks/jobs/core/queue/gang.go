@@ -288,7 +288,7 @@ func (q *Queue) takeHeld() {
 		}
 	}
 	all := append(q.admission.offers, q.offers...)
-	if e := q.requestedGang(); e != nil && len(q.admission.offers) > 0 {
+	if e := q.request.gang(); e != nil && len(q.admission.offers) > 0 {
 		maps.Copy(again, worthJoining(all, fleet.NeedOf(&firstDemand(e).Version.Spec.Task).Amounts))
 	}
 	q.offers, q.admission.offers = slices.DeleteFunc(all, func(s *placement.Site) bool {

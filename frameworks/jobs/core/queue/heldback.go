@@ -11,20 +11,20 @@ import (
 const guaranteedToOthers = "the free room is held back for other teams' guarantees"
 
 // heldBackFrom returns how much of the free resources a job can't get because of other teams' guarantees.
-func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
+func (s RequestStatus) heldBackFrom(spec *job.Spec) fleet.Amounts {
 	switch {
-	case !s.CanQueue(): // it may use reservations, which no guarantee holds back
+	case !spec.CanQueue(): // it may use reservations, which no guarantee holds back
 		return fleet.Amounts{}
-	case s.Preemptible:
-		return q.status.HeldBack
+	case spec.Preemptible:
+		return s.HeldBack
 	}
-	return q.status.HeldBack.Plus(q.status.Borrowable)
+	return s.HeldBack.Plus(s.Borrowable)
 }
 
 // withoutHeldBack subtracts from quota the room that is kept for other roles' guarantees. It never subtracts the unused
 // part of the team's own guarantee.
 func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
-	held := q.heldBackFrom(s)
+	held := q.status.heldBackFrom(s)
 	if held == (fleet.Amounts{}) {
 		return
 	}
@@ -48,7 +48,7 @@ func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []
 
 // isHeldBack reports whether the guarantees of other teams leave too little for some instances of a job.
 func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
-	if q.heldBackFrom(s) == (fleet.Amounts{}) {
+	if q.status.heldBackFrom(s) == (fleet.Amounts{}) {
 		return false
 	}
 	sites, _ := q.Present()
@@ -61,5 +61,5 @@ func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 
 // returnsToLender reports whether an instance's resources would go back to their lender, because the job s can't borrow them.
 func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
-	return o.Borrowed && !s.Preemptible && q.heldBackFrom(s) != fleet.Amounts{}
+	return o.Borrowed && !s.Preemptible && q.status.heldBackFrom(s) != fleet.Amounts{}
 }

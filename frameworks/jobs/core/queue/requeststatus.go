@@ -128,14 +128,14 @@ func (q *Queue) collect() {
 
 // collector returns the gang that may collect offers now, or nil.
 func (q *Queue) collector() *cache.Entry {
-	if e := q.requestedGang(); e != nil && (q.status.Offered || q.collectsBeyondShare() || q.gathers(e)) {
+	if e := q.request.gang(); e != nil && (q.status.Offered || q.collectsBeyondShare() || q.gathers(e)) {
 		return e
 	}
 	return nil
 }
 
-func (q *Queue) requestedGang() *cache.Entry {
-	r := &q.request
+// gang returns the waiting gang that the request is for, or nil.
+func (r *request) gang() *cache.Entry {
 	if len(r.jobs) != 1 || !r.jobs[0].Wanting() || !firstDemand(r.jobs[0]).Version.Spec.Gang {
 		return nil
 	}
