@@ -133,8 +133,8 @@ func (st *State) Suits(now time.Time, c *Client, ag *Agent) (yes, known bool) {
 
 // Minimum returns sets of quantities. An offer to the client must reach at least one of them.
 func (st *State) Minimum(c *Client) []resource.Quantities {
-	if own, found := c.Framework.MinAllocatable[c.Role]; found {
-		return own
+	if c.hasMinimum {
+		return c.minimum
 	}
 	return st.MinAllocatable
 }

@@ -31,7 +31,9 @@ type Client struct {
 	uses         int // number of agents where it uses something
 	Subscribed   bool
 	Suppressed   bool
-	CountsRanges bool // checking its own minimums may require counting ranges
+	CountsRanges bool                  // checking its own minimums may require counting ranges
+	hasMinimum   bool                  // the framework has set its own minimum for the role
+	minimum      []resource.Quantities // cached, because each ask needs it
 	constraints  constraints
 	Effort       int    // to ask whether it can be offered an agent
 	Slot         int    // in agent.passed, or 0
@@ -152,7 +154,8 @@ func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)
 		}
 		c.Subscribed, c.Suppressed, c.Effort = true, suppressed[role], effortOf(in.MinAllocatable[role])
 		c.lastDecline.known = c.lastDecline.known && in.Active
-		c.CountsRanges = countsRanges(in.MinAllocatable[role])
+		c.minimum, c.hasMinimum = in.MinAllocatable[role]
+		c.CountsRanges = countsRanges(c.minimum)
 		changed = c.constrain(in.Constraints[role]) || changed
 	}
 	if st.settle(f) || changed {
@@ -166,7 +169,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	var left []*Client
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
-			c.Subscribed, c.constraints = false, constraints{} // tasks can keep the client, but don't pay for its constraints
+			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // tasks can keep the client, but don't pay for its memory
 			delete(st.constrained, c)
 			unsubscribed(c)
 			c.Generation++

@@ -41,10 +41,14 @@ type Tree[C any] struct {
 
 // Node is a role, the group of a role's own frameworks, or a framework in a role.
 type Node[C any] struct {
+	// Walk reads these for each node on each agent, so they share a cache line.
+	Client *C          // set for a framework in a role
+	order  []*Node[C]  // the active children, the smallest share first
+	Quota  *quota.Role // the nearest one that applies
+
 	name   string
 	Parent *Node[C]
 	Weight float64
-	Quota  *quota.Role    // the nearest one that applies
 	Alloc  vector.Vector  // what's allocated here and below
 	shared map[string]int // number of uses of each shared volume (see SharedUse.key), or nil
 	peak   int            // the most entries that shared has had since it was made
@@ -59,10 +63,8 @@ type Node[C any] struct {
 	Kept     vector.Vector
 	Fair     vector.Vector // see fair.go
 
-	Kids   map[string]*Node[C]
-	order  []*Node[C] // the active children, the smallest share first
-	most   int        // number of kids since the map was made
-	Client *C         // set for a framework in a role
+	Kids map[string]*Node[C]
+	most int // number of kids since the map was made
 }
 
 // NewTree returns a tree without roles.
