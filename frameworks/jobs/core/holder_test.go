@@ -308,9 +308,10 @@ func TestPlanCountsSharedGPUs(t *testing.T) {
 	t.Parallel()
 	w := newSharingWorld(t, 1)
 	w.run("a", 1, 0.5, "")
+	const oneTooMany = "no room for 1 of 3 instances; no agent fits: 1 without 0.25 of a GPU free"
 	for text, want := range map[string]string{
 		`job "b" { count = 2; task { command = "x"; gpus = 0.25 } }`:                  "",
-		`job "b" { count = 3; task { command = "x"; gpus = 0.25 } }`:                  "no room for 1 of 3 instances; no agent fits: 1 without 0.25 of a GPU free",
+		`job "b" { count = 3; task { command = "x"; gpus = 0.25 } }`:                  oneTooMany,
 		`job "a" { task { command = "x"; gpus = 1 } update { max_unavailable = 1 } }`: "",
 	} {
 		plans, err := w.Planner()(w.state, w.parse(text), func() error { return nil })
@@ -399,7 +400,8 @@ func TestTheQuotaCountsWholeGPUs(t *testing.T) {
 	w.run("a", 1, 0.5, "")
 	w.Queue.SetLimit(map[string]float64{"gpus": 1}, map[string]float64{"gpus": 0})
 	w.SetAgents(w.list())
-	w.submit(`job "fits" { type = "batch"; task { command = "x"; gpus = 0.5 } } job "over" { type = "batch"; task { command = "x"; gpus = 0.6 } }`)
+	w.submit(`job "fits" { type = "batch"; task { command = "x"; gpus = 0.5 } }`)
+	w.submit(`job "over" { type = "batch"; task { command = "x"; gpus = 0.6 } }`)
 	w.equal(w.state.Job("fits").Waiting, job.WaitingForOffers)
 	w.contains(w.state.Job("over").Waiting, "quota limit has no room")
 }

@@ -13,14 +13,14 @@ import (
 
 // addSharedGPUs adds the free parts of the team's shared GPUs to the offers. If an agent has several offers, only the offer with
 // the most CPUs gets them, so that no part is given out twice.
-func (q *Queue) addSharedGPUs() {
-	if len(q.offers) == 0 {
+func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
+	if len(offers) == 0 {
 		return
 	}
-	shared, inDoubt := q.fleet.Holders.SharedGPUs(), q.fleet.Holders.InDoubt()
+	shared, inDoubt := holders.SharedGPUs(), holders.InDoubt()
 	cpus := func(s *placement.Site) resource.Scalar { return s.Room.Amounts[0] + s.Loan.Room.Amounts[0] }
 	largest := map[string]*placement.Site{}
-	for _, s := range q.offers {
+	for _, s := range offers {
 		s.Room.Shared = nil
 		id := s.Agent.ID
 		if len(shared[id]) > 0 && !inDoubt[id] && (largest[id] == nil || cpus(s) > cpus(largest[id])) {
@@ -32,8 +32,8 @@ func (q *Queue) addSharedGPUs() {
 	}
 }
 
-// NoteHolderFreed is like NoteFreed, for the holder of a shared GPU.
-func (q *Queue) NoteHolderFreed(h *fleet.Holder) {
+// NoteHolderFreed is like Queue.NoteFreed, for the holder of a shared GPU.
+func NoteHolderFreed(q *Queue, h *fleet.Holder) {
 	q.freed[h.Agent] = q.freed[h.Agent].Plus(fleet.HolderAmounts())
 }
 
@@ -62,7 +62,7 @@ func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.A
 }
 
 // borrowingHolders is like borrowers, for borrowed GPUs that are shared. Such a GPU comes back only if all of its parts end.
-func (q *Queue) borrowingHolders(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
+func borrowingHolders(q *Queue, match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	for _, h := range q.fleet.Holders.ByID {
 		idle := len(h.Parts) > 0 && !slices.ContainsFunc(h.Parts, func(i *job.Instance) bool { return !i.Idle })
 		if !h.Borrowed || !match(&job.Instance{Agent: h.Agent, Idle: idle}) {

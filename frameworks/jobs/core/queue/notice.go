@@ -156,7 +156,7 @@ type borrower struct {
 
 // borrowers returns the matching instances that borrow, in the order in which to stop them. ending is what is already being freed.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
-	all, ending = q.borrowingHolders(match)
+	all, ending = borrowingHolders(q, match)
 	gangs := map[string]*borrower{}
 	for _, i := range q.cache.Instances {
 		if !i.Borrowed || i.GPU.Borrowed || !match(i) {

@@ -78,7 +78,7 @@ func (q *Queue) useOffers() {
 		q.deliver()
 		q.turns = q.waitingInOrder()
 	}
-	q.addSharedGPUs()
+	addSharedGPUs(q.offers, &q.fleet.Holders)
 	for ; len(q.turns) > 0; q.turns = step.WithoutFirst(q.turns) {
 		e := q.turns[0]
 		if q.validity == overtaken && q.behind(e) {

@@ -62,7 +62,7 @@ func (q *Queue) FindOthers() {
 		}
 	}
 	for _, h := range q.fleet.Holders.ByID {
-		q.NoteHolderFreed(h)
+		NoteHolderFreed(q, h)
 	}
 	left := q.unused
 	for _, own := range q.freed {
