@@ -171,10 +171,10 @@ func (p *replay) placeOrStop(ctx context.Context, s jobScheduler, jobs []*traceJ
 			err = s.stopUnfit(ctx, waiting)
 		}
 	}
-	if err != nil {
+	if err != nil || p.teams == 1 {
 		return err
 	}
-	// Wait until the team has declined its offers, so that the next jobs don't choose among leftover offers.
+	// Wait until the team has declined its offers, so that the next team's choice doesn't depend on timing.
 	var metrics map[string]float64
 	return until(ctx, func() bool {
 		return p.client.GetJSON(ctx, nil, "/metrics/snapshot", &metrics) == nil && metrics["master/outstanding_offers"] == 0
