@@ -1,4 +1,4 @@
-// Package monitoring has the shipped alerts, for `mezzo install monitoring`.
+// Package monitoring embeds the alerting rules that `mezzo install monitoring` installs.
 package monitoring
 
 import _ "embed"

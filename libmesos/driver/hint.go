@@ -2,7 +2,7 @@ package driver
 
 import "strings"
 
-// variablesForFlags rewrites the hints in the errors of package leader. They name the flags of the mezzo command, which no framework has.
+// variablesForFlags replaces the mezzo flags in package leader's errors with environment variables, since frameworks lack those flags.
 var variablesForFlags = strings.NewReplacer(
 	"pass --ca-file FILE with", "set MEZZO_CA_FILE to a file with",
 	"remove --ca-file (or MEZZO_CA_FILE)", "remove MEZZO_CA_FILE",

@@ -28,13 +28,13 @@ var (
 	writers = &peers[election]{class: logClass + "$Writer", field: "__writer"}
 )
 
-// election is the outcome of a writer's constructor. As in Mesos, only the writer's methods report a failure.
+// election is the result of a writer's constructor. As in Mesos, a failure is reported by the writer's methods, not by the constructor.
 type election struct {
 	writer *state.Writer
 	err    error
 }
 
-// within stops waiting after the timeout, even if do is still waiting for ZooKeeper's answer.
+// within calls do and waits for its result. It gives up after the timeout, even if do is still waiting for ZooKeeper.
 func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (result T, timedOut bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (
 	return result, true, fmt.Errorf("ZooKeeper hasn't answered within %v", timeout)
 }
 
-// await throws TimeoutException after a timeout. For other errors, it throws the class that failure names.
+// await calls do and throws TimeoutException if it times out. For any other error, it throws the exception class named by failure.
 func await[T any](e env, timeout time.Duration, failure string, do func(context.Context) (T, error)) T {
 	result, timedOut, err := within(timeout, do)
 	if timedOut {

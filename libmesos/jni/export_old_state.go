@@ -5,7 +5,7 @@ import "C"
 
 import "time"
 
-// The futures of jars before 0.22 are anonymous classes. They pass their number to these methods of AbstractState.
+// In jars older than 0.22, futures are anonymous classes that call these AbstractState methods with the future's number.
 
 //export Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel
 func Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel(e env, _ value, n int64) bool {

@@ -46,13 +46,13 @@ type Log struct {
 // Bounds are the first and the last position that can be read.
 type Bounds struct{ Begin, End uint64 }
 
-// Entry is something that was appended.
+// Entry is a record that was appended to the log.
 type Entry struct {
 	Position uint64
 	Data     []byte
 }
 
-// OpenLog connects in the background. It fails if folder, where Mesos would keep its replica, has a log that Mesos wrote.
+// OpenLog connects in the background. It fails if Mesos has written a log to folder, which is where Mesos keeps its replica.
 func OpenLog(c ZooKeeper, folder string, logger *slog.Logger) (*Log, error) {
 	r := replica(folder)
 	if err := r.open(); err != nil {
@@ -69,13 +69,13 @@ func OpenLog(c ZooKeeper, folder string, logger *slog.Logger) (*Log, error) {
 // Close releases the connection.
 func (l *Log) Close() { l.zk.close() }
 
-// Bounds includes everything that a writer has acknowledged.
+// Bounds returns the log's current bounds, which include every entry that a writer has acknowledged.
 func (l *Log) Bounds(ctx context.Context) (Bounds, error) {
 	b, _, err := l.bounds(ctx)
 	return b, err
 }
 
-// bounds also returns their node, or nil for a new log.
+// bounds is like Bounds, but also returns the ZooKeeper node that stores them. The node is nil for a new log.
 func (l *Log) bounds(ctx context.Context) (Bounds, *record, error) {
 	existed := l.replica.marked()
 	r, err := l.zk.read(ctx, boundsNode)
@@ -92,7 +92,7 @@ func (l *Log) bounds(ctx context.Context) (Bounds, *record, error) {
 	return Bounds{}, nil, l.refuseMesos(ctx)
 }
 
-// refuseMesos fails while replicas of Mesos are registered. They have the log, even if this machine has no copy of it.
+// refuseMesos returns an error if any Mesos replicas are registered. They hold the real log, even if this machine has no copy.
 func (l *Log) refuseMesos(ctx context.Context) error {
 	group := path.Dir(l.zk.Node)
 	return l.zk.retry(ctx, func() error {

@@ -17,22 +17,22 @@ const (
 	minGarbage = 64 << 10
 )
 
-// changes is an entry of the log, in JSON: records by name, and null for those that were removed.
+// changes is one log entry, stored as JSON. It maps record names to their new data, or to null for removed records.
 type changes map[string][]byte
 
-// logStorage keeps all records in memory, and their changes in a log. As in Mesos, its first operation makes it the
-// log's writer. A failed change shows that it was fenced, and the next operation makes it the writer again.
+// logStorage keeps all records in memory and writes their changes to a log. As in Mesos, it becomes the log's writer on its first
+// operation. If a change fails, it assumes that another writer has fenced it, and gets elected again on the next operation.
 type logStorage struct {
 	log *Log
 
 	mu      sync.Mutex
-	writer  *Writer // without one, the fields below mean nothing
+	writer  *Writer // if nil, the fields below are invalid
 	records changes
 	live    int // bytes that the records need in the log
 	logged  int // bytes that are in the log
 }
 
-// NewLogState keeps variables in a log, and closes the log when it's closed.
+// NewLogState returns a State that keeps its variables in log. Closing the State closes the log.
 func NewLogState(log *Log) *State { return &State{&logStorage{log: log}} }
 
 func (l *logStorage) start(ctx context.Context) error {
@@ -110,7 +110,7 @@ func (l *logStorage) swap(ctx context.Context, name string, old *record, data []
 	return nil
 }
 
-// compact replaces the log with one entry that has all records, once more than half of it is garbage.
+// compact replaces the log with a single entry that holds all records, once more than half of the log is garbage.
 func (l *logStorage) compact(ctx context.Context) error {
 	if l.logged < 2*l.live+minGarbage {
 		return nil

@@ -23,11 +23,11 @@ const (
 
 var levelDBFile = regexp.MustCompile(`^(CURRENT|\d+\.(ldb|sst|log))$`)
 
-// replica is the folder in which Mesos would keep a copy of the log. Here it only tells whether a log ought to exist: a scheduler that
-// finds an empty log kills its tasks.
+// replica is the folder in which Mesos would keep a copy of the log. Mezzo uses it only to tell whether a log should
+// already exist. That matters because a scheduler that finds an empty log kills its tasks.
 type replica string
 
-// open fails unless it's certain that the folder has no entries that Mesos wrote.
+// open creates the folder if necessary. It fails if the folder may contain log entries that Mesos wrote.
 func (r replica) open() error {
 	if err := os.MkdirAll(string(r), 0o750); err != nil {
 		return err

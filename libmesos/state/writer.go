@@ -12,9 +12,9 @@ import (
 
 var errFenced = errors.New("another writer has taken over the log")
 
-// Writer changes a log until another one is elected. It is safe for concurrent use.
+// Writer changes a log until another writer is elected. It is safe for concurrent use.
 //
-// A change that fails may have happened all the same. The writer then no longer knows where the log ends, and refuses further changes.
+// A change that returns an error may still have been applied. The writer then can't know where the log ends, and refuses further changes.
 type Writer struct {
 	log  *Log
 	term int32
@@ -30,7 +30,7 @@ func (l *Log) Elect(ctx context.Context) (*Writer, error) {
 	if err := l.create(ctx); err != nil {
 		return nil, err
 	}
-	// The term has a node of its own, and changes unconditionally, so that a busy writer can't keep its successor out.
+	// The term is in a separate node and is incremented unconditionally, so that a busy writer can't block its successor's election.
 	var stat *zk.Stat
 	if err := l.zk.repeat(ctx, func() (err error) {
 		stat, err = l.zk.conn.Set(l.zk.path(writerNode), []byte{}, -1)
@@ -55,7 +55,7 @@ func (l *Log) create(ctx context.Context) error {
 		} else if r != nil {
 			return l.replica.setMark(l.zk.Node)
 		}
-		// The bounds come last, because they say that the log exists.
+		// Create the bounds node last, because its presence means that the log exists.
 		if err = l.zk.swap(ctx, writerNode, nil, []byte{}); err == nil || errors.Is(err, errConflict) {
 			_, err = l.zk.conn.Multi(&zk.CheckVersionRequest{Path: l.zk.path(writerNode), Version: -1}, l.newNode(boundsNode, encodeNode(0, 0, nil)))
 		}
@@ -69,7 +69,7 @@ func (l *Log) newNode(name string, data []byte) *zk.CreateRequest {
 	return &zk.CreateRequest{Path: l.zk.path(name), Data: data, Acl: l.zk.acl}
 }
 
-// Append returns the entry's position once a majority of ZooKeeper's servers has all of it on disk.
+// Append adds an entry. It returns the entry's position once a majority of ZooKeeper's servers have written the whole entry to disk.
 func (w *Writer) Append(ctx context.Context, data []byte) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

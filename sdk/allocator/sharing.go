@@ -7,9 +7,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Waiting says what a framework is waiting for. It comes from the framework's latest REQUEST call, and replaces the one before.
-// Without Requests, the framework waits for nothing. The host withdraws the requests when the framework's stream ends, and those in
-// roles that it gives up. A snapshot has a Waiting for each framework that has ever sent a REQUEST to this master.
+// Waiting lists the resources that a framework asked for in its latest REQUEST call. It replaces the framework's previous Waiting, and
+// empty Requests mean that the framework isn't waiting. The host withdraws all requests when the framework's stream ends, and a role's
+// request when the framework leaves that role. A snapshot has a Waiting for each framework that has ever sent this master a REQUEST.
 type Waiting struct {
 	Framework string
 	// Requests has at most one entry for each role.
@@ -28,18 +28,18 @@ type Request struct {
 type Piece struct {
 	// Agent is empty if any agent will do.
 	Agent string
-	// Amounts count ranges and sets, such as ports, by their members. The framework chooses the names, so no agent may have them.
+	// Amounts counts ranges and sets, such as ports, by their size. The framework chooses the resource names, which may exist on no agent.
 	Amounts resource.Quantities
 	// Count is how many such pieces the request has. It's at least 1.
 	Count int
 }
 
-// InUse has all that a framework's tasks and executors occupy on an agent, without offers. It replaces the one before, and is empty when
-// the last of them has ended. It changes nothing about what is allocated: Answer, Allocated and Recovered still say that.
+// InUse lists everything that a framework's tasks and executors occupy on an agent, excluding offers. It replaces the previous
+// InUse, and is empty once they have all ended. It doesn't change what is allocated: only Answer, Allocated and Recovered do that.
 //
-// It follows the AgentAdded, Allocated or Recovered that it belongs to, so it can exceed the framework's Use for a moment. A removed
-// framework is in use until its tasks have ended. A removed agent gets no InUse. If the resources take more than 16 KiB, the host sends
-// only the amounts of scalars, without reservations and volumes.
+// InUse arrives after the AgentAdded, Allocated or Recovered that caused it, so it can briefly exceed the framework's
+// Use. A removed framework keeps getting InUse updates until its tasks have ended, but a removed agent gets none. If
+// the encoded resources exceed 16 KiB, the host sends only scalar amounts, without reservations and volumes.
 type InUse struct {
 	Framework string
 	Agent     string
@@ -65,17 +65,17 @@ type Returned struct {
 	Task      string
 }
 
-// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It appears in snapshots, and after the
-// Allocated for a borrowed proposal from before a Reset. It adds to that amount, as Answer does, and OfferSettled takes from it.
+// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It's sent in snapshots, and after the Allocated for
+// a borrowed proposal that predates a Reset. BorrowedOffer and Answer increase the amount in borrowed offers; OfferSettled reduces it.
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
 	Resources resource.Resources // with the role they're allocated to
 }
 
-// OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. It has all of the offer's resources. Before
-// it come a Borrowed for each task that was launched on them, and a Recovered for the rest. One ACCEPT of several
-// borrowed offers has one OfferSettled for their sum.
+// OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. It lists all of the offer's
+// resources. The host first sends a Borrowed for each task that was launched on the offer, and a Recovered for the
+// unused resources. If one ACCEPT call uses several borrowed offers, the host sends a single OfferSettled for their sum.
 type OfferSettled struct {
 	Framework string
 	Agent     string
@@ -93,10 +93,10 @@ func (Noticed) update()       {}
 func (BorrowedOffer) update() {}
 func (OfferSettled) update()  {}
 
-// A Lender is an Allocator that proposes Borrowed allocations, and takes them back. TakeBack is called after Allocate has proposed
-// everything, and again at once if it returned r.Max notices.
+// A Lender is an Allocator that proposes Borrowed allocations, and takes them back. TakeBack is called after Allocate
+// has proposed everything, and is called again right away if it returned r.Max notices.
 //
-// There is no answer. Around a Reset, the host may drop notices; the snapshot has those that it has kept.
+// The host doesn't acknowledge notices, and may drop some during a Reset. The next snapshot lists the notices that it kept.
 type Lender interface {
 	TakeBack(ctx context.Context, r TakeBackRequest) ([]Notice, error)
 }
@@ -107,24 +107,24 @@ type TakeBackRequest struct {
 	Max int
 }
 
-// Notice asks a framework to give back resources on an agent. The host sends the framework an inverse offer, and at the deadline it
-// ends those of the Tasks that still run. It never ends a task that isn't borrowing.
+// Notice asks a framework to give back resources on an agent. The host sends the framework an inverse offer. At the
+// deadline, the host kills any of the Tasks that are still running. It never kills a task that isn't borrowing.
 //
-// A notice replaces the earlier one for the same framework and agent, and a notice without Tasks withdraws it. If the framework ends
-// other tasks instead of the named ones, the allocator must withdraw or replace its notice.
+// A notice replaces the previous notice for the same framework and agent, and a notice without Tasks withdraws it. If
+// the framework ends other tasks instead of the named tasks, the allocator must withdraw or replace its notice.
 type Notice struct {
 	Framework string
 	Agent     string
 	// Resources is how much the framework is asked to give back, with the role that it's allocated to.
 	Resources resource.Resources
 	Deadline  time.Time
-	// Tasks are from Borrowed updates.
+	// Tasks holds task names from Borrowed updates.
 	Tasks []string
 	// Owner is the role that needs the resources, for messages to operators.
 	Owner string
 }
 
-// A ShareReporter is an Allocator that tells people who waits, who lends and who borrows.
+// A ShareReporter is an Allocator that reports which roles are waiting, lending and borrowing.
 type ShareReporter interface {
 	Shares(r SharesRequest) ([]Share, error)
 }
@@ -137,18 +137,18 @@ type Share struct {
 	Role string `json:"role"`
 	// Fair is what the role is entitled to, given the other roles that use or want resources.
 	Fair map[string]float64 `json:"fair,omitempty"`
-	// Lendable is how much of its guarantee the role lends at most, and Lent is how much others use of it now.
+	// Lendable is the most that the role will lend from its guarantee. Lent is how much of the guarantee other roles are using now.
 	Lendable map[string]float64 `json:"lendable,omitempty"`
 	Lent     map[string]float64 `json:"lent,omitempty"`
 	// Borrowed is what the role's borrowing tasks use.
 	Borrowed map[string]float64 `json:"borrowed,omitempty"`
-	// Borrow means that the operator has marked the role, so its frameworks borrow even if they know nothing of lending.
+	// Borrow means that the operator lets the role's frameworks borrow, even if they don't support lending.
 	Borrow bool `json:"borrow,omitempty"`
-	// HeldBack is how much has to stay free for the guarantees of other roles. It can be more than is free. Borrowable is how much
-	// more of these guarantees the role can get only by borrowing.
+	// HeldBack is how much must stay free for other roles' guarantees, and can exceed what is actually free. Borrowable
+	// is how much more the role could get by borrowing from those guarantees.
 	HeldBack   map[string]float64 `json:"held_back,omitempty"`
 	Borrowable map[string]float64 `json:"borrowable,omitempty"`
-	// Waiters are sorted, the oldest first.
+	// Waiters is sorted oldest first.
 	Waiters []Waiter `json:"waiters,omitempty"`
 }
 
@@ -159,9 +159,9 @@ type Waiter struct {
 	// Wants is the sum of the pieces, and Kept is how much the allocator keeps free for them.
 	Wants map[string]float64 `json:"wants"`
 	Kept  map[string]float64 `json:"kept,omitempty"`
-	// Code and Text say why the request waits. Text must not name other roles or their frameworks.
+	// Code and Text say why the request is waiting. Text must not name other roles or their frameworks.
 	Code ReasonCode `json:"code"`
 	Text string     `json:"text"`
-	// Until is the last deadline, if resources are being taken back for the request.
+	// Until is the latest notice deadline, if borrowed resources are being taken back for the request.
 	Until time.Time `json:"until,omitzero"`
 }

@@ -17,13 +17,13 @@ var ErrNoUsage = errors.New("the allocator doesn't record usage")
 type UsageRequest struct {
 	Now          time.Time
 	Since, Until time.Time
-	// Step joins records, so that each covers at least this long. With 0, a record covers the whole time.
+	// Step is the minimum period that each record covers. If it's 0, each record covers the whole time range.
 	Step time.Duration
 }
 
-// Usage is what frameworks have used in some time.
+// Usage is what frameworks have used during a time range.
 type Usage struct {
-	// Since and Until are the time that the records cover. It can be longer than what was asked for, because old records are coarse.
+	// Since and Until are the time range that the records cover. It can be wider than the requested range, because old records are coarse.
 	Since   time.Time     `json:"since"`
 	Until   time.Time     `json:"until"`
 	Records []UsageRecord `json:"records"`

@@ -2,14 +2,14 @@ package authorizer
 
 import "context"
 
-// Replayer compares logged decisions with those of other policies, for `mezzo policy diff`. An Authorizer that has PolicyTools can
-// implement it. Paths and errors are as for those.
+// Replayer replays logged decisions against other policies, for `mezzo policy diff`. An Authorizer that implements
+// PolicyTools can also implement Replayer. Paths and errors work as they do in PolicyTools.
 type Replayer interface {
-	// Replay decides the entries again. An entry that can't be read is a Difference, not an error.
+	// Replay evaluates the log entries again. An unreadable entry is reported as a Difference, not as an error.
 	Replay(ctx context.Context, r ReplayRequest) (ReplayReport, error)
 }
 
-// Shadower runs shadow policies beside those in force. An Authorizer can implement it. The web UI shows its report.
+// Shadower evaluates shadow policies alongside the active policies. An Authorizer can implement it. The web UI shows its report.
 type Shadower interface {
 	// Shadow returns the differences so far.
 	Shadow(ctx context.Context, r ShadowRequest) (ShadowReport, error)

@@ -1,7 +1,7 @@
 package authorizer
 
-// JobRules says how far a policy decides about the job scheduler's actions. A policy that was written before these actions existed
-// allows none of them, so a policy has to opt in.
+// JobRules says how much control a policy has over the job scheduler's actions. A policy that predates these actions
+// would deny all of them, so policies have to opt in.
 type JobRules string
 
 // The values of Revision.Jobs.
@@ -10,7 +10,7 @@ const (
 	JobsUnknown JobRules = ""
 	// JobsDenyOnly means that the plugin only applies the rules that forbid something. The caller must also belong to the team.
 	JobsDenyOnly JobRules = "deny"
-	// JobsGoverned means that the plugin's decision is all that counts.
+	// JobsGoverned means that the plugin alone decides.
 	JobsGoverned JobRules = "govern"
 )
 
@@ -22,5 +22,5 @@ const (
 	MembershipMonitor  = "monitor"
 )
 
-// OfScheduler reports whether the job scheduler has the objects of this kind.
+// OfScheduler reports whether objects of this kind belong to the job scheduler.
 func (k Kind) OfScheduler() bool { return k == JobKind || k == SecretKind || k == SchedulerKind }

@@ -1,5 +1,5 @@
-// Package document describes shared documents: small, versioned values that the masters keep in their registry, so that all machines
-// have the same. Writers compare and swap. Readers watch, and get only what has changed.
+// Package document describes shared documents: small, versioned values that the masters store in their registry and distribute
+// to the cluster's machines. Writers use compare-and-swap. Readers watch for updates, and get only what has changed.
 //
 // It imports only the standard library.
 package document
@@ -63,7 +63,7 @@ func (k Key) Validate() error {
 	return nil
 }
 
-// Document is one version of a shared document. Nobody may modify its Data, which its readers share.
+// Document is one version of a shared document. Its Data is shared between readers and must not be modified.
 type Document struct {
 	Key
 
@@ -94,7 +94,7 @@ type Change struct {
 	Delete   bool     `json:"delete,omitempty"`
 }
 
-// Validate returns an error if the change is invalid whatever the document's version is.
+// Validate returns an error if the change is invalid. It doesn't check the document's version.
 func (c Change) Validate() error {
 	switch err := c.Key.Validate(); {
 	case err != nil || c.Delete:
@@ -109,14 +109,14 @@ func (c Change) Validate() error {
 
 // Writer changes documents.
 type Writer interface {
-	// Write makes all of the changes or none, and returns the version that the documents now have. The error is ErrConflict if a
-	// document doesn't have the version that its change replaces.
+	// Write applies all of the changes or none, and returns the documents' new version. It returns ErrConflict if a
+	// document's current version differs from its change's Replaces field.
 	Write(ctx context.Context, changes ...Change) (version uint64, err error)
 }
 
 // Update tells a reader what has changed since the previous update.
 type Update struct {
-	// Complete is set if Put has all of the reader's documents, as in the first update. The reader then forgets all others.
+	// Complete is set if Put lists all of the reader's documents, as in the first update. The reader must then drop any other documents.
 	Complete bool
 	Put      []Document
 	Removed  []Key

@@ -6,11 +6,11 @@ import (
 	"fmt"
 )
 
-// Reader is an optional interface for plugins of every kind. A Reader gets the documents whose owner is the plugin's name in the
-// configuration, sdk.Host.Instance. An authorizer also gets Teams, and on a master MonthlyUsage.
+// Reader is an optional interface for plugins of every kind. A Reader gets the documents whose owner is the plugin's configured
+// name, sdk.Host.Instance. An authorizer also gets the Teams document and, if it runs on a master, the MonthlyUsage document.
 //
-// A host that has no documents, such as Mezzo 0.1, never calls a Reader. The plugin's constructor can tell, because sdk.Host.Documents
-// is then nil.
+// A host that doesn't support documents, such as Mezzo 0.1, never calls a Reader. On such a host, the plugin's
+// constructor finds that sdk.Host.Documents is nil.
 type Reader interface {
 	// UpdateDocuments is called with all documents after the constructor and before any other method, even if there are none. After
 	// that, it's called with the changes, one call at a time, while the plugin's other methods may be running. A slow plugin skips
@@ -21,7 +21,7 @@ type Reader interface {
 	UpdateDocuments(ctx context.Context, u Update) error
 }
 
-// Author is a Reader that changes documents, too. It does so with sdk.Host.Documents.
+// Author is a Reader that also writes documents, through sdk.Host.Documents.
 type Author interface {
 	Reader
 
@@ -33,8 +33,8 @@ type Author interface {
 // Teams returns the key of the cluster's administrators and teams, which authorizers can read.
 func Teams() Key { return Key{Owner: Host, Name: "teams"} }
 
-// MonthlyUsage is the name of the one document of an allocator that authorizers can read. It has the resource-hours of each role in the
-// current month, including the roles below it: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.
+// MonthlyUsage is the name of the only allocator document that authorizers can read. It holds each role's
+// resource-hours for the current month, including its subroles: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.
 const MonthlyUsage = "usage/month"
 
 // AgentEntry returns the name of the one document that a plugin on an agent may write.
@@ -47,8 +47,8 @@ var ErrNotAllowed = errors.New("the plugin isn't allowed to write the document")
 type Rights struct {
 	// Leading is set while the plugin's master is the leader. The plugin may then write all its documents.
 	Leading bool
-	// Entry is set on an agent that has an ID. It's the name of the document that the plugin may write there, agents/AGENT-ID, for the
-	// audience Cluster.
+	// Entry is the name of the only document that a plugin on an agent may write, agents/AGENT-ID. It's set once the
+	// agent has an ID. The document's audience must be Cluster.
 	Entry string
 }
 
@@ -88,7 +88,7 @@ func (r Rights) objection(owner string, c Change) string {
 // Set holds a reader's documents. The zero Set is empty. It isn't safe for concurrent use.
 type Set map[Key]Document
 
-// Apply changes the set as an update says.
+// Apply applies an update to the set.
 func (s *Set) Apply(u Update) {
 	if u.Complete || *s == nil {
 		*s = Set{}

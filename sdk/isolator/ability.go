@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Ability is something that not every [Launcher] can do. A plugin declares its abilities with serve.Abilities. The agent uses calls and
-// fields that name an ability only if the launcher has it, and refuses the tasks that would need it otherwise.
+// Ability is an optional feature of a [Launcher]. A plugin declares its abilities with serve.Abilities. The agent uses an
+// ability's calls and fields only if the launcher has declared that ability. Otherwise, it refuses tasks that need the ability.
 type Ability string
 
-// Abilities that come with an interface.
+// Abilities that require the launcher to implement an interface.
 const (
 	// CanInput is for `mezzo attach`, input and terminals. It needs [Attacher].
 	CanInput Ability = "input"
@@ -17,43 +17,43 @@ const (
 	CanEnter Ability = "enter"
 	// CanCheckCommands is for checks that run a command. It needs [Checker].
 	CanCheckCommands Ability = "command-checks"
-	// CanCheckNetworks is for TCP and HTTP checks. It needs [Checker]. Without it, the agent's built-in runtime connects
-	// from the network of the first process.
+	// CanCheckNetworks is for TCP and HTTP checks. It needs [Checker]. Without it, the agent's built-in runtime
+	// connects from the network namespace of the container's first process.
 	CanCheckNetworks Ability = "network-checks"
-	// CanTellState is for telling, after a restart, how far each container has come. It needs [Stater].
+	// CanTellState is for reporting each container's state after a restart. It needs [Stater].
 	CanTellState Ability = "state"
 	// CanMount is for changing the mounts of a running container. It needs [Mounter].
 	CanMount Ability = "mounting"
 	// CanOpenNetworks is for letting all users in a container's network ping and use low ports. It needs [NetworkOpener].
-	// Without it, the built-in runtime does that for the first process.
+	// Without it, the built-in runtime changes these settings in the network namespace of the container's first process.
 	CanOpenNetworks Ability = "networks"
 	// CanMapUsers is for user namespaces. It needs [IDMapper]. See Confinement.Users.
 	CanMapUsers Ability = "user-namespaces"
 	// CanLimit needs [Updater] and [UsageReader]. The launcher limits and measures its containers without another isolator.
 	CanLimit Ability = "limits"
-	// CanStoreImages is for pulling and keeping images. It needs [ImageStore]. The agent uses that of its built-in runtime for all
-	// containers, and other launchers get Spec.RootFS and Spec.Image.
+	// CanStoreImages is for pulling and storing images. It needs [ImageStore]. The agent uses its built-in runtime's
+	// store for all containers, and passes Spec.RootFS and Spec.Image to other launchers.
 	CanStoreImages Ability = "images"
 	// CanDiscover is for service discovery: the names of jobs, and templates that change while a task runs. It needs [FileReplacer], and
 	// is only used together with CanEnter. See LaunchRequest.Resolver. Without it, the agent starts the task with its usual DNS servers.
 	CanDiscover Ability = "discovery"
 )
 
-// Abilities that are about fields of requests.
+// Abilities that cover request fields.
 const (
 	// CanNest is for task groups and nested containers. See Container.Parent, Spec.Idle and Confinement.PIDNamespace. A nested container
 	// always has the launcher of its parent, and ends with it.
 	CanNest Ability = "nesting"
 	// CanGiveGrace is for a grace period for all of a task's processes. See SignalRequest.Grace.
 	CanGiveGrace Ability = "grace"
-	// CanKeepSecrets is for secrets: LaunchRequest.Command, kept off the disk, and with CanMountVolumes, volumes of the type [SecretMount].
+	// CanKeepSecrets is for secrets. It keeps LaunchRequest.Command off the disk, and with CanMountVolumes, allows [SecretMount] volumes.
 	CanKeepSecrets Ability = "secrets"
 	// CanMountVolumes is for mounting a task's volumes. See LaunchRequest.Volumes and Confinement.HiddenInVolumes.
 	CanMountVolumes Ability = "volumes"
 	// CanRotate is for rotating the files with a task's output. See LaunchRequest.Rotation.
 	CanRotate Ability = "rotation"
-	// CanHold is for holding the agent's port while the agent is down. See LaunchRequest.Hold.
-	// Without it, the agent starts a process for that beside each container.
+	// CanHold is for holding the agent's port while the agent is down. See LaunchRequest.Hold. Without it, the agent
+	// starts an extra process next to each container to hold the port.
 	CanHold Ability = "hold"
 	// CanDenyRoot is for root without capabilities. See Confinement.NoRoot. Without it, the agent reduces the bounding set instead.
 	CanDenyRoot Ability = "no-root"
@@ -69,9 +69,9 @@ const (
 
 // Abilities that need no [Launcher].
 const (
-	// CanConnectEarly is for downloads in a task's own network. Before a task with networks downloads anything, an agent with
-	// fetcher_isolation makes an additional call of Prepare, whose Spec has no image and no volumes yet. If the plan has the path of a
-	// network namespace, the downloads use that. The usual call follows.
+	// CanConnectEarly is for downloading in a task's own network. If fetcher_isolation is set and the task has networks, the agent
+	// calls Prepare an extra time before it downloads anything, with a Spec that has no image or volumes yet. If the returned plan
+	// has the path of a network namespace, the downloads run in that namespace. The usual Prepare call follows later.
 	CanConnectEarly Ability = "early-network"
 )
 
@@ -86,25 +86,25 @@ const (
 // SecretMount is the type of a [TaskMount] that is a file in memory.
 const SecretMount = "secret"
 
-// Enterer is a Launcher that can run further commands in its containers, for clients that are attached to them.
+// Enterer is a Launcher that can run additional commands in its containers for attached clients.
 type Enterer interface {
-	// Enter runs a command, and returns when it has ended and its output has been written. It calls started once the command runs, with
-	// the ID of a process that ends with it, or 0. An error before that means that nothing was run. If ctx ends, Enter kills the command.
+	// Enter runs a command until it exits and its output is written. Once the command runs, Enter calls started with a PID that
+	// lives as long as the command, or 0. An error before that call means that nothing ran. If ctx ends, Enter kills the command.
 	Enter(ctx context.Context, r EnterRequest, started func(pid int)) (ExitStatus, error)
 	// Inspect returns what the agent needs to choose another user for a command.
 	Inspect(ctx context.Context, r InspectRequest) (Inspection, error)
 }
 
-// Checker is a Launcher that makes the attempts of checks.
+// Checker is a Launcher that runs checks.
 type Checker interface {
-	// Check makes one attempt. If that times out or ctx ends, it kills the command; see [CheckRequest.Within]. An error says nothing
-	// about the container's health.
+	// Check runs a check once. If the check times out or ctx ends, Check kills the command; see [CheckRequest.Within].
+	// An error says nothing about the container's health.
 	Check(ctx context.Context, r CheckRequest) (CheckResult, error)
 }
 
-// Within calls attempt with a context that ends after the check's timeout. It returns the result of attempt, or that it has timed out.
+// Within calls attempt with a context that ends after the check's timeout. It returns attempt's result, or a result with TimedOut set.
 func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) (CheckResult, error)) (CheckResult, error) {
-	limited, stop := context.WithCancel(ctx) // a connection could reach a deadline before the context says so
+	limited, stop := context.WithCancel(ctx) // with a deadline, a connection could time out before limited.Err is set
 	defer stop()
 	if r.Timeout > 0 {
 		defer time.AfterFunc(r.Timeout, stop).Stop()
@@ -116,31 +116,31 @@ func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) 
 	return result, err
 }
 
-// Stater is a Launcher that has the agent store what it needs to find its containers again, and that knows how far they have come.
-// It may lose a container that hasn't started when the plugin ends. Start fails then.
+// Stater is a Launcher that reports its containers' states. The agent stores a handle for each container, which lets the launcher
+// find the container again. If the plugin exits before a container has started, the container may be lost, and Start then fails.
 type Stater interface {
-	// HandleOf returns the handle of a container that Launch has just created. It replaces that from Prepare.
+	// HandleOf returns the handle of a container that Launch has just created. It replaces the handle from Prepare.
 	HandleOf(id string) Handle
-	// State returns the containers' states, in the same order. One whose command hasn't started by then must never start it.
+	// State returns the containers' states, in request order. A container that hasn't started its command by then must never start it.
 	State(ctx context.Context, r StateRequest) ([]State, error)
 }
 
 // Mounter is a Launcher that can change the mounts of a running container.
 type Mounter interface {
-	// ChangeMount mounts or unmounts a folder. It succeeds if that is done already.
+	// ChangeMount mounts or unmounts a folder. It is idempotent.
 	ChangeMount(ctx context.Context, r ChangeMountRequest) error
 }
 
 // FileReplacer is a Launcher that can change the secret volumes of a running container.
 type FileReplacer interface {
-	// ReplaceFiles replaces each file in one step, and then sends the signals. It stops at the first signal that no process handles, and
-	// returns its name. If a file can't be replaced, it sends no signal, and returns sdk.FailedPrecondition.
+	// ReplaceFiles replaces each file atomically, and then sends the signals. It stops at the first signal that no process handles,
+	// and returns that signal's name. If a file can't be replaced, it sends no signals and returns sdk.FailedPrecondition.
 	ReplaceFiles(ctx context.Context, r ReplaceFilesRequest) (unhandled string, err error)
 }
 
 // NetworkOpener is a Launcher that changes the settings of network namespaces.
 type NetworkOpener interface {
-	// OpenNetwork lets all users in the network ping, and perhaps use low ports.
+	// OpenNetwork lets all users in the network ping and, if requested, use low ports.
 	OpenNetwork(ctx context.Context, r OpenNetworkRequest) error
 }
 
@@ -155,19 +155,19 @@ type ImageStore interface {
 	// OpenImages opens the store, calls opened, and keeps the store open until ctx ends. It calls pulled after each pull that succeeds, one call
 	// at a time. Before and after OpenImages, the other methods return sdk.Unavailable.
 	OpenImages(ctx context.Context, r OpenImagesRequest, opened func(), pulled func(took time.Duration)) error
-	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. If the call is
-	// repeated, the new view replaces the old one. progress gets lines for the task's user, one at a time.
+	// PrepareImage creates a container's own view of an image. The store keeps the image and the view until ReleaseImages, even
+	// across restarts. A repeated call replaces the view. progress is called with messages for the task's user, one line at a time.
 	PrepareImage(ctx context.Context, r PrepareImageRequest, progress func(line string)) (PreparedImage, error)
-	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	// ReleaseImages removes a container's views, including everything that the container wrote to them. It succeeds if there are none.
 	ReleaseImages(ctx context.Context, r ReleaseImagesRequest) error
 	// PruneImages removes the images that no container uses.
 	PruneImages(ctx context.Context, r PruneImagesRequest) error
 }
 
-// coreDumped is the bit of a wait status that says so.
+// coreDumped is the bit in a wait status that indicates a core dump.
 const coreDumped = 0x80
 
-// ExitOf returns the exit status for a raw wait status of Unix.
+// ExitOf converts a raw Unix wait status to an ExitStatus.
 func ExitOf(waitStatus int) ExitStatus {
 	return ExitStatus{Code: uint32(waitStatus >> 8), Signal: waitStatus & 0x7f, CoreDumped: waitStatus&coreDumped != 0, Known: true} //nolint:gosec // 32 bits at most
 }

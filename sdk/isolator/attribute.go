@@ -8,10 +8,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// MaxAttribute is the most bytes in the name of a contributed attribute, and in its value.
+// MaxAttribute is the maximum length in bytes of a contributed attribute's name, and of its value.
 const MaxAttribute = 1024
 
-// ParseAttributes returns the attributes in the order of their names, or an error if an agent wouldn't use them.
+// ParseAttributes returns the attributes sorted by name, or an error if an agent would reject them.
 func (c Contribution) ParseAttributes() ([]resource.Attribute, error) {
 	var all []resource.Attribute
 	for _, name := range slices.Sorted(maps.Keys(c.Attributes)) {

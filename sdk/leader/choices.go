@@ -15,9 +15,9 @@ import (
 
 // Intent is what a client is about to run.
 type Intent struct {
-	// Framework has one role and a user: those that the client would like.
+	// Framework holds the one role and the user that the client would like to use.
 	Framework *mesos.FrameworkInfo
-	// Task is the task, or nil for any plain one. Its command isn't sent, so it runs as the framework's user.
+	// Task is the task to run, or nil for a generic task. Its command isn't sent, so the master assumes the framework's user.
 	Task *mesos.TaskInfo
 	// OS is the operating system of the task's agent. Empty means linux.
 	OS string
@@ -25,16 +25,16 @@ type Intent struct {
 	Reserve bool
 }
 
-// Choices are the roles and users that policies allow for an Intent. If the intent's own role is allowed, it's the only one, and so is
-// its user. There are users only if there is exactly one role. A list is empty if the master can't tell.
+// Choices are the roles and users that policies allow for an Intent. If the intent's own role is allowed, Roles lists only that
+// role; the same goes for Users. Users is filled only if there is exactly one role. A list is empty if the master can't tell.
 type Choices struct {
 	Roles []string `json:"roles"`
 	Users []string `json:"users"`
-	// CannotReserve says why policies deny the reservation, if the Intent has one and they do.
+	// CannotReserve is the reason that policies deny the reservation. It's empty if they allow it, or if Intent.Reserve is false.
 	CannotReserve string `json:"cannot_reserve,omitempty"`
 }
 
-// Choices asks which roles and users the client may use. If the master doesn't know the question, as with Mesos, the answer is empty.
+// Choices asks which roles and users the client may use. The result is empty if the master lacks this endpoint, as Mesos does.
 func (c *Client) Choices(ctx context.Context, in Intent) (Choices, error) {
 	call := &scheduler.Call{Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: in.Framework}}
 	if in.Task != nil {

@@ -1,5 +1,5 @@
-// Package lending has what frameworks, masters and allocators tell each other when one role borrows the unused guarantee of another.
-// All of it travels in Mesos's own messages, so frameworks in other languages can do the same. It imports only the SDK's types.
+// Package lending defines what frameworks, masters and allocators tell each other when one role borrows another's unused guarantee.
+// It uses only standard Mesos messages, so frameworks in other languages can take part too. It imports only the SDK's types.
 package lending
 
 import (
@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// FrameworkLabel marks a framework that tells interruptible work from other work. Its value is "true" while the framework wants
-	// borrowed offers, and "false" otherwise. Such a framework may launch only tasks with PreemptibleLabel on borrowed resources.
+	// FrameworkLabel marks a framework that distinguishes preemptible tasks from other tasks. Its value is "true" while the framework
+	// wants borrowed offers, and "false" otherwise. Such a framework may use borrowed resources only for tasks that have PreemptibleLabel.
 	FrameworkLabel = "mezzo.borrow"
 	// PreemptibleLabel, with the value "true", marks a task that may borrow.
 	PreemptibleLabel = "mezzo.preemptible"
 	// BorrowedLabel marks a task that borrows. The master adds it at the launch. It's also the name of an attribute of borrowed offers.
 	BorrowedLabel = "mezzo.borrowed"
-	// CauseParameter is the parameter of an inverse offer's URL that has its Cause.
+	// CauseParameter is the query parameter in an inverse offer's URL that holds the Cause.
 	CauseParameter = "mezzo.cause"
 )
 
@@ -49,8 +49,8 @@ func CauseOf(o *mesos.InverseOffer) Cause {
 	return Maintenance
 }
 
-// Deadline returns when the time to answer an inverse offer is over, by the master's clock. Unless the cause is Maintenance, the
-// duration of its unavailability is the time that was left when the master sent it, so clocks needn't agree.
+// Deadline returns an inverse offer's deadline, by the master's clock. If clocks may differ, use the duration of the offer's
+// unavailability instead: for every cause except Maintenance, it's the time that remained when the master sent the offer.
 func Deadline(o *mesos.InverseOffer) time.Time {
 	return time.Unix(0, o.GetUnavailability().GetStart().GetNanoseconds())
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// TermsDocument is the name of the allocator's shared document that has the Terms, in JSON. `mezzo quota set` writes it.
+// TermsDocument is the name of the allocator's shared document that stores the Terms as JSON. `mezzo quota set` writes it.
 const TermsDocument = "lending"
 
 // DefaultNotice is how long borrowers have to give resources back, unless the owner's terms say otherwise.
@@ -25,11 +25,11 @@ type Terms struct {
 
 // RoleTerms are the terms of one role.
 type RoleTerms struct {
-	// Lend is the most that the role lends of its unused guarantee, by resource name. It lends nothing of other resources.
+	// Lend is the most that the role lends from its unused guarantee, by resource name. Resources that aren't listed aren't lent.
 	Lend map[string]float64 `json:"lend,omitempty"`
 	// NoticeSeconds is how long borrowers have to give back what the role has lent. If it's nil, DefaultNotice applies.
 	NoticeSeconds *float64 `json:"notice_seconds,omitempty"`
-	// Borrow lets the frameworks in the role and below it borrow, even if they know nothing of lending.
+	// Borrow lets frameworks in the role and its subroles borrow, even if they don't support lending.
 	Borrow bool `json:"borrow,omitempty"`
 }
 

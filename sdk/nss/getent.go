@@ -52,7 +52,7 @@ func (e *entry) group() *user.Group {
 	return &user.Group{Name: e.name, Gid: e.id}
 }
 
-// find returns the entry for a name or an ID, or the error unknown.
+// find returns the entry for a name or an ID. If there is none, it returns the error passed as unknown.
 func find(ctx context.Context, in Database, key string, unknown error) (*entry, error) {
 	all, err := query(ctx, in, key)
 	if err != nil {
@@ -64,7 +64,7 @@ func find(ctx context.Context, in Database, key string, unknown error) (*entry, 
 	return &all[0], nil
 }
 
-// query returns the entries of those keys that have one.
+// query returns the entries for keys, and skips keys that have no entry.
 func query(ctx context.Context, in Database, keys ...string) ([]entry, error) {
 	if !hasOtherSources(in) {
 		return nil, nil
@@ -88,8 +88,8 @@ func query(ctx context.Context, in Database, keys ...string) ([]entry, error) {
 	return all, nil
 }
 
-// hasOtherSources reports whether the machine has accounts outside of its files. If not, it needs no getent. On macOS and Windows,
-// os/user asks the system.
+// hasOtherSources reports whether the machine gets accounts from anywhere besides local files, in which case getent is
+// needed. It returns false on macOS and Windows, where os/user already asks the system.
 func hasOtherSources(in Database) bool {
 	if runtime.GOOS != "linux" {
 		return false
@@ -104,7 +104,7 @@ func hasOtherSources(in Database) bool {
 	return false
 }
 
-// getent runs that program, and returns what it prints. A key without an entry is no error.
+// getent runs the getent program and returns its output. A key without an entry isn't an error.
 func getent(ctx context.Context, database string, keys ...string) (string, error) {
 	ctx, stop := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v; is the directory server reachable?", timeout))
 	defer stop()

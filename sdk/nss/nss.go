@@ -1,6 +1,6 @@
-// Package nss looks up the machine's users and groups, including those of LDAP, SSSD and other sources of the Name Service Switch.
-// Without cgo, os/user only reads /etc/passwd and /etc/group. This package runs getent for what isn't there, so local accounts never
-// wait for a directory server. Its results, and its errors for unknown accounts, are those of os/user.
+// Package nss looks up the machine's users and groups, including accounts from LDAP, SSSD and other Name Service Switch sources.
+// Without cgo, os/user only reads /etc/passwd and /etc/group. This package runs getent only for accounts that aren't in those files,
+// so local accounts never wait for a directory server. It returns the same types as os/user, and the same errors for unknown accounts.
 //
 // It imports only the standard library.
 package nss
@@ -17,8 +17,8 @@ import (
 	"unicode"
 )
 
-// Lookup finds a user by name. It refuses a name that a directory only accepts for another one, such as ALICE for alice, because
-// policies compare names.
+// Lookup finds a user by name. Policies compare names exactly, so Lookup rejects alternate spellings that a directory
+// accepts, such as ALICE for alice.
 func Lookup(ctx context.Context, name string) (*user.User, error) {
 	u, err := user.Lookup(name)
 	if !errors.As(err, new(user.UnknownUserError)) || !isName(name) {
@@ -61,7 +61,7 @@ func LookupGroupID(ctx context.Context, gid string) (*user.Group, error) {
 	return e.group(), err
 }
 
-// Current returns the user of this process. If no source knows it, the environment says who it is.
+// Current returns the user of this process. If no account database knows the user, it falls back to environment variables.
 func Current() (*user.User, error) {
 	if u, err := LookupID(context.Background(), strconv.Itoa(os.Getuid())); err == nil {
 		return u, nil
@@ -69,7 +69,7 @@ func Current() (*user.User, error) {
 	return user.Current()
 }
 
-// GroupIDs returns a user's groups, starting with the primary one. A user from /etc/passwd only gets those in /etc/group.
+// GroupIDs returns a user's groups, starting with the primary group. For a user from /etc/passwd, it only looks in /etc/group.
 func GroupIDs(ctx context.Context, u *user.User) ([]string, error) {
 	if _, err := user.Lookup(u.Username); err == nil || !hasOtherSources(Users) {
 		return u.GroupIds()
@@ -102,14 +102,14 @@ func Names(ctx context.Context, in Database, ids ...uint32) (map[uint32]string, 
 	return names, err
 }
 
-// isName reports whether an account could have a name, and getent wouldn't take it for an ID.
+// isName reports whether s is a valid account name that getent wouldn't mistake for an ID.
 func isName(s string) bool {
 	const longest = 256 // LOGIN_NAME_MAX
 	return len(s) <= longest && strings.TrimLeft(s, " +-0123456789") != "" &&
 		!strings.ContainsFunc(s, func(r rune) bool { return r == ':' || unicode.IsControl(r) })
 }
 
-// isID reports whether s is a valid ID. The largest number isn't one: system calls take it for "no change".
+// isID reports whether s is a valid ID. The largest 32-bit value is invalid, because system calls treat it as "no change".
 func isID(s string) bool {
 	n, err := strconv.ParseUint(s, 10, 32)
 	return err == nil && n < 1<<32-1

@@ -11,7 +11,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// abilityChecks test what launchers declare. Each is skipped for plugins without its ability.
+// abilityChecks returns the checks for a launcher's abilities. A check is skipped if the plugin doesn't declare its ability.
 func abilityChecks() []check {
 	var all []check
 	for _, c := range []struct {
@@ -63,7 +63,7 @@ func abilityChecks() []check {
 	return all
 }
 
-// ablePlugin is a launcher with abilities, and the containers that it has to clean up.
+// ablePlugin is a launcher under test for its abilities. It tracks the containers that the check has to clean up.
 type ablePlugin struct {
 	*launcherPlugin
 	dir        string
@@ -81,7 +81,7 @@ func (p *ablePlugin) restart() {
 	next, unknown := p.bench.isolator(p.dir, p.instance, known...)
 	p.launcherPlugin = &launcherPlugin{next, isolatorv1.NewLauncherServiceClient(next.conn), isolatorv1.NewRuntimeServiceClient(next.conn)}
 	for _, c := range unknown {
-		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // something may be left of those
+		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // sessions may leave containers behind
 			p.bench.errorf("Recover returns a container that nobody has asked for: %v", c)
 		}
 	}
@@ -132,7 +132,6 @@ func (p *ablePlugin) must(what string, err error) {
 	}
 }
 
-// send sends a signal.
 func (p *ablePlugin) send(c *launched, r *isolatorv1.SignalRequest) {
 	ctx, cancel := p.bench.call()
 	defer cancel()
@@ -141,7 +140,7 @@ func (p *ablePlugin) send(c *launched, r *isolatorv1.SignalRequest) {
 	p.must("Signal", err)
 }
 
-// prints waits until a container's stdout has a text. It ends the check as soon as there is anything else.
+// prints waits until a container's stdout equals want. It fails the check as soon as the output differs.
 func (p *ablePlugin) prints(c *launched, want string) {
 	p.reads("the container's stdout", func() string { return c.output("stdout") }, want, c)
 }

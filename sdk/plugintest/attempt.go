@@ -12,7 +12,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// attempt makes one attempt of a container's check.
+// attempt runs a container's check once.
 func (p *ablePlugin) attempt(c *launched, r *isolatorv1.CheckRequest) *isolatorv1.CheckResult {
 	ctx, cancel := p.bench.call()
 	defer cancel()
@@ -42,7 +42,7 @@ func checkCommandChecks(p *ablePlugin) {
 		}
 	}
 	p.reads("the container's stderr", func() string { return c.output("stderr") }, "kit more\n", c)
-	// On a busy machine, the time can be up before the command has opened the pipe.
+	// On a busy machine, the timeout can expire before the command has opened the pipe, so retry with longer timeouts.
 	for timeout := 300 * time.Millisecond; c.output("stderr") == "kit more\n" && timeout < p.bench.Timeout; timeout *= 2 {
 		if got := p.attempt(c, &isolatorv1.CheckRequest{Index: 2, Timeout: durationpb.New(timeout)}); !got.GetTimedOut() {
 			p.bench.fatalf("Check returns %v for a command that doesn't end, want timed_out", got)

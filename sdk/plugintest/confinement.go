@@ -13,7 +13,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// folderWith returns a new folder that has a file with a text, and a folder sub with the same.
+// folderWith returns a new folder with two files, "file" and "sub/file", that both contain text.
 func (p *ablePlugin) folderWith(text string) string {
 	dir, err := filepath.EvalSymlinks(p.bench.dataDir())
 	p.must("make a folder", errors.Join(err, os.Mkdir(filepath.Join(dir, "sub"), 0o700),
@@ -59,7 +59,7 @@ func checkTaskVolumes(p *ablePlugin) {
 	checkHiddenInVolumes(p, shared)
 }
 
-// checkHiddenInVolumes launches a container with a volume whose folder sub is hidden. The launcher may refuse that.
+// checkHiddenInVolumes launches a container with a volume whose "sub" folder is hidden. The launcher may refuse the launch.
 func checkHiddenInVolumes(p *ablePlugin, shared string) {
 	c := p.plan("ls data/sub; cat data/file")
 	c.request.Confinement.HiddenInVolumes = []string{filepath.Join(shared, "sub")}

@@ -68,7 +68,7 @@ func (p copyPlugin) export(name string) (archive []byte) {
 	return archive
 }
 
-// importAs returns the hash that the plugin reports.
+// importAs imports an archive as a new volume, and returns the hash that the plugin reports.
 func (p copyPlugin) importAs(name string, archive []byte) (string, error) {
 	ctx, cancel := p.bench.call()
 	defer cancel()

@@ -19,7 +19,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// reloads is a shell command whose child prints the file conf on SIGHUP, and then what it still has open. The signal would end the parent.
+// reloads is a shell command whose child handles SIGHUP by printing the new and the old file conf. SIGHUP would kill the parent.
 const reloads = `sh -c 'exec 3<conf; trap "cat conf; stat -c %a conf; cat <&3; touch conf 2>/dev/null || echo read-only" HUP; ` +
 	`cat conf || { echo missing; exit; }; while :; do sleep 0.02; done'; echo ended`
 
@@ -62,7 +62,7 @@ func checkResolver(p *ablePlugin) {
 	if _, err := exec.LookPath("getent"); err != nil {
 		p.bench.skip("this check needs getent")
 	}
-	// Outside of the image, getent would ask the machine's servers.
+	// Only run getent inside the image. Outside, it would query the machine's DNS servers.
 	const look = `[ -e /sub/file ] && found=$(getent hosts web.team.mezzo.) && echo ${found%% *} || echo none; `
 	c, key := p.inImage(p.plan(look+untilTouched("again")+look+"env")), rand.Text()
 	usual := filepath.Join(p.folderWith(""), "resolv.conf") // so that no query leaves the machine
@@ -80,8 +80,8 @@ func checkResolver(p *ablePlugin) {
 	}
 }
 
-// serveNames starts a DNS server like a job scheduler's, and returns its address. It answers the queries that are signed with one key, and
-// signs its answers with another. All names have the same IPv4 address.
+// serveNames starts a DNS server like a job scheduler's, and returns its address. The server answers queries that are
+// signed with queryKey, and signs its answers with answerKey. Every name resolves to the same IPv4 address.
 func (p *ablePlugin) serveNames(queryKey, answerKey string, address net.IP) string {
 	conn, err := new(net.ListenConfig).ListenPacket(p.bench.ctx, "udp", "127.0.0.1:0")
 	p.must("start a DNS server", err)
@@ -109,7 +109,7 @@ const (
 	tsigNoError   = "\x00\x00\x00\x00"
 )
 
-// signedAnswer returns nil unless a query has the right signature.
+// signedAnswer returns the signed answer to a query, or nil if the query's signature is wrong.
 func signedAnswer(query []byte, queryKey, answerKey string, address net.IP) []byte {
 	const header, typeA = 12, 1
 	const tail = 8 + 2 + sha256.Size + 2 + len(tsigNoError) // the time, the MAC with its size, and the query's ID

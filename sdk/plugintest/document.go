@@ -17,7 +17,7 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// Owner is the name that a plugin has in the checks, and so the owner of its shared documents.
+// Owner is the plugin's name during the checks, which makes it the owner of the plugin's shared documents.
 const Owner = "kit"
 
 // documentChecks test plugins that serve DocumentService. They're skipped for others.
@@ -54,7 +54,7 @@ func (b *bench) reader() *plugin {
 	return p
 }
 
-// update passes an update. If the plugin doesn't accept it, the check ends.
+// update sends the plugin an update, and fails the check if the plugin rejects it.
 func (p *plugin) update(what string, u document.Update, r document.Rights) {
 	ctx, cancel := p.bench.call()
 	defer cancel()
@@ -63,7 +63,7 @@ func (p *plugin) update(what string, u document.Update, r document.Rights) {
 	}
 }
 
-// works ends the check if the plugin doesn't answer a call of its kind's service.
+// works fails the check if the plugin no longer answers calls to its main service.
 func (p *plugin) works(after string) {
 	p.stillAlive(after)
 	ctx, cancel := p.bench.call()
@@ -139,8 +139,8 @@ func (p *plugin) openWrites() writes {
 	return w
 }
 
-// fail checks the writes of some time against the plugin's rights, and answers each with an error. It returns the stream's error if
-// the stream ends before.
+// fail checks each write against rights and rejects it with answer, for the given duration. If the stream ends early,
+// fail returns the stream's error.
 func (w writes) fail(b *bench, rights document.Rights, answer error, within time.Duration) error {
 	for over := time.After(within); ; {
 		select {
@@ -161,7 +161,7 @@ func checkWrites(b *bench) {
 	p := b.reader()
 	p.configure(b.dataDir())
 	w := p.openWrites()
-	// The rights only grow, so a write that is on its way during an update is still allowed.
+	// The rights only grow, so a write that's in flight during an update is still allowed.
 	onAgent := document.Rights{Entry: document.AgentEntry("kit-agent")}
 	all := document.Rights{Leading: true, Entry: onAgent.Entry}
 	for _, rights := range []document.Rights{{}, onAgent, all} {
@@ -177,7 +177,7 @@ func checkWrites(b *bench) {
 	p.works("failed writes")
 	ctx, cancel := b.call()
 	defer cancel()
-	go func() { _, _ = p.Drain(ctx, &pluginv1.DrainRequest{}) }() // another check is about its answer
+	go func() { _, _ = p.Drain(ctx, &pluginv1.DrainRequest{}) }() // a separate check tests Drain's response
 	if err := w.fail(b, all, errors.New("no leader"), b.Timeout); status.Code(err) != codes.Unavailable {
 		b.errorf("after Drain, Writes is still open or has ended with %v, want UNAVAILABLE", err)
 	}

@@ -26,7 +26,7 @@ import (
 // pullMemory is how much memory a pull may use.
 const pullMemory = 256 << 20
 
-// checkImages follows an image through the store. Its registry is a folder, which loses the image after the first pull.
+// checkImages tests an image's lifecycle in the store. The registry is a folder, from which the image is deleted after the first pull.
 func checkImages(p *ablePlugin) {
 	p.needsRoot()
 	b := p.bench
@@ -74,7 +74,7 @@ func checkImages(p *ablePlugin) {
 // fetchPath looks for mezzo-fetch beside the plugin, beside this program, and in PATH.
 func (b *bench) fetchPath() string {
 	const name = "mezzo-fetch"
-	self, _ := os.Executable() // the other places remain
+	self, _ := os.Executable() // on error, the other locations are still searched
 	for _, file := range []string{filepath.Join(filepath.Dir(b.Binary), name), filepath.Join(filepath.Dir(self), name), name} {
 		if path, err := exec.LookPath(file); err == nil {
 			if path, err = filepath.Abs(path); err == nil {
@@ -129,7 +129,7 @@ func (p *ablePlugin) prepareImage(container string, memory int64) (*isolatorv1.P
 	defer cancel()
 	stream, err := p.runtime.PrepareImage(ctx, &isolatorv1.PrepareImageRequest{Container: container, Destination: "/", Name: "kit:1", Memory: memory})
 	var response *isolatorv1.PrepareImageResponse
-	for err == nil && response.GetImage() == nil { // the others are progress
+	for err == nil && response.GetImage() == nil { // skip progress messages
 		response, err = stream.Recv()
 	}
 	if errors.Is(err, io.EOF) {

@@ -84,7 +84,7 @@ func checkSecrets(p *ablePlugin) {
 	p.keeps(c, secret)
 }
 
-// keeps checks that no file of the plugin or in a sandbox has a secret.
+// keeps checks that secret doesn't appear in any file in the plugin's data folder or the container's sandbox.
 func (p *ablePlugin) keeps(c *launched, secret string) {
 	forms := []string{secret}
 	for shift := range 3 { // base64 depends on where a text starts

@@ -18,7 +18,7 @@ type managerPlugin struct {
 	manager volumev1.ManagerServiceClient
 }
 
-// find returns nil if the plugin doesn't list a volume.
+// find returns the volume with the given name, or nil if the plugin doesn't list it.
 func (p managerPlugin) find(name string) *volumev1.Info {
 	ctx, cancel := p.bench.call()
 	defer cancel()
@@ -79,7 +79,7 @@ func checkManager(b *bench) {
 	}
 }
 
-// checkGrowth grows an unmounted volume that has the file kit.
+// checkGrowth grows an unmounted volume, and checks that its file "kit" survives.
 func (p managerPlugin) checkGrowth(name string, size uint64) {
 	larger := size + 16<<20
 	p.grow("to a larger size", name, larger, codes.OK)

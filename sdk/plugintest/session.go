@@ -31,7 +31,7 @@ func (p *ablePlugin) resize(c *launched, exec string) {
 	p.must("Resize", err)
 }
 
-// resized is a shell command that prints its terminal's size, and again after [ablePlugin.resize]. The terminal then echoes nothing.
+// resized is a shell command that turns off echo, prints its terminal's size, and prints "resized" after [ablePlugin.resize].
 const resized = `stty -echo -onlcr; stty size || echo none; until [ "$(stty size)" = "50 132" ]; do sleep 0.02; done; echo resized; `
 
 func checkInput(p *ablePlugin) {
@@ -68,7 +68,7 @@ type session struct {
 	leave     context.CancelFunc
 }
 
-// listen returns the path of a socket, and passes its first connection to use.
+// listen opens a Unix socket and returns its path. It calls use with the first connection.
 func (p *ablePlugin) listen(dir, name string, use func(net.Conn)) string {
 	path := filepath.Join(dir, name)
 	listener, err := new(net.ListenConfig).Listen(p.bench.ctx, "unix", path)
@@ -84,7 +84,7 @@ func (p *ablePlugin) listen(dir, name string, use func(net.Conn)) string {
 	return path
 }
 
-// enter starts a session. The command gets input, unless that's empty; with a terminal, it stays open.
+// enter starts a session, and writes input to the command's stdin unless input is empty. With a terminal, stdin then stays open.
 func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string) *session {
 	ctx, cancel := context.WithCancel(p.bench.ctx)
 	p.bench.onEnd(cancel)
@@ -123,7 +123,7 @@ func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string
 	return s
 }
 
-// says waits until a stream of a session has a text.
+// says waits until the session's named output stream equals want.
 func (p *ablePlugin) says(s *session, name, want string) {
 	p.reads("the session's "+name, func() string {
 		text, _ := os.ReadFile(filepath.Join(s.dir, name+".txt")) // a missing file counts as empty
@@ -190,10 +190,10 @@ func checkSessionUser(p *ablePlugin) {
 	p.leaves(s, 0, 0)
 }
 
-// lingers is a shell command that runs until it's killed. It has a pipe open, which [ablePlugin.outlasts] reads.
+// lingers is a shell command that runs until it's killed. It holds a pipe open, which the [ablePlugin.outlasts] container reads.
 const lingers = `trap "" TERM HUP PIPE; exec 3>pipe; echo open; sleep 1000 & wait`
 
-// outlasts returns a container that prints a line whenever a command with [lingers] has ended.
+// outlasts returns a container that prints a line each time a [lingers] command ends.
 func (p *ablePlugin) outlasts() *launched {
 	return p.plan("mkfifo pipe; echo running; while cat pipe; do echo ended; done")
 }

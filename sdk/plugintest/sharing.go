@@ -11,7 +11,7 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// checkNotices checks a message with notices. No task borrows in these checks, so a notice may only withdraw.
+// checkNotices validates a Notices message. No task borrows in these checks, so the only valid notices are withdrawals.
 func (a *allocatorPlugin) checkNotices(m *allocatorv1.Notices) {
 	notices, err := allocatorconv.NoticesFromProto(m)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// Store holds shared documents for the unit tests of a plugin, in place of the host and the masters. It checks versions and rights as
-// they do. Give it to the plugin's constructor as sdk.Host.Documents. It's safe for concurrent use.
+// Store stands in for the host and the masters in a plugin's unit tests. It holds shared documents, and checks versions and
+// rights the same way they do. Pass it to the plugin's constructor as sdk.Host.Documents. It's safe for concurrent use.
 type Store struct {
 	owner string
 
@@ -22,7 +22,7 @@ type Store struct {
 	documents document.Set
 	rights    document.Rights
 
-	// delivering guards what the plugin has received.
+	// delivering guards the fields below, which record what the plugin has received.
 	delivering      sync.Mutex
 	delivered       document.Set // nil before the first update
 	deliveredRights document.Rights
@@ -86,8 +86,8 @@ func (s *Store) apply(changes ...document.Change) {
 	}
 }
 
-// Deliver passes the plugin all documents the first time, and later what has changed, including its own writes. It then tells a
-// document.Author about new rights. The plugin learns nothing between calls, so a test can let it fall behind.
+// Deliver sends the plugin all documents on the first call, and the changes on later calls, including the plugin's own writes. It
+// then tells a document.Author about new rights. Nothing is delivered between calls, so a test can let the plugin fall behind.
 func (s *Store) Deliver(ctx context.Context, plugin document.Reader) error {
 	s.delivering.Lock()
 	defer s.delivering.Unlock()

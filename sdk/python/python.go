@@ -1,4 +1,4 @@
-// Package python has the source of the Python package mezzo_framework, so that a job can carry modules into a stock
+// Package python embeds the source of the Python package mezzo_framework, so that a job can add its modules to a stock
 // image. It imports only the standard library.
 package python
 
@@ -12,11 +12,11 @@ import (
 //go:embed mezzo_framework/*.py
 var source embed.FS
 
-// ownImport matches the only way in which the modules import each other.
+// ownImport matches the import statement that the modules use to import each other. They use no other form.
 var ownImport = regexp.MustCompile(`(?m)^\s*from \.(\w+) import `)
 
-// Modules returns the files of some modules, such as "workers", and of those that they import, by their paths. The
-// package's __init__.py is empty, because the real one imports the modules for frameworks.
+// Modules returns the source of the named modules, such as "workers", and of the modules that they import, keyed by
+// path. It returns an empty __init__.py, because the real file would import the framework modules.
 func Modules(names ...string) (map[string]string, error) {
 	files := map[string]string{"mezzo_framework/__init__.py": ""}
 	for waiting := slices.Clone(names); len(waiting) > 0; waiting = waiting[1:] {

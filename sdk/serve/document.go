@@ -17,7 +17,7 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// withDocuments returns a constructor and an option that together serve shared documents, if T is a document.Reader.
+// withDocuments wraps construct and returns an option. Together they serve shared documents, if T is a document.Reader.
 func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Option) {
 	var server *documentServer
 	if implements[T, document.Reader]() {
@@ -38,7 +38,7 @@ func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Op
 	}
 }
 
-// documentServer serves a document.Reader, and is the document.Writer that it gets.
+// documentServer serves a document.Reader. It's also the document.Writer that the plugin is given.
 type documentServer struct {
 	documentv1.UnimplementedDocumentServiceServer
 	owner  string
@@ -47,7 +47,7 @@ type documentServer struct {
 	updating sync.Mutex
 	rights   atomic.Pointer[document.Rights]
 	writes   chan write
-	changed  chan struct{} // gets a value after an update, unless it has one
+	changed  chan struct{} // signaled after each update, without blocking
 }
 
 // write is a call of Write that waits for the host.

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// exportPart is the most bytes of an archive that one message has.
+// exportPart is the maximum number of archive bytes in one message.
 const exportPart = 256 << 10
 
 // copyServer serves a driver that is a volume.Copier. Its calls can take hours, so they don't wait in the volumes' queues.

@@ -23,7 +23,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// WithNoise adds a layer to an image. Its file /noise has size bytes that can't be compressed.
+// WithNoise adds a layer to an image. The layer has one file, /noise, with size bytes of incompressible data.
 func WithNoise(image v1.Image, size int64) v1.Image {
 	var b bytes.Buffer
 	b.Grow(int(size + size/100))
@@ -53,7 +53,7 @@ func NewCertificate() Certificate {
 	return Certificate{PEM: encode("CERTIFICATE", der), Key: encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(private)))}
 }
 
-// Server returns the configuration of a server with this certificate. If there are clients, it accepts only those.
+// Server returns a TLS configuration for a server with this certificate. If clients are given, the server accepts only those clients.
 func (c Certificate) Server(clients ...Certificate) *tls.Config {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{must(tls.X509KeyPair([]byte(c.PEM), []byte(c.Key)))}, ClientCAs: x509.NewCertPool(),
@@ -65,7 +65,7 @@ func (c Certificate) Server(clients ...Certificate) *tls.Config {
 	return config
 }
 
-// Helpers builds the credential helpers that the package helper describes, and returns their folder.
+// Helpers builds the credential helpers (see package helper), and returns their folder.
 func Helpers(t *testing.T) string {
 	t.Helper()
 	folder := t.TempDir()

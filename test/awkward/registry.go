@@ -1,5 +1,5 @@
-// Package awkward has stand-ins for registries and credential helpers that are as awkward as real ones. Its servers listen only on loopback
-// addresses.
+// Package awkward provides fake registries and credential helpers that misbehave the way real ones do. Its servers
+// listen only on loopback addresses.
 package awkward
 
 import (
@@ -23,27 +23,27 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Quirks say how a registry is awkward. The zero value is a plain one.
+// Quirks says how a registry misbehaves. The zero value is a well-behaved registry.
 type Quirks struct {
-	// Cuts are the offsets at which the first downloads of a layer are reset, one for each. With KeepCutting, the last applies for good. Each
-	// cut also makes all tokens and signed URLs expire.
+	// Cuts[n] is the offset at which the nth layer download is reset. With KeepCutting, the last offset applies to all
+	// later downloads. Each cut also expires all tokens and signed URLs.
 	Cuts        []int64
 	KeepCutting bool
-	// Range is how a layer's server answers its nth request with a Range: "ignore", "refuse", or properly. The last one repeats.
+	// Range[n] is the response to the nth Range request for a layer: "ignore", "refuse", or anything else to honor it. The last repeats.
 	Range []string
-	// Trouble lists, for "ping", "token", "manifest", "config" and "layer", the first answers: a status, or Reset or Cut.
+	// Trouble maps "ping", "token", "manifest", "config" or "layer" to its first responses. Each is an HTTP status, Reset or Cut.
 	Trouble map[string][]int
-	// RetryAfter is the header of those answers.
+	// RetryAfter is the Retry-After header of the responses in Trouble.
 	RetryAfter string
-	// Store is the IP address of an object store that has the blobs, and Realm that of a token server. By default, the registry is both.
+	// Store and Realm are the IP addresses of a separate blob store and token server. By default, the registry plays both roles.
 	Store, Realm string
-	// Password (of the user "user") or IdentityToken is needed to get a token, if one is set.
+	// Password (for the user "user") or IdentityToken, if set, is required to get a token.
 	Password, IdentityToken string
 	// TLS gives all servers a certificate.
 	TLS *tls.Config
 }
 
-// Troubles that aren't a status.
+// Values for Trouble that aren't HTTP statuses.
 const (
 	Reset = -1 // before the answer
 	Cut   = -2 // in its body
@@ -53,7 +53,7 @@ const (
 type Registry struct {
 	// Host, StoreHost and RealmHost are the addresses of its servers.
 	Host, StoreHost, RealmHost string
-	// Sent counts the bytes of layers, and Elsewhere the requests to the object store and the token server.
+	// Sent counts the layer bytes sent. Elsewhere counts the requests to the object store and the token server.
 	Sent, Elsewhere atomic.Int64
 
 	t                *testing.T
@@ -63,10 +63,10 @@ type Registry struct {
 	mediaType        string
 	config           string            // its digest
 	blobs            map[string][]byte // by digest
-	epoch            atomic.Int64      // tokens and signed URLs of earlier ones have expired
+	epoch            atomic.Int64      // tokens and signed URLs from earlier epochs have expired
 	mu               sync.Mutex
 	asked            map[string][]time.Time // by the keys of Trouble
-	downloads, parts int                    // of layers, and those of them with a Range
+	downloads, parts int                    // counts of layer downloads, and of Range requests for layers
 }
 
 // Serve starts a registry, which ends with the test.
@@ -100,7 +100,7 @@ func Serve(t *testing.T, image v1.Image, q Quirks) *Registry {
 // Name returns a name of the image.
 func (r *Registry) Name() string { return r.Host + "/team/app" }
 
-// Asked returns when one of the things in Trouble was asked for.
+// Asked returns the times of the requests of one kind, which is a key of Quirks.Trouble.
 func (r *Registry) Asked(what string) []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,7 +120,7 @@ func (r *Registry) listen(ip string, handler http.HandlerFunc) string {
 		Config: &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)},
 	}
 	server.Config.ConnState = func(c net.Conn, _ http.ConnState) {
-		_ = socket(c).SetWriteBuffer(128 << 10) // a reset discards what is in there, and Sent has counted it
+		_ = socket(c).SetWriteBuffer(128 << 10) // keep it small: a reset discards buffered bytes that Sent has counted
 	}
 	if r.quirks.TLS != nil {
 		server.StartTLS()
@@ -200,7 +200,7 @@ func (r *Registry) troubled(w http.ResponseWriter, what string) bool {
 	}
 	switch trouble := r.quirks.Trouble[what][n]; trouble {
 	case Cut:
-		w.Header().Set("Content-Length", strconv.Itoa(len(r.blobs[r.config]))) // right for the one answer whose size is checked
+		w.Header().Set("Content-Length", strconv.Itoa(len(r.blobs[r.config]))) // only the config's size is checked
 		_, _ = io.WriteString(w, "{")
 		_ = http.NewResponseController(w).Flush()
 		reset(w)
@@ -242,7 +242,7 @@ func (r *Registry) serveBlob(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	// The wrapper hides ReadFrom, which writes to the socket behind the back of a flush.
+	// The wrapper hides ReadFrom, which would write directly to the socket and bypass Flush.
 	http.ServeContent(struct{ http.ResponseWriter }{w}, request, "", time.Time{}, &cutting{ReadSeeker: content, registry: r, at: cut, w: w})
 }
 
@@ -262,7 +262,7 @@ func (r *Registry) nextDownload(partial bool) (cut int64, ranges string) {
 	return cut, ranges
 }
 
-// cutting is the content of a layer. It resets the connection when it gets to an offset.
+// cutting reads a layer's content, and resets the connection when it reaches a given offset.
 type cutting struct {
 	io.ReadSeeker
 	registry *Registry

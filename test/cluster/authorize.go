@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// ErrUndecided is in the errors of Checker when no master can ask the policies.
+// ErrUndecided is wrapped by Checker's errors when no master can evaluate the policies.
 var ErrUndecided = errors.New("undecided")
 
-// Checker returns the client with which the job scheduler asks the master about its callers.
+// Checker returns the client that the job scheduler uses to ask the master about its callers.
 func (c *Cluster) Checker() *remoteauth.Checker {
 	c.T.Helper()
 	masters, err := leader.New(leader.Config{Masters: []string{c.Address}})
@@ -22,7 +22,7 @@ func (c *Cluster) Checker() *remoteauth.Checker {
 	return remoteauth.New(remoteauth.Config{Masters: masters, Unavailable: ErrUndecided})
 }
 
-// Authorize asks the master what the policies allow somebody.
+// Authorize asks the master whether the policies allow a user's request.
 func (c *Cluster) Authorize(who Login, q remoteauth.Question) remoteauth.Answer {
 	c.T.Helper()
 	credentials := ""

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Stretch begins to measure how much of the CPUs goes to processes outside of the tests' PID namespace. The function that it returns
-// lengthens a time limit by that much: if they have taken half since, it doubles the limit. On an idle machine, it changes nothing.
+// Stretch starts measuring the share of CPU time that goes to processes outside the tests' PID namespace. It returns a function
+// that scales a time limit to compensate. For example, the limit doubles if those processes took half the CPU time since the call.
 func Stretch(t testing.TB) func(limit time.Duration) time.Duration {
 	t.Helper()
 	began, before := time.Now(), othersCPUTime(t)
@@ -21,7 +21,7 @@ func Stretch(t testing.TB) func(limit time.Duration) time.Duration {
 	}
 }
 
-// othersCPUTime returns the machine's CPU time, less that of the processes that are visible here, in seconds.
+// othersCPUTime returns the CPU seconds used by processes that aren't visible in this PID namespace.
 func othersCPUTime(t testing.TB) float64 {
 	t.Helper()
 	fs, err := procfs.NewDefaultFS()

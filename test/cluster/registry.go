@@ -18,9 +18,9 @@ import (
 // Registry is Debian's docker-registry on loopback.
 type Registry struct {
 	Address string
-	// Dir has what was pushed.
+	// Dir is where the registry stores pushed images.
 	Dir string
-	// Stop ends the server. The end of the test does, too.
+	// Stop stops the server. It's also called when the test ends.
 	Stop func()
 }
 
@@ -52,7 +52,7 @@ func StartRegistry(t *testing.T, env ...string) *Registry {
 
 // Vendor publishes plugins.
 type Vendor struct {
-	// Key is the public key, for trusted_keys. KeyFile has the secret one.
+	// Key is the public key, for trusted_keys. KeyFile is the path of the private key.
 	Key, KeyFile string
 }
 

@@ -14,7 +14,7 @@ import (
 type Vault struct {
 	*Daemon
 	URL string
-	// UnsealKey opens it again after `vault operator seal`.
+	// UnsealKey unseals the server after `vault operator seal`.
 	UnsealKey string
 	// ClientEnv makes the command `vault` available to Cluster.Script, with all rights.
 	ClientEnv []string
@@ -33,7 +33,7 @@ func StartVault(t *testing.T) *Vault {
 	// Vault must not look for updates, report its usage, or start a D-Bus daemon.
 	v.Env = []string{"CHECKPOINT_DISABLE=1", "OPTOUT_LICENSE_REPORTING=true", "DBUS_SESSION_BUS_ADDRESS=disabled:", "HOME=" + dir}
 	v.ClientEnv = append([]string{"VAULT_ADDR=" + v.URL, "VAULT_TOKEN=root", "PATH=" + bin + ":" + Suite.Bin + ":" + os.Getenv("PATH")}, v.Env...)
-	// The shell drops the path of mezzo, which a Daemon appends.
+	// A Daemon appends the path of mezzo to Through. The shell wrapper ignores that argument.
 	v.Through = []string{"sh", "-c", `exec "$0" server -dev -dev-no-store-token -dev-root-token-id=root -dev-listen-address="$1"`, bin + "/vault", address}
 	t.Cleanup(func() {
 		if v.Running() {

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// NodePublishVolume makes the staged volume appear at the target path. It answers a second call as the specification's table says.
+// NodePublishVolume mounts the staged volume at the target path. It handles repeated calls as the CSI specification requires.
 func (d *Driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
 	if err := d.missing(r.GetVolumeId(), r.GetStagingTargetPath() != "", r.GetTargetPath() != "", r.GetVolumeCapability() != nil); err != nil {
 		return nil, err

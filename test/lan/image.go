@@ -21,7 +21,7 @@ import (
 // SaveImage puts the image "box" into a folder, as `docker save` does. It contains only busybox.
 func SaveImage(t testing.TB, dir string) { SaveImageOf(t, dir, "box", 0) }
 
-// SaveImageOf puts an image into a folder that contains busybox, and a file of the given size.
+// SaveImageOf saves an image to a folder. The image contains busybox and a file of the given size.
 func SaveImageOf(t testing.TB, dir, as string, size int) {
 	t.Helper()
 	program, err := os.ReadFile("/bin/busybox")

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package lan runs a test's shell script on machines of its own, which are namespaces on a bridge. The script uses the shipped programs
-// as an operator does. The test's package needs cluster.Main.
+// Package lan runs a test's shell script on simulated machines, which are namespaces on a bridge. The script uses the
+// shipped programs the way an operator would. The test's package must call cluster.Main.
 package lan
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// localPrelude gives a script its own machine, with an empty /var/lib and the default ports. The script ends all of its processes,
-// because it's the first one in its PID namespace.
+// localPrelude gives a script its own machine, with an empty /var/lib and the default ports. The script is PID 1 in its
+// namespace, so all of its processes die when it exits.
 const localPrelude = `
 ip link set lo up
 mount -t tmpfs tmpfs /var/lib

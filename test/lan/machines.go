@@ -61,8 +61,8 @@ trap 'status=$?; set +e
 set -E; trap '[ "$FUNCNAME" ] || echo "line $LINENO has failed" >&2' ERR
 `
 
-// teamsPrelude adds to SetupPrelude what tests need that use a cluster, rather than set one up. The script itself is a client outside the
-// cluster, at 10.7.0.254, which is also the machines' default route. Their DNS server, at 10.7.0.253, knows no names.
+// teamsPrelude extends SetupPrelude with helpers for tests that use a cluster rather than test its setup. The script acts as a client
+// outside the cluster, at 10.7.0.254, which is also the machines' default gateway. Their DNS server, 10.7.0.253, resolves no names.
 const teamsPrelude = `
 ip address add 10.7.0.254/24 dev lan
 ip address add 10.7.0.253/24 dev lan
@@ -146,8 +146,8 @@ site() {
 get() { as shop-dev exec $1 -- busybox timeout 10 busybox wget -qO- http://$2:8080/ 2>&1 || true; }
 `
 
-// RunMachines runs a script with teamsPrelude, and checks that its output matches the patterns. The script and its machines find the files
-// of the folder shared in ./shared, which on a machine is /mnt/tmp/shared. RunMachines adds the image "box" to them, which has busybox.
+// RunMachines runs a script with teamsPrelude, and checks that its output matches the patterns. The shared folder is mounted at
+// ./shared for the script, and at /mnt/tmp/shared on each machine. RunMachines adds a busybox image named "box" to that folder.
 func RunMachines(t testing.TB, shared, script string, want ...string) string {
 	t.Helper()
 	SaveImage(t, shared)

@@ -25,7 +25,7 @@ func (d *Driver) must(err error) {
 	}
 }
 
-// write replaces a file below the driver's folder in one step.
+// write atomically replaces a file under the driver's folder.
 func (d *Driver) write(name, text string) {
 	d.t.Helper()
 	path := filepath.Join(d.Root, name)
@@ -41,7 +41,7 @@ func (d *Driver) load(uvmMajor int) {
 	d.write("proc/driver/nvidia/version", "NVRM version: NVIDIA UNIX x86_64 Kernel Module  "+d.version+"  stand-in\n")
 }
 
-// Boot removes the device files that a machine lacks until a program asks for them: those of nvidia-uvm and of MIG devices.
+// Boot simulates a reboot by removing the device files that are created on demand: nvidia-uvm's and the MIG devices'.
 func (d *Driver) Boot() {
 	d.t.Helper()
 	for _, name := range []string{"nvidia-uvm", "nvidia-uvm-tools", "nvidia-caps"} {
@@ -49,8 +49,8 @@ func (d *Driver) Boot() {
 	}
 }
 
-// Modprobe installs nvidia-modprobe, which a driver lacks at first. It "works", "hangs", prints "garbage" and fails, or "lies" that
-// it has worked.
+// Modprobe installs a fake nvidia-modprobe; a new Driver has none. behavior is "works", "hangs", "garbage" (print
+// garbage and fail) or "lies" (report success without doing anything).
 func (d *Driver) Modprobe(behavior string) {
 	d.t.Helper()
 	d.write("modprobe", behavior)
@@ -80,8 +80,8 @@ func (d *Driver) Upgrade(version string) {
 	d.version = version
 }
 
-// Reload loads the kernel module that fits the libraries. The module nvidia-uvm gets another major number, so its device files are
-// wrong until nvidia-modprobe replaces them.
+// Reload loads the kernel module that matches the libraries. The nvidia-uvm module gets a new major number, so its
+// device files are stale until nvidia-modprobe replaces them.
 func (d *Driver) Reload() {
 	d.t.Helper()
 	d.load(511)
@@ -94,7 +94,7 @@ func (d *Driver) Repartition(gpus ...GPU) {
 	d.Set(gpus...)
 }
 
-// list writes the kernel's lists. It returns the number of capabilities, whose minor numbers start at 1.
+// list writes the kernel's lists of GPUs and MIG devices. It returns the number of capabilities, whose minor numbers start at 1.
 func (d *Driver) list(gpus []GPU) (minor int) {
 	d.t.Helper()
 	const proc = "proc/driver/nvidia"
@@ -115,8 +115,8 @@ func (d *Driver) list(gpus []GPU) (minor int) {
 	return minor
 }
 
-// DivideGPUs makes the device files of MIG devices, and shows the kernel's lists in /proc/driver. It covers that folder, so the test must
-// have mounts of its own.
+// DivideGPUs creates the MIG device files, and mounts the kernel's lists of GPUs and MIG devices over /proc/driver. The
+// test must therefore run in its own mount namespace.
 func DivideGPUs(t *testing.T, d *Driver, gpus ...GPU) {
 	t.Helper()
 	const proc = "/proc/driver"

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// clusterConfig needs no root. Its authorizer gets calls, which have metrics. The arguments are a folder,
-// and the addresses of the master and the agent.
+// clusterConfig is a cluster that runs without root. It has an authorizer so that plugin call metrics appear. The
+// format arguments are a folder, the master's address and the agent's address.
 const clusterConfig = `
 master {
   data_dir = "%[1]s/master"

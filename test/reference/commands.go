@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// commands generates a section for each command from its help. The commands are in three programs, which only `mezzo` joins.
+// commands generates a section for each command from its help. It runs `mezzo`, which also exposes the other two programs' commands.
 func commands() parts { return parts{"commands": command([]string{"mezzo"}, map[string]bool{})} }
 
-// mezzo returns a command that no variable of the caller affects.
+// mezzo returns a mezzo command that runs with an empty environment.
 func mezzo(args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(binDir, "mezzo"), args...)
 	cmd.Env = []string{}
@@ -59,7 +59,7 @@ func command(words []string, listed map[string]bool) string {
 	return text
 }
 
-// subcommandList returns the subcommands that get their own section, and a list of all. Those that cobra adds get none.
+// subcommandList returns the subcommands that get their own section (all but cobra's built-ins), and a Markdown list of all subcommands.
 func subcommandList(parent, help string) (names []string, list string) {
 	for _, m := range helpSubcommand.FindAllStringSubmatch(help, -1) {
 		link := code(m[1])
@@ -71,7 +71,7 @@ func subcommandList(parent, help string) (names []string, list string) {
 	return names, list
 }
 
-// flagRows returns the flags in a part of a help message. Shared flags are listed only once, so it adds them to listed.
+// flagRows returns table rows for the flags in part of a help message. It records shared flags in listed, so that they appear only once.
 func flagRows(help string, listed map[string]bool, shared bool) (rows [][]string) {
 	for _, m := range helpFlag.FindAllStringSubmatch(help, -1) {
 		if m[1] == "--help" || shared && listed[m[1]] {

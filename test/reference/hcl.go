@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 )
 
-// jobFile generates the blocks of job files and pod files. The samples have every block that has defaults.
+// jobFile generates the tables for job files and pod files. Together, the sample jobs use every block that has defaults.
 func jobFile() parts {
 	p, run := parts{}, job.Task{Command: "true"}
 	served := job.Task{Command: "true", Ports: []job.Port{{Name: "http"}}, Health: []job.Check{{}}}
@@ -27,8 +27,8 @@ func jobFile() parts {
 // normalizer is a struct that fills in its own defaults.
 type normalizer interface{ Normalize() error }
 
-// addHCL adds a part for a struct with hcl tags, and one for each block in it. The parts are named after the Go types. A default
-// is what Normalize puts into an empty field of the first sample that gets one.
+// addHCL adds a part for a struct with hcl tags, and a part for each nested block, named after their Go types. To find
+// a field's default, it calls Normalize on the samples, and takes the first value that fills an empty field.
 func (p parts) addHCL(dir, root string, samples ...normalizer) {
 	defaults := map[string]string{}
 	for _, sample := range samples {
@@ -43,7 +43,7 @@ func (p parts) addHCL(dir, root string, samples ...normalizer) {
 	p.addHCLBlock(readSource(dir), root, defaults)
 }
 
-// values returns the attributes in a struct and its blocks that aren't empty, in HCL, by PACKAGE.TYPE.FIELD.
+// values returns the nonempty attributes of a struct and its blocks, formatted as HCL and keyed by PACKAGE.TYPE.FIELD.
 func values(root any) map[string]string {
 	all := map[string]string{}
 	var visit func(v reflect.Value)

@@ -1,9 +1,8 @@
 // Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a
-// page is stale. It also writes the OpenAPI description of the job scheduler, and the schemas for policies, whose test is with
-// authorizer-opa.
+// page is stale. It also writes the job scheduler's OpenAPI description, and the policy schemas, which authorizer-opa's tests check.
 //
-// A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the comments
-// or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this one.
+// A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the
+// comments or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this code.
 package main
 
 import (
@@ -32,7 +31,7 @@ const (
 	meaningsFile = "host/internal/api/metrics/meanings.txt"
 )
 
-// parts has the generated text of a page, by the names in its markers.
+// parts maps the names in a page's markers to their generated text.
 type parts map[string]string
 
 // pages has the function that generates each page's parts. It runs at the top of the repository.
@@ -63,7 +62,7 @@ func main() {
 // outputs returns the names of the files in pagesDir that are generated, or have generated parts.
 func outputs() []string { return append(slices.Sorted(maps.Keys(pages)), openAPIFile) }
 
-// generate returns one of the outputs as it should be.
+// generate returns the up-to-date content of one of the outputs.
 func generate(name string) string {
 	if name == openAPIFile {
 		return openAPI()
@@ -73,7 +72,7 @@ func generate(name string) string {
 
 var marked = regexp.MustCompile(`(?s)<!-- generated: (.+?) -->\n.*?<!-- end generated -->`)
 
-// fill puts the parts between their markers. Each part must have a place, and each place a part.
+// fill inserts the parts between their markers. Every part must have a marker, and every marker must have a part.
 func (p parts) fill(page string) string {
 	left := maps.Clone(p)
 	page = marked.ReplaceAllStringFunc(page, func(old string) string {
@@ -86,7 +85,7 @@ func (p parts) fill(page string) string {
 	return page
 }
 
-// failure ends the work on a page. It's a panic that try turns into an error, because no step can go on after one.
+// failure is the panic value that aborts generating a page, since no step can recover from an error. try turns it back into an error.
 type failure struct{ error }
 
 func try(work func()) (err error) {

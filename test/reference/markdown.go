@@ -30,8 +30,8 @@ func code(text string) string {
 	return "`" + text + "`"
 }
 
-// special matches what prose doesn't copy: code, a page of the docs with its anchor, an HCL value, a name with underscores,
-// or a sign of Markdown.
+// special matches the text that the prose function has to format: code, a docs path with its anchor, an HCL value, a
+// name with underscores, or a Markdown special character.
 var special = regexp.MustCompile("`[^`]+`" + `|docs/[\w/-]+\.md(#[\w-]+)?|\["[^]]*\]|\{ [^}]* \}|"[^"]*"|\b[a-z][a-z0-9.]*(_[a-z0-9]+)+\b|[*<\[\\$]`)
 
 // prose turns the plain text of a comment or a help message into one line of Markdown.
@@ -64,7 +64,7 @@ func settingsTable(block string, all []setting) string {
 		switch {
 		case s.required:
 			value = "required"
-		case strings.Contains(strings.ToLower(s.doc), "by default"): // the value would be a stand-in, or follow from another
+		case strings.Contains(strings.ToLower(s.doc), "by default"): // the description already gives the real default
 			value = ""
 		}
 		rows = append(rows, []string{code(s.name), prose(s.kind), value, prose(s.doc)})
@@ -72,7 +72,7 @@ func settingsTable(block string, all []setting) string {
 	return table([]string{"Name", "Type", "Default", "Meaning"}, rows)
 }
 
-// kindOf returns what a user writes for a Go type.
+// kindOf returns the name that the docs use for a Go type, such as "list of strings".
 func kindOf(goType string) string {
 	goType = strings.TrimPrefix(goType, "*")
 	if element, ok := strings.CutPrefix(goType, "[]"); ok {

@@ -23,7 +23,7 @@ func metrics() parts {
 	return p
 }
 
-// schedulerTable lists the job scheduler's metrics from their definitions, because a scheduler has some only for certain jobs.
+// schedulerTable lists the job scheduler's metrics from their definitions, because some metrics appear only with certain kinds of jobs.
 func schedulerTable() string {
 	var rows [][]string
 	for _, g := range jobmetrics.Gauges() {
@@ -36,7 +36,7 @@ func schedulerTable() string {
 	return table([]string{"Metric", "Labels", "Meaning"}, rows)
 }
 
-// explain returns a table for each section of meaningsFile. It fails if a metric has no line there, or a line no metric.
+// explain returns a table for each section of meaningsFile. It fails if a metric isn't described there, or if a line matches no metric.
 func explain(meanings string, names []string) parts {
 	var section string
 	rows, unexplained := map[string][][]string{}, slices.Clone(names)
@@ -80,7 +80,7 @@ func expand(pattern string) (all []string) {
 
 var placeholder = regexp.MustCompile(`[A-Z]+`)
 
-// matcher matches a name in which capitals stand for any text without a slash. For a timer, it matches the statistics, too.
+// matcher returns a regexp for a metric name. Uppercase words match any text without a slash. A timer's statistics match too.
 func matcher(name string) *regexp.Regexp {
 	pattern := placeholder.ReplaceAllString(regexp.QuoteMeta(name), `[^/]+`)
 	if strings.HasSuffix(name, "_ms") {
@@ -94,7 +94,7 @@ var (
 	label  = regexp.MustCompile(`(\w+)="`)
 )
 
-// prometheusTable lists the metrics that only /metrics has. It knows the copies of Mesos's metrics by their help.
+// prometheusTable lists the metrics that only /metrics has. It skips the copies of Mesos's metrics, recognizing them by their help text.
 func prometheusTable(text string) string {
 	var rows [][]string
 	for _, m := range family.FindAllStringSubmatch(text, -1) {

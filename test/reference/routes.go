@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// route is a request of the job scheduler's API. Its types are Go types, as PACKAGE.NAME.
+// route is an endpoint of the job scheduler's API. Its request and response are Go type names, in the form PACKAGE.NAME.
 type route struct {
 	// pattern is what the server's code passes to http.ServeMux.
 	pattern, id, summary string
@@ -32,7 +32,7 @@ const (
 	everybody
 )
 
-// parameter is a parameter of a query.
+// parameter is a query parameter.
 type parameter struct {
 	name, goType, doc string
 	required          bool
@@ -48,7 +48,7 @@ var (
 	expectParameter = parameter{name: "expect", goType: "int", doc: "The version that the job must have now. If it has another, the status is 409."}
 )
 
-// omittedFields are those that the API clears before it answers.
+// omittedFields lists the fields that the API clears from its responses.
 var omittedFields = []string{"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Job.Holds", "job.Version.Secrets"}
 
 // jobRoutes describes the API. checkRoutes compares it with the server's code, and TestOpenAPI in test/jobs with a scheduler's answers.
@@ -200,7 +200,7 @@ func requireSame(kind string, described, served []string) {
 
 var apiPattern = regexp.MustCompile(`^[A-Z]+ /(v1/\S+|health)$`)
 
-// patternsIn returns the strings in some code that are patterns of the API.
+// patternsIn returns the strings in files that look like API route patterns.
 func patternsIn(files []*ast.File) (patterns []string) {
 	constants := map[string]ast.Expr{}
 	for _, file := range files {
@@ -251,7 +251,7 @@ func stringOf(node ast.Node, constants map[string]ast.Expr) string {
 	return ""
 }
 
-// parametersIn returns the names that some code looks up in queries, as in r.URL.Query().Get("tag") or query.Has("tag").
+// parametersIn returns the query parameters that files look up, as in r.URL.Query().Get("tag") or query.Has("tag").
 func parametersIn(files []*ast.File) (names []string) {
 	lookup := regexp.MustCompile(`query(\(\))?\.(get|has)$`)
 	for _, file := range files {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// object is an object in JSON.
+// object is a JSON object.
 type object = map[string]any
 
 // schemas makes JSON schemas from Go types, with their comments as descriptions. It names types as PACKAGE.NAME.
@@ -21,7 +21,7 @@ type schemas struct {
 	// omitted has the fields that the API never shows, as PACKAGE.TYPE.FIELD.
 	omitted []string
 
-	// components has the schemas of the named types that were needed so far, by NAME. origins has their full names.
+	// components holds the schemas of the named types seen so far, keyed by NAME. origins maps each NAME to its PACKAGE.NAME.
 	components object
 	origins    map[string]string
 }
@@ -55,7 +55,7 @@ func (s *schemas) addTypes(pkg string, group *ast.GenDecl) {
 	}
 }
 
-// of returns the schema of a type, as the package pkg writes it.
+// of returns the schema for goType. Unqualified type names are looked up in pkg.
 func (s *schemas) of(pkg, goType string) object {
 	goType = strings.TrimPrefix(goType, "*")
 	switch goType {
@@ -103,7 +103,7 @@ func (s *schemas) component(goType string) string {
 	} else {
 		schema = s.of(pkg, s.underlying[goType])
 	}
-	// The first sentence says what the type is. The others are for those who use it in Go.
+	// Use only the first sentence, which says what the type is. The rest of the comment is for Go programmers.
 	summary, _, _ := strings.Cut(firstParagraph(s.comments[goType]), ". ")
 	if summary != "" {
 		schema["description"] = strings.ToUpper(summary[:1]) + strings.TrimSuffix(summary[1:], ".") + "."
@@ -156,7 +156,7 @@ func firstParagraph(comment string) string {
 // goField matches what may be a field's name. It includes a qualifier, so that Version.Secrets isn't taken for a field of this struct.
 var goField = regexp.MustCompile(`\b[A-Z]\w*(\.[A-Z]\w*)?`)
 
-// withJSONNames replaces the first mention of each field in a comment. A second one is usually a plain word, as in "CPUs is how many CPUs".
+// withJSONNames replaces each field's first mention with its JSON name. Later mentions are usually plain words: "CPUs is how many CPUs".
 func withJSONNames(comment string, names map[string]string) string {
 	seen := map[string]bool{}
 	return goField.ReplaceAllStringFunc(comment, func(word string) string {

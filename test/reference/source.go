@@ -21,7 +21,7 @@ type field struct {
 	base string
 }
 
-// source has the fields of structs, by PACKAGE.NAME. Unlike reflection, it has comments, and the code for all platforms.
+// source maps PACKAGE.NAME to a struct's fields. Unlike reflection, parsing the source yields comments and covers all platforms.
 type source map[string][]field
 
 // readSource reads the structs in a folder and below.
@@ -81,8 +81,8 @@ func fieldsOf(pkg string, t *ast.StructType) (all []field) {
 
 var camelCase = regexp.MustCompile(`\b[A-Z]\w*[A-Z][a-z]\w*`)
 
-// description returns the first paragraph of the field's comment, without the "NAME is" that it begins with. It's empty if the
-// comment begins otherwise. names has the names that users know the struct's fields by.
+// description returns the first paragraph of the field's comment, without the leading "NAME is". It returns "" if the
+// comment doesn't start with the field's name. names maps the struct's Go field names to the names that users see.
 func (f field) description(names map[string]string) string {
 	first, _, _ := strings.Cut(f.comment, "\n\n")
 	words := strings.Fields(first)
@@ -101,7 +101,7 @@ func (f field) description(names map[string]string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// blockName returns how a block begins.
+// blockName returns a block's header as the docs show it, such as `port "NAME" {}`.
 func blockName(name, label string) string {
 	if label != "" {
 		name += " " + strconv.Quote(strings.ToUpper(label))

@@ -1,6 +1,6 @@
-// Package upgrade upgrades a running cluster of a release to the programs in bin/, and tests the release's plugins with them.
-// That is the latest release, unless -release names another. It needs Linux, root and the history in git.
+// Package upgrade upgrades a running cluster from a release to the programs in bin/, and tests the release's plugins with
+// those programs. It uses the latest release, unless -release names another. It needs Linux, root and the git history.
 //
-// The first run builds the release into mezzo-test in the user's cache folder. MEZZO_RELEASE_BIN can name a folder that has its programs;
-// a folder with another release is ignored.
+// The first run builds the release into mezzo-test in the user's cache folder. To skip the build, set MEZZO_RELEASE_BIN
+// to a folder with the release's programs. A folder with a different release is ignored.
 package upgrade

@@ -1,11 +1,11 @@
 package team
 
-// Monitoring is the team in which `mezzo install monitoring` runs Prometheus. It has no members, so only administrators reach its tasks,
-// its volumes and its secrets. The job scheduler gives its tasks the login Metrics.
+// Monitoring is the team in which `mezzo install monitoring` runs Prometheus. It has no members, so only administrators
+// can access its tasks, volumes and secrets. The job scheduler gives its tasks the credentials of the Metrics principal.
 const Monitoring = "mezzo-monitoring"
 
-// Metrics is the principal with which that Prometheus reads the metrics of all daemons. Its secret comes from Secret.
+// Metrics is the principal that the Monitoring team's Prometheus uses to scrape all daemons. The Secret function derives its secret.
 const Metrics = "mezzo-metrics"
 
-// MetricsClaim is the claim by which policies and job schedulers know Metrics. Its value is "true".
+// MetricsClaim is the claim that identifies the Metrics principal to policies and job schedulers. Its value is "true".
 const MetricsClaim = "mezzo.metrics"

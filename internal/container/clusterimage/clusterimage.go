@@ -1,4 +1,4 @@
-// Package clusterimage says how a task tells its agent where the job schedulers keep its image. It imports only the standard library.
+// Package clusterimage defines how a task tells its agent which job schedulers store its image. It imports only the standard library.
 package clusterimage
 
 import (
@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Host begins the names of the images that the job schedulers keep. Nobody looks it up in DNS.
+// Host is the registry host in the names of images that the job schedulers store. It's never looked up in DNS.
 const Host = "images.mezzo"
 
 // Is reports whether the job schedulers keep the image with this name.
 func Is(name string) bool { return strings.HasPrefix(name, Host+"/") }
 
-// Access is what a task with such an image has in place of Docker's config.json. Any framework can write one, so agents don't trust it.
+// Access replaces Docker's config.json in a task whose image the job schedulers store. Any framework can set it, so agents don't trust it.
 type Access struct {
 	// User and Token prove the right to read the image.
 	User  string `json:"user"`
@@ -21,7 +21,7 @@ type Access struct {
 	Schedulers []string `json:"schedulers,omitempty"`
 }
 
-// Parse reads what String returns. Other text has no schedulers.
+// Parse decodes the output of String. For any other text, it returns an Access without schedulers.
 func Parse(text string) (a Access) {
 	if json.Unmarshal([]byte(text), &a) != nil {
 		return Access{}
@@ -29,7 +29,7 @@ func Parse(text string) (a Access) {
 	return a
 }
 
-// String returns the text for a task, with the token.
+// String encodes a for use in a task. The result includes the token.
 func (a Access) String() string {
 	text, _ := json.Marshal(a) // it has only strings
 	return string(text)

@@ -1,5 +1,5 @@
-// Package gpupart is how a framework asks isolator-gpu to share one GPU among its tasks. Mesos's resource gpus only counts whole GPUs.
-// So one task, the holder, has that resource, and the tasks that use the GPU, its parts, name the holder in a label.
+// Package gpupart defines how a framework asks isolator-gpu to share one GPU among its tasks. Mesos's gpus resource counts only
+// whole GPUs, so one task (the holder) is allocated the GPU. The tasks that use the GPU (the parts) name the holder in a label.
 //
 // The package imports nothing.
 package gpupart
@@ -8,7 +8,7 @@ const (
 	// Attribute has the value "true" on agents that can share their GPUs. Other agents ignore the labels, or refuse the holder.
 	Attribute = "gpu_parts"
 
-	// LabelPrefix begins all of these labels.
+	// LabelPrefix is the prefix of the labels below.
 	LabelPrefix = "mezzo.gpu_"
 	// SharedLabel, with the value "true", marks a holder: a task with exactly one GPU, which other tasks may use.
 	SharedLabel = LabelPrefix + "shared"
@@ -20,7 +20,7 @@ const (
 	// FractionVariable tells a part how much of the GPU's memory it should use. It has the number in FractionLabel.
 	FractionVariable = "MEZZO_GPU_FRACTION"
 
-	// HolderGone is in the message of a part that has failed because its holder has ended, or has never started.
+	// HolderGone appears in the status message of a part that failed because its holder ended or never started.
 	HolderGone = "the task that holds the shared GPU isn't running"
 	// GPUFailed begins the message of any task, with a whole GPU or a part, whose GPU is lost or needs a reset.
 	GPUFailed = "the task's GPU has failed: "

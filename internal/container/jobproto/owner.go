@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// OwnerLabel + a container_path names the label with the UID:GID for a secret, or for the files that fill a volume.
+	// OwnerLabel, followed by a container_path, is the key of a label that sets the owner (UID:GID) of a secret or of a volume's files.
 	OwnerLabel = "file_owner:"
-	// OwnerOption + UID:GID is the option of a mount with which the agent tells that owner to the runtime.
+	// OwnerOption, followed by UID:GID, is the mount option that the agent uses to pass the owner to the runtime.
 	OwnerOption = "x-owner="
 )
 

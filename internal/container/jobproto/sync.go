@@ -3,9 +3,9 @@ package jobproto
 import "slices"
 
 const (
-	// SyncLabel + a container_path names the label that, if "true", lets an upload update the volume that an earlier one has filled.
+	// SyncLabel, followed by a container_path, is a label key. If the label is "true", an upload may update a volume that's already filled.
 	SyncLabel = "file_sync:"
-	// SyncOption is the option of a mount with which the agent tells that to the runtime.
+	// SyncOption is the mount option that the agent uses to pass SyncLabel to the runtime.
 	SyncOption = "x-sync"
 )
 

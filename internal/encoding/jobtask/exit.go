@@ -12,8 +12,8 @@ const (
 	terminatedText = "Command terminated with signal "
 )
 
-// ExitCode returns the code that a shell would report for the command whose task has ended with a message: its status, or 128 plus the
-// number of the signal that ended it. ok is false if the message says something else.
+// ExitCode parses a task's final status message and returns the exit code that a shell would report: the command's
+// status, or 128 plus the number of the signal that ended it. ok is false if the message doesn't describe an exit.
 func ExitCode(message string) (code int, ok bool) {
 	if text, found := strings.CutPrefix(message, exitedText); found {
 		code, err := strconv.Atoi(strings.TrimSpace(text))

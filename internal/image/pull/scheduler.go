@@ -26,7 +26,7 @@ import (
 // schedulerDialTime is short, because another scheduler can answer instead of one whose machine is down.
 const schedulerDialTime = 3 * time.Second
 
-// maxSchedulers limits the servers that a task can make a pull ask. A cluster has far fewer.
+// maxSchedulers limits how many servers a task can list for one pull. Real clusters have far fewer schedulers.
 const maxSchedulers = 16
 
 // findInCluster looks for an image that the job schedulers keep.
@@ -46,8 +46,8 @@ func (p *puller) findInCluster(ctx context.Context, ref name.Reference) (found *
 	if err != nil {
 		return nil, err
 	}
-	// The servers are the image's origin, and its name isn't. Otherwise, a task could name a server of its own as a scheduler, and get
-	// another team's layers from the store.
+	// Identify the image's origin by its servers, not by its name. Otherwise, a task could list its own server as a
+	// scheduler and get another team's layers from the store.
 	found.origin = fmt.Sprint("the job schedulers ", servers.urls)
 	found.repository += " at " + found.origin
 	return found, nil
@@ -86,8 +86,8 @@ func (p *puller) newSchedulers(ctx context.Context) (*schedulers, error) {
 	return s, nil
 }
 
-// schedulerTransport follows the rules for a registry, because a task can name any server. But it trusts the cluster's CA instead of the
-// machine's, and uses no proxy.
+// schedulerTransport returns a transport for a job scheduler. A task can name any server, so the rules for registries
+// apply. Unlike a registry's transport, it trusts the cluster's CA instead of the machine's, and uses no proxy.
 func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Transport, error) {
 	t, err := p.job.Sources.Endpoints().Transport(ctx, clusterimage.Host, host)
 	if err != nil {
@@ -98,7 +98,7 @@ func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Tra
 		if err != nil {
 			return nil, fmt.Errorf("read the cluster's CA: %w", err)
 		}
-		if t.TLSClientConfig.RootCAs == nil { // certs_dir has none
+		if t.TLSClientConfig.RootCAs == nil { // certs_dir has no CA for this host
 			t.TLSClientConfig.RootCAs = x509.NewCertPool()
 		}
 		t.TLSClientConfig.RootCAs.AppendCertsFromPEM(ca)
@@ -119,7 +119,7 @@ func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Tra
 // RoundTrip implements http.RoundTripper. Its error is final only if all schedulers have refused the request.
 func (s *schedulers) RoundTrip(r *http.Request) (*http.Response, error) {
 	first := int(s.preferred.Load())
-	if r.Header.Get("Range") != "" { // a download has broken off
+	if r.Header.Get("Range") != "" { // resume an interrupted download on the next scheduler
 		first++
 	}
 	var failures []string

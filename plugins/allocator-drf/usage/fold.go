@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// fit joins rows until their JSON has at most maxBytes.
+// fit merges rows until their JSON encoding is at most maxBytes long.
 func fit(rows []row) []row {
 	for size := len(encode(rows)); size > maxBytes && len(rows) > 1; size = len(encode(rows)) {
 		rows = fold(rows, max(1, len(rows)*maxBytes/size*9/10))
@@ -14,11 +14,11 @@ func fit(rows []row) []row {
 	return rows
 }
 
-// fold joins rows until at most limit are left. No hours are lost.
+// fold merges rows until at most limit rows are left. No hours are lost.
 //
-// It shares the limit fairly among the principals, then among each principal's roles, level by level, and then among a role's frameworks.
-// So a tenant with endless names loses only its own details. Rows are joined into the nearest role that has them all, so they still count
-// toward its budget.
+// It divides the limit fairly among the principals, then among each principal's roles, level by level, and then among a
+// role's frameworks. So a tenant that uses too many names loses detail only in its own rows. Rows are merged into their
+// nearest common ancestor role, so they still count toward that role's budget.
 func fold(rows []row, limit int) []row {
 	if len(rows) <= limit {
 		return rows
@@ -34,7 +34,7 @@ func fold(rows []row, limit int) []row {
 	return joined(share(principals, limit, func(group []row, limit int) []row { return foldBelow("", group, limit) }))
 }
 
-// foldBelow folds one principal's rows in a role and its subroles. The role "" is above all others.
+// foldBelow folds one principal's rows in a role and its subroles. The role "" is the root of the role tree.
 func foldBelow(role string, rows []row, limit int) []row {
 	if len(rows) <= limit {
 		return rows
@@ -46,7 +46,7 @@ func foldBelow(role string, rows []row, limit int) []row {
 	return share(groups, limit, func(group []row, limit int) []row { return foldGroup(role, group, limit) })
 }
 
-// foldGroup folds rows that are all in a role itself, or all under the same one of its children.
+// foldGroup folds rows that either all belong to role itself, or are all under the same child of role.
 func foldGroup(role string, rows []row, limit int) []row {
 	if child := toward(role, rows[0].Key.Role); child != role {
 		return foldBelow(child, rows, limit)
@@ -68,7 +68,7 @@ func toward(role, target string) string {
 	return target
 }
 
-// keepLargest returns limit rows: one for each of the first groups, and one in a role for all other groups.
+// keepLargest returns limit rows: one for each of the first limit-1 groups, and one that sums up the remaining groups under role.
 func keepLargest(role string, groups [][]row, limit int, toOne func([]row) []row) (out []row) {
 	for _, group := range groups[:limit-1] {
 		out = append(out, toOne(group)...)
@@ -80,7 +80,7 @@ func keepLargest(role string, groups [][]row, limit int, toOne func([]row) []row
 	return append(out, rest)
 }
 
-// share gives each group an equal part of the limit. What a group doesn't need goes to the longer ones.
+// share shrinks each group to an equal part of the limit. The part that a small group doesn't need goes to the larger groups.
 func share(groups [][]row, limit int, shrink func([]row, int) []row) (out []row) {
 	slices.SortStableFunc(groups, func(a, b []row) int { return cmp.Compare(len(a), len(b)) })
 	for i, group := range groups {
@@ -89,10 +89,10 @@ func share(groups [][]row, limit int, shrink func([]row, int) []row) (out []row)
 	return out
 }
 
-// worth returns one number for amounts, roughly by their usual prices. It only decides which details are dropped first.
+// worth reduces amounts to a single number, weighted roughly by typical prices. It's only used to compare amounts with each other.
 func worth(a amounts) float64 { return a["cpus"] + 10*a["gpus"] + a["mem"]/4096 }
 
-// groupBy returns groups of the rows that have the same name. Groups that have used more come first.
+// groupBy groups rows by name, and sorts the groups by usage, highest first.
 func groupBy(rows []row, name func(key) string) [][]row {
 	var groups [][]row
 	index, weights := map[string]int{}, map[string]float64{}

@@ -9,24 +9,24 @@ import (
 const (
 	// maxGaps is how many failovers can wait for their agents at the same time. Beyond that, the smallest gap is closed.
 	maxGaps = 8
-	// maxGuess is the longest that a task is charged for after it was last seen. Its machine may have failed together with the master.
+	// maxGuess limits how long a task is charged after it was last seen, since its machine may have failed together with the master.
 	maxGuess = time.Minute
 	// negligible is less than the smallest amount of a resource.
 	negligible = 1e-4
 )
 
-// gap is a time in which no leader recorded anything. The next leader fills it as the agents return: what is still in use was in use all the time.
+// gap is a period that no leader recorded. As agents return, the next leader fills it by assuming that their tasks ran throughout.
 type gap struct {
 	// From is the last checkpoint before the gap, and To is when the next leader began.
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// Missing was in use at From, and no agent has reported it since. The hours of its rows are hours per hour, that is, amounts.
+	// Missing is what was in use at From and hasn't been reported by any agent since. Its rows hold resource amounts in the Hours field.
 	Missing []row `json:"missing"`
 }
 
-// fill returns the uses that fill the gaps for what agents have reported, and what is left of the gaps. It doesn't modify its arguments.
-//
-// Each report lasts from the leader's start until the agent's return. The part of it that was missing in a gap lasts from that gap's start instead.
+// fill matches the agents' reports against the gaps. It returns the resulting uses and the gaps that are still open,
+// without modifying its arguments. A report covers the time from the leader's start until the agent's return. If a gap
+// was missing some of the reported resources, their use is backdated to the start of that gap.
 func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	left = slices.Clone(gaps)
 	for i := range left {
@@ -49,9 +49,9 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	return filled, slices.DeleteFunc(left, func(g gap) bool { return len(g.Missing) == 0 })
 }
 
-// likeliestFirst orders gaps for a report: the latest first, but those that miss less than half of it last. Gaps don't
-// name agents. While one agent is away, each failover leaves a gap open for a few tasks that have ended, and that
-// agent's report doesn't belong in those.
+// likeliestFirst sorts gaps by how likely a report belongs to them, since gaps don't name agents. Newer gaps come
+// first, but gaps that match less than half of the report come last. The reason is that each failover during an agent's
+// absence leaves a small gap for tasks that have ended, and the returning agent's report shouldn't fill those gaps.
 func likeliestFirst(gaps []gap, report use) []gap {
 	var likely, unlikely []gap
 	for _, g := range slices.Backward(gaps) {
@@ -64,7 +64,7 @@ func likeliestFirst(gaps []gap, report use) []gap {
 	return append(likely, unlikely...)
 }
 
-// missingFor returns the amounts of the rows that may include a key, the narrowest first.
+// missingFor returns the amounts of the Missing rows that k may have been merged into, the most specific row first.
 func (g gap) missingFor(k key) (rows []amounts) {
 	for ok := true; ok; k, ok = k.wider() {
 		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })
@@ -75,7 +75,7 @@ func (g gap) missingFor(k key) (rows []amounts) {
 	return rows
 }
 
-// match returns what is both missing and in a report.
+// match returns the amounts in report that the gap is missing.
 func (g gap) match(report use) amounts {
 	found := amounts{}
 	for _, missing := range g.missingFor(report.Key) {
@@ -86,7 +86,7 @@ func (g gap) match(report use) amounts {
 	return found
 }
 
-// take returns what is both missing and in a report, and removes it from both.
+// take returns the amounts in report that the gap is missing, and subtracts them from both the report and the gap.
 func (g gap) take(report use) amounts {
 	found := amounts{}
 	for _, row := range g.missingFor(report.Key) {
@@ -118,7 +118,7 @@ func smallest(gaps []gap, now time.Time) int {
 	return slices.Index(stakes, slices.Min(stakes))
 }
 
-// guess returns the uses of the tasks that no agent has reported. They have ended at some time in the gap, so they count for half of it.
+// guess estimates the usage of tasks that no agent has reported. They ended sometime during the gap, so they're charged for half of it.
 func (g gap) guess() (uses []use) {
 	end := g.From.Add(min(g.To.Sub(g.From)/2, maxGuess))
 	for _, r := range g.Missing {
@@ -127,13 +127,13 @@ func (g gap) guess() (uses []use) {
 	return uses
 }
 
-// recovery follows the return of the agents after a Reset.
+// recovery tracks the agents that return after a Reset.
 type recovery struct {
 	// complete is set once the whole snapshot has arrived.
 	complete bool
 	expected int       // agents that aren't back yet
 	latest   time.Time // when the last agent with tasks came back
-	// unreported has the frameworks of returned agents whose first InUse hasn't arrived.
+	// unreported holds the frameworks on returned agents for which no InUse update has arrived yet.
 	unreported map[placement]bool
 }
 
@@ -143,7 +143,7 @@ type placement struct{ agent, framework string }
 // reportTime is how long an agent's InUse may arrive after its AgentAdded.
 const reportTime = time.Second
 
-// over reports whether all agents that will return have reported their tasks. A nil recovery is over.
+// over reports whether all expected agents have returned and reported their tasks. It returns true if r is nil.
 func (r *recovery) over(now time.Time) bool {
 	return r == nil || r.complete && r.expected == 0 && now.Sub(r.latest) >= reportTime
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Other stands for names that were joined, because there were too many to store. No role can have this name.
+// Other replaces names that were merged because there were too many to store. No role can have this name.
 const Other = "(all others)"
 
 const (
-	// maxBytes limits the JSON of one list of rows. Tenants choose the names of frameworks and subroles, and must not fill the documents.
+	// maxBytes limits the JSON size of a list of rows, so that tenants can't fill the documents with names of frameworks and subroles.
 	maxBytes = 64 << 10
-	// maxName limits the bytes of a framework's name, and maxPath those of a role or a principal.
+	// maxName limits the length of a framework's name, and maxPath the length of a role or principal, in bytes.
 	maxName, maxPath = 64, 128
-	// maxDepth limits the parts of a role. A role that is deeper or longer counts as its parent.
+	// maxDepth limits how deeply roles are nested. A role that's too deep or too long is counted under its parent.
 	maxDepth = 8
 )
 
-// key says who has used something.
+// key identifies who used a resource.
 type key struct {
 	Role      string `json:"role"`
 	Principal string `json:"principal,omitempty"`
@@ -34,7 +34,7 @@ type (
 	row     = ledger.Row[key]
 	use     = ledger.Use[key]
 	periods = ledger.Ledger[key]
-	// amounts are by resource name.
+	// amounts maps resource names to quantities.
 	amounts = map[string]float64
 )
 
@@ -43,10 +43,10 @@ func (k key) Compare(o key) int {
 	return cmp.Or(cmp.Compare(k.Role, o.Role), cmp.Compare(k.Principal, o.Principal), cmp.Compare(k.Framework, o.Framework))
 }
 
-// Overflow implements ledger.Key. It changes nothing, because fit limits the rows, and doesn't favor those that came first.
+// Overflow implements ledger.Key. It returns k unchanged, because fit already limits the rows, and does so without favoring older keys.
 func (k key) Overflow() key { return k }
 
-// wider returns the next key that fold may have joined this one into. It returns false if there is none.
+// wider returns the next more general key that fold may have merged k into. It returns false if there is none.
 func (k key) wider() (_ key, ok bool) {
 	if k.Framework != Other {
 		k.Framework = Other
@@ -56,7 +56,7 @@ func (k key) wider() (_ key, ok bool) {
 	return k, ok
 }
 
-// shortRole returns the role, or the nearest one above it that isn't too long to store.
+// shortRole returns role, or its nearest ancestor that's short enough to store.
 func shortRole(role string) string {
 	for len(role) > maxPath || strings.Count(role, "/") >= maxDepth {
 		parent, ok := resource.ParentRole(role[:min(len(role), maxPath+1)])
@@ -68,17 +68,17 @@ func shortRole(role string) string {
 	return role
 }
 
-// cut returns valid UTF-8 of at most n bytes, which JSON stores unchanged.
+// cut truncates s to at most n bytes of valid UTF-8, so that JSON encoding doesn't alter it.
 func cut(s string, n int) string { return strings.Clone(strings.ToValidUTF8(s[:min(len(s), n)], "")) }
 
-// add adds more, times a factor, to sum.
+// add multiplies the amounts in more by factor and adds them to sum.
 func add(sum, more amounts, factor float64) {
 	for name, amount := range more {
 		sum[name] += amount * factor
 	}
 }
 
-// joined returns sorted rows in which each key appears once.
+// joined merges rows that have the same key, and sorts the result.
 func joined(rows []row) []row {
 	sums := map[key]amounts{}
 	for _, r := range rows {
@@ -94,7 +94,6 @@ func joined(rows []row) []row {
 	return out
 }
 
-// encode returns JSON.
 func encode(v any) []byte {
 	data, _ := json.Marshal(v) //nolint:errchkjson // only names, times and finite numbers
 	return data

@@ -10,12 +10,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// meter follows what frameworks occupy, and measures for how long.
+// meter tracks which resources frameworks occupy, and for how long.
 type meter struct {
 	frameworks map[string]key                   // by ID, without a role
 	occupied   map[string]map[string]occupation // by agent and framework
-	accounts   map[key]*account                 // those that occupy something
-	// measured has what the accounts have used before their last change.
+	accounts   map[key]*account                 // only keys that currently occupy resources
+	// measured holds each account's usage up to its last change.
 	measured []use
 }
 
@@ -25,7 +25,7 @@ type occupation struct {
 	resources resource.Resources
 }
 
-// account is the sum of a key's occupations, which hasn't changed since some time.
+// account is the sum of a key's occupations, with the time at which the sum last changed.
 type account struct {
 	since time.Time
 	held  map[string]resource.Scalar
@@ -42,7 +42,7 @@ func (m *meter) name(f allocator.Framework) {
 // occupy replaces what a framework has on an agent.
 func (m *meter) occupy(now time.Time, u allocator.InUse) occupation {
 	before := m.occupied[u.Agent][u.Framework]
-	// The tasks of a framework that was removed still need its name while they end.
+	// Fall back to the previous name, because a removed framework's tasks are still charged until they end.
 	after := occupation{cmp.Or(m.frameworks[u.Framework], before.who, key{Framework: cut(u.Framework, maxName)}), u.Resources}
 	m.count(now, after, 1)
 	m.count(now, before, -1)
@@ -111,7 +111,7 @@ func (m *meter) running(now time.Time) []use {
 	return uses
 }
 
-// restart forgets all time before now.
+// restart discards everything that was measured before now.
 func (m *meter) restart(now time.Time) {
 	m.measured = nil
 	for _, a := range m.accounts {

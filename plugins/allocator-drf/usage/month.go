@@ -18,7 +18,7 @@ type monthTotals struct {
 	Roles map[string]amounts `json:"roles"`
 }
 
-// mayPublish reports whether the month's totals may have changed, and have waited long enough. A new month doesn't wait.
+// mayPublish reports whether the month's totals may have changed and PolicyInterval has passed. It's always true when a new month starts.
 func (r *Recorder) mayPublish(now time.Time) bool {
 	t := &r.term
 	newMonth := !ledger.MonthOf(now).Equal(ledger.MonthOf(t.published))

@@ -12,13 +12,13 @@ import (
 type Options struct {
 	// Owner is the plugin's name, which owns the documents.
 	Owner string
-	// PolicyInterval is the least time between two changes of the month's totals.
+	// PolicyInterval is the minimum time between two updates of the month's totals.
 	PolicyInterval time.Duration
 	Prices         map[string]float64
 	Currency       string
 }
 
-// Recorder measures usage, and says what to write. It isn't safe for concurrent use.
+// Recorder measures usage and returns the document changes to write. It isn't safe for concurrent use.
 type Recorder struct {
 	options Options
 	store   store
@@ -30,27 +30,27 @@ type Recorder struct {
 	latest time.Time
 }
 
-// term is the time since the recorder last took over from a checkpoint that it hadn't written.
+// term holds the recorder's state since it last took over from another writer's checkpoint.
 type term struct {
-	// start is zero until the first call that has a time.
+	// start is zero until a method is called with the current time.
 	start time.Time
-	// version is that of the last checkpoint that was written in this term, or 0.
+	// version is the version of the last checkpoint that was written in this term, or 0.
 	version uint64
-	// unsaved is what no write has yet, besides what the meter still holds.
+	// unsaved holds the measurements that have left the meter but aren't part of a write yet.
 	unsaved entries
 	// pending is the write that hasn't arrived in the documents yet, or nil.
 	pending *write
-	// written is when the last write was prepared, and size is its number of bytes. published is when the month's totals were last computed.
+	// written is when the last write was prepared, and size is its size in bytes. published is when the month's totals were last computed.
 	written, published time.Time
 	size               int
-	// changed is set if something else is in use than at the last write. unpublished is set if the month's totals may be outdated.
+	// changed is set if the resources in use have changed since the last write. unpublished is set if the month's totals may be outdated.
 	changed, unpublished bool
 }
 
 // entries are measurements that have to be added to the documents.
 type entries struct {
 	periods periods
-	// reports are what agents had when they returned, from the start of the term until then.
+	// reports lists the resources in use on returning agents. Each report covers the time from the term's start to the agent's return.
 	reports []use
 }
 
@@ -64,7 +64,7 @@ func NewRecorder(o Options) *Recorder {
 	return r
 }
 
-// Reset forgets the cluster, and what hasn't been written. The time since the last write becomes a gap, which the updates that follow fill.
+// Reset discards the cluster's state and all unwritten usage. The time since the last write becomes a gap, which later updates fill.
 func (r *Recorder) Reset() {
 	r.meter, r.term, r.recovery = newMeter(), term{}, &recovery{unreported: map[placement]bool{}}
 }
@@ -76,8 +76,8 @@ func (r *Recorder) SnapshotComplete() {
 	}
 }
 
-// TakeOver must be called when the plugin gets the right to write. Somebody else may have recorded the time before, so it forgets that time.
-// What it knows of the cluster may be from an earlier leadership, so it writes nothing until the next SnapshotComplete.
+// TakeOver must be called when the plugin gets the right to write. It discards the usage measured so far, which another leader
+// may have recorded. Its view of the cluster may be stale, so the recorder writes nothing until the next SnapshotComplete.
 func (r *Recorder) TakeOver() {
 	if r.term = (term{}); r.recovery == nil {
 		r.recovery = &recovery{unreported: map[placement]bool{}}
@@ -85,7 +85,7 @@ func (r *Recorder) TakeOver() {
 	r.recovery.complete = false
 }
 
-// advance returns the time to work with, which goes back only if the clock was set back. It starts a term if there is none.
+// advance returns the time to use for now, which only goes backward if the clock was set back. It starts a term if there is none.
 func (r *Recorder) advance(now time.Time) time.Time {
 	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // callers in two goroutines read the clock at different times
 		now = r.latest
@@ -97,7 +97,7 @@ func (r *Recorder) advance(now time.Time) time.Time {
 	return now
 }
 
-// Update follows the cluster's updates.
+// Update applies the cluster's updates.
 func (r *Recorder) Update(now time.Time, updates []allocator.Update) {
 	now = r.advance(now)
 	for _, u := range updates {
@@ -151,7 +151,7 @@ func (r *Recorder) occupy(now time.Time, u allocator.InUse) {
 	})
 }
 
-// addUp moves the meter's measurements, and some more, to the unsaved periods.
+// addUp moves the meter's measurements to the unsaved periods, along with the uses in more.
 func (r *Recorder) addUp(now time.Time, more []use) {
 	all := r.term.unsaved.periods.Add(now, append(r.meter.measured, more...)...)
 	for i := range all {
@@ -172,7 +172,7 @@ func (e entries) uses() (uses []use) {
 	return uses
 }
 
-// project returns the stored periods with all that was measured until now, and the gaps that are still open. It changes nothing.
+// project returns the stored periods plus everything measured up to now, and the gaps that are still open. It doesn't modify r.
 func (r *Recorder) project(now time.Time) (periods, []gap) {
 	saved, unsaved := r.store.checkpoint, r.term.unsaved
 	uses := slices.Concat(unsaved.uses(), r.meter.measured, r.meter.running(now))

@@ -33,8 +33,8 @@ func (r *Recorder) Usage(q allocator.UsageRequest) (allocator.Usage, error) {
 	return out, nil
 }
 
-// PastUse returns how much each role's own frameworks have used on average, by role and resource name. Use counts half as much after each
-// half-life, so a role that has always had 4 CPUs has an average of 4, and one half-life after it stops, of 2.
+// PastUse returns the average usage of each role's own frameworks, by role and resource name. Older usage decays exponentially:
+// a role that has always used 4 CPUs has an average of 4, and the average drops to 2 one half-life after the role stops.
 func (r *Recorder) PastUse(now time.Time, halfLife time.Duration) map[string]map[string]float64 {
 	const forgotten = 10 // half-lives
 	weight := func(t time.Time) float64 { return math.Exp2(-float64(now.Sub(t)) / float64(halfLife)) }

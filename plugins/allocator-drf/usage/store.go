@@ -15,23 +15,23 @@ import (
 const (
 	checkpointName = "usage/checkpoint"
 	periodPrefix   = "usage/periods/"
-	// format is the version of the documents. A plugin doesn't touch those of a later format.
+	// format is the version of the documents' format. The plugin doesn't modify documents that have a newer format.
 	format = 1
 )
 
-// checkpoint is what the next leader needs to go on.
+// checkpoint is the state that the next leader needs to continue recording.
 type checkpoint struct {
 	Format int `json:"format"`
 	// Writes counts the checkpoints, so that no two are equal.
 	Writes uint64 `json:"writes"`
-	// Time is when the periods end, except for what is missing in Gaps.
+	// Time is the time up to which the periods are complete, except for Gaps.
 	Time time.Time `json:"time"`
-	// InUse is what was occupied at that time. The hours of its rows are hours per hour, that is, amounts.
+	// InUse is what was occupied at Time. Its rows hold resource amounts in the Hours field.
 	InUse []row `json:"in_use,omitempty"`
 	Gaps  []gap `json:"gaps,omitempty"`
 }
 
-// store has the documents, decoded.
+// store holds the decoded documents.
 type store struct {
 	documents  map[string]document.Document // by name
 	invalid    map[string]error             // by name
@@ -94,15 +94,15 @@ func (s *store) problem() error {
 	return s.invalid[slices.Min(slices.Collect(maps.Keys(s.invalid)))]
 }
 
-// nameOf returns the name of a period's document. A day replaces its first hour, and a month its first day.
+// nameOf returns the name of a period's document. A day has the same name as its first hour and replaces it. So does a month.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
-// put returns the change that gives a document some data.
+// put returns the change that writes data to a document.
 func (s *store) put(owner, name string, data []byte) document.Change {
 	return document.Change{Key: document.Key{Owner: owner, Name: name}, Replaces: s.documents[name].Version, Audience: document.Masters, Data: data}
 }
 
-// replacePeriods returns the changes that turn the stored periods into others, which were made from them.
+// replacePeriods returns the changes that replace the stored periods with next, which must be derived from them.
 func (s *store) replacePeriods(owner string, next periods) (changes []document.Change) {
 	kept := map[string]bool{}
 	for _, p := range next {

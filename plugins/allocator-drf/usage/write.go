@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// A change of what is in use is written after minInterval, because a new leader can only guess when it happened. Without a change, the
-	// checkpoint is written after maxInterval.
+	// Changes in usage are written after minInterval, because a new leader could only guess when they happened. If
+	// nothing changes, the checkpoint is written every maxInterval.
 	minInterval, maxInterval = time.Second, 10 * time.Second
-	// bytesPerSecond slows large writes down, so that they don't swell the masters' log.
+	// bytesPerSecond throttles large writes, so that they don't bloat the masters' log.
 	bytesPerSecond = 16 << 10
 )
 
-// write is a list of changes, and what they record. Its first change is the checkpoint.
+// write is a list of document changes, along with the measurements that they record. The first change is the checkpoint.
 type write struct {
 	changes []document.Change
 	entries entries
@@ -86,7 +86,7 @@ func (r *Recorder) prepare(now time.Time) *write {
 	return w
 }
 
-// UpdateDocuments takes the plugin's documents.
+// UpdateDocuments applies an update to the recorder's copy of the plugin's documents.
 func (r *Recorder) UpdateDocuments(u document.Update) {
 	r.store.apply(u)
 	t, saved := &r.term, r.store.documents[checkpointName]
@@ -96,7 +96,7 @@ func (r *Recorder) UpdateDocuments(u document.Update) {
 		t.version, t.pending = saved.Version, nil
 	case t.version != 0 && t.version != saved.Version: // another leader has recorded some of this term
 		r.TakeOver()
-	case w != nil && slices.ContainsFunc(w.changes, outdated): // the write can't succeed, so the next one has its entries
+	case w != nil && slices.ContainsFunc(w.changes, outdated): // the write can't succeed, so move its entries to the next write
 		t.unsaved = entries{t.unsaved.periods.Add(r.latest, w.entries.uses()...), slices.Concat(w.entries.reports, t.unsaved.reports)}
 		t.pending, t.changed, t.unpublished, t.published = nil, true, true, time.Time{}
 	}

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Notice is an error that says why a volume doesn't have exactly the files of its seed. The task can use the volume as it is.
+// Notice is a nonfatal error that explains why a volume's files differ from its seed. The task can still use the volume.
 type Notice string
 
 func (n Notice) Error() string { return string(n) }
@@ -31,16 +31,16 @@ const (
 	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
 )
 
-// These extended attributes of a volume's top folder have summaries. They're set only right after a seed was copied, because files
-// that merely match a seed may be a task's, which someone has fetched and uploaded.
+// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied. Matching
+// a seed isn't enough: a task may have written the files, and a user may have downloaded them and uploaded them as a seed.
 const (
 	seedAttribute  = "user.mezzo.seed"  // the last seed
-	filesAttribute = "user.mezzo.files" // that seed, and what is left of earlier ones
+	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
 )
 
-// Seed copies a folder of the sandbox to an empty volume. Both are descriptors. With u.Syncs, it also updates a volume that has only
-// the unchanged files of earlier seeds. The first files belong to the user, and later files to the volume's owner. No file is deleted,
-// because the volume may have its only copy.
+// Seed copies a sandbox folder (the seed) to an empty volume. Both arguments are file descriptors. If u.Syncs is set,
+// Seed also updates a volume that contains only unchanged files from earlier seeds. The first seed's files belong to the
+// user, and later files to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
 func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
 
 // SeedFile is like Seed, for a folder whose only file is mounted by itself. The file keeps its inode, because other containers
@@ -49,7 +49,7 @@ func SeedFile(volume, folder int, u User) error {
 	return seed(volume, folder, u, (*filler).rewriteFiles)
 }
 
-// replacer puts the files of a volume's draft in place of the old files.
+// replacer replaces a volume's old files with the files in its draft folder.
 type replacer func(f *filler, volume *os.Root, old listing) error
 
 func seed(volume, folder int, u User, replace replacer) error {
@@ -116,13 +116,13 @@ func (f *filler) update(from, to *os.Root, replace replacer) error {
 	return nil
 }
 
-// mark ignores errors, after which the volume is never updated.
+// mark stores the summaries in the volume's extended attributes. If that fails, the volume just won't be updated again.
 func mark(top int, seed, all listing) {
 	_ = unix.Fsetxattr(top, filesAttribute, []byte(all.sum().String()), 0)
 	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)
 }
 
-// replaceUnchanged copies the seed to a draft first. So a full disk damages nothing, and the last check comes just before the change.
+// replaceUnchanged replaces the volume's files if they still match old. It copies to a draft folder first, so a full disk does no damage.
 func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replacer) error {
 	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replac
 	return replace(f, to, old)
 }
 
-// moveFiles keeps the volume's folders, because other containers may have mounts on them.
+// moveFiles moves the draft's files into place. It keeps the existing folders, because other containers may have mounts on them.
 func (f *filler) moveFiles(volume *os.Root, _ listing) error {
 	return fs.WalkDir(volume.FS(), draft, func(source string, entry fs.DirEntry, err error) error {
 		f.countFile()
@@ -178,8 +178,8 @@ func (f *filler) rewriteFiles(volume *os.Root, old listing) error {
 	return errors.Join(f.copyBytes(out, in), out.Truncate(info.Size()), out.Chmod(info.Mode().Perm()), out.Close())
 }
 
-// summary stands for the names and contents of a folder's files, and for which of them are executable. Owners and times don't count,
-// because entrypoints often change them. Neither do empty folders, because mount points leave them behind.
+// summary is a fingerprint of the names, contents and executable bits of a folder's files. It ignores owners and times,
+// because entrypoints often change them. It also ignores empty folders, because mount points leave them behind.
 type summary struct {
 	size     int64 // of the names and contents
 	checksum uint64
@@ -208,7 +208,7 @@ func (l listing) bytes() (size int64) {
 	return size
 }
 
-// hasConflict reports whether a file's name is also that of another file's folder.
+// hasConflict reports whether the listing uses the same path for both a file and a folder.
 func (l listing) hasConflict() bool {
 	for name := range l {
 		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {
@@ -220,7 +220,7 @@ func (l listing) hasConflict() bool {
 	return false
 }
 
-// stored returns a summary that a volume has stored. Without one, no folder matches the result.
+// stored reads a summary from a volume's extended attribute. If there is none, it returns a summary that matches no folder.
 func stored(top *os.File, attribute string) summary {
 	var buffer [64]byte
 	n, _ := unix.Fgetxattr(int(top.Fd()), attribute, buffer[:])
@@ -233,7 +233,7 @@ func stored(top *os.File, attribute string) summary {
 	return summary{size, checksum}
 }
 
-// list gives up beyond a size, so that a launch never reads a whole database.
+// list summarizes a folder's files. It gives up after limit bytes, so that a launch never reads a whole database.
 func (f *filler) list(folder *os.Root, limit int64) (files listing, err error) {
 	files = listing{}
 	hash := crc64.New(crc64.MakeTable(crc64.ECMA)) // SHA-256 would make every container's mezzo-init larger

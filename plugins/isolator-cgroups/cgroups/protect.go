@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// protect gives the agent's cgroup, and the root of all agents, the memory.low of their children together. A cgroup is
-// protected only as far as its ancestors are. "max" won't do: with the mount option memory_recursiveprot, which systemd
-// sets, the children would share what nobody has requested. Cgroups above the root are the operator's.
+// protect sets memory.low on the agent's cgroup, and on the root cgroup of all agents, to the sum of their children's values,
+// because a cgroup is only protected as much as its ancestors are. "max" would be wrong: systemd mounts cgroups with
+// memory_recursiveprot, so the children would share the unrequested protection. Cgroups above the root are left to the operator.
 func (i *Isolator) protect(g group) {
 	h, v2 := i.hierarchy.(*unified)
 	if !v2 {
@@ -43,5 +43,5 @@ func sumProtection(folder string) error {
 			return err
 		}
 	}
-	return nil // whoever keeps changing it sums it up, too
+	return nil // the concurrent writer will recompute the sum
 }

@@ -15,27 +15,27 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The containers' memory limits can add up to more than the machine has. When it runs out, the kernel kills the process with the highest
-// score. That can be a large process in a container within its request, rather than one of many small ones in a container far above it.
-// So we end whole containers a little earlier. If memory is used up faster than we notice, their oom_score_adj still guides the kernel.
+// The containers' memory limits can add up to more than the machine has. When memory runs out, the kernel kills the process with the
+// highest OOM score. That may be a large process whose container is within its request, while another container exceeds its request
+// with many small processes. So we kill whole containers a little earlier. If we're too slow, oom_score_adj still guides the kernel.
 
 const (
-	// The headroom, which should stay available, is a sixteenth of a limit, and at most mostHeadroom.
+	// The headroom is the memory that should stay available: 1/16 of a limit, but no more than mostHeadroom.
 	headroomShare = 16
 	mostHeadroom  = 512 << 20
-	// fillRate is how many bytes containers are assumed to allocate in a millisecond. The less memory is left, the sooner it's measured again.
+	// fillRate is the assumed allocation rate, in bytes per millisecond. The less memory is left, the sooner it's measured again.
 	fillRate      = 8 << 20
 	shortestPause = 10 * time.Millisecond
 	longestPause  = time.Second
-	// freeingTime is how long the memory of an ended container may take to come back. Its files in memory stay until the agent has cleaned up.
+	// freeingTime is how long a killed container may take to free its memory. Its in-memory files remain until the agent cleans up.
 	freeingTime = 5 * time.Second
 	// surveyPause is the pause after measuring all containers, which reads a few files for each.
 	surveyPause = 50 * time.Millisecond
 )
 
-// preventShortage ends containers whenever the memory for those in a cgroup runs short, until ctx ends.
+// preventShortage kills containers in the parent cgroup whenever memory runs low. It runs until ctx ends.
 func (i *Isolator) preventShortage(ctx context.Context, parent group) {
-	var freeing int64 // what the containers have used that were ended in this shortage
+	var freeing int64 // bytes used by the containers killed during this shortage
 	var deadline time.Time
 	for {
 		spare := i.spareMemory(parent)
@@ -56,8 +56,8 @@ func (i *Isolator) preventShortage(ctx context.Context, parent group) {
 	}
 }
 
-// spareMemory returns how many more bytes the containers in a cgroup can use before the machine, that cgroup or one above it is down to
-// its headroom. It's negative in a shortage.
+// spareMemory returns how many more bytes the containers in parent can use before they cut into the headroom of the
+// machine, of parent, or of an ancestor cgroup. The result is negative during a shortage.
 func (i *Isolator) spareMemory(parent group) int64 {
 	headroom := func(limit int64) int64 { return min(limit/headroomShare, mostHeadroom) }
 	spare := meminfo("MemAvailable") - headroom(i.machine)
@@ -72,7 +72,7 @@ func (i *Isolator) spareMemory(parent group) int64 {
 	return spare
 }
 
-// inUse returns how much of a cgroup's memory the kernel can't drop. With version 1, it leaves out what may be cached inodes and names.
+// inUse returns how much of a cgroup's memory the kernel can't reclaim. On cgroups v1, it excludes possible inode and dentry caches.
 func (i *Isolator) inUse(folder string) int64 {
 	used := held(folder)
 	if kernel := count(folder, kernelUsageV1); kernel > 0 {
@@ -89,8 +89,8 @@ type borrower struct {
 
 func (b borrower) excess() int64 { return b.used - b.request }
 
-// freeMemory ends the containers that are furthest above their requests, until the shortage will be over. freeing is how many bytes are
-// about to come back anyway. It returns how many bytes the containers that it has ended were using.
+// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. freeing is
+// the number of bytes that are already being freed. It returns the number of bytes that the killed containers were using.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
 	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime
@@ -109,7 +109,7 @@ func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 
 const requestMore = "request more, with mem in a job file or mem_reservation in a Compose file"
 
-// borrowers returns those in a cgroup that aren't ending already. The one that is furthest above its request comes first.
+// borrowers returns the containers in parent that exceed their requests and aren't already ending, the largest excess first.
 func (i *Isolator) borrowers(parent group) (all []borrower) {
 	for g, request := range i.requests(parent) {
 		if b := (borrower{g, i.inUse(i.hierarchy.memory(g)), request}); b.excess() > 0 && !i.isEnding(g) {
@@ -120,8 +120,8 @@ func (i *Isolator) borrowers(parent group) (all []borrower) {
 	return all
 }
 
-// requests returns how much memory each container in a cgroup requests now. A new container isn't a member yet, and one from before a
-// reload may be in no account.
+// requests returns the current memory request of each container in parent. It reads both i.members and i.accounts,
+// because a new container isn't a member yet, and a container from before a reload may have no account.
 func (i *Isolator) requests(parent group) map[group]int64 {
 	i.mu.Lock()
 	members := slices.Collect(maps.Keys(i.members[parent.parent()]))

@@ -27,21 +27,21 @@ var mountFlags = map[string]uint64{
 	"rprivate": unix.MS_PRIVATE | unix.MS_REC, "rslave": unix.MS_SLAVE | unix.MS_REC, "rshared": unix.MS_SHARED | unix.MS_REC,
 }
 
-// hideControl covers the folder of the control sockets in the container. Otherwise, tasks that run as root could connect to the
-// sockets of other containers. A root filesystem of the container's own is put together there, because nobody needs the folder.
+// hideControl hides the control sockets' folder from the container. Otherwise, tasks that run as root could connect to other
+// containers' sockets. If the container has its own root filesystem, that filesystem is assembled on top of the folder, which hides it.
 func hideControl(p *initproto.Plan, folder string) {
 	if p.Root != nil {
 		p.Root.At = folder
 		return
 	}
-	if p.Sandboxes != "" { // which has been covered by then, and can't be written to
+	if p.Sandboxes != "" { // that folder is already hidden and read-only by the time of this mount
 		cover := initproto.Mount{Source: p.Sandboxes, Target: folder, Flags: unix.MS_BIND}
 		p.Mounts = slices.Insert(p.Mounts, 0, cover) // isolators may cover the folder's parents
 	}
 }
 
-// hideFolders covers folders of the machine with an empty one that can't be written to. They share a file system, which is cheaper. It can't
-// be the cover of the sandboxes: no volume may be mounted on that.
+// hideFolders mounts an empty, read-only folder over each of the given host folders. They share one tmpfs, which is
+// cheaper. The mount that hides the sandboxes can't be reused here, because volumes must not be mounted on it.
 func hideFolders(p *initproto.Plan, folders []string) {
 	if len(folders) == 0 {
 		return
@@ -54,7 +54,7 @@ func hideFolders(p *initproto.Plan, folders []string) {
 	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
 }
 
-// hideSockets covers sockets of the machine with /dev/null, which refuses connections.
+// hideSockets mounts /dev/null over the given host sockets, so that connections to them are refused.
 func hideSockets(p *initproto.Plan, sockets []string) {
 	for _, socket := range sockets {
 		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: "/dev/null", Target: socket, Flags: unix.MS_BIND})
@@ -155,7 +155,7 @@ func addRoot(l *initclient.Launch) error {
 	return nil
 }
 
-// addCovers hides what the container must not see. A folder that has the sandbox in it is covered in another way than the rest.
+// addCovers hides what the container must not see. A folder that contains the sandbox is hidden differently from the other folders.
 func addCovers(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	p.Sandboxes, p.Hidden = c.Sandboxes, c.HiddenInVolumes
@@ -179,8 +179,8 @@ func addCovers(l *initclient.Launch) error {
 	return nil
 }
 
-// limitCoreDumps keeps the core dumps of a user that teams share from the machine's collector, which would let all of them read the dumps.
-// Linux sends the collector a dump with any limit but 1. The task's own limit comes later, so it wins.
+// limitCoreDumps turns off core dumps for a user that several teams share, because the machine's dump collector would let every team
+// read them. Linux pipes a dump to the collector unless the limit is exactly 1. A task's own limit is applied later, so it wins.
 func limitCoreDumps(l *initclient.Launch) error {
 	var own unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &own); err != nil || !l.Plan.ReadOnlyMachine {

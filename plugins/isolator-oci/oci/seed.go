@@ -23,8 +23,8 @@ type seed struct {
 	Syncs  bool // see fill.User
 }
 
-// noteSeed remembers the last of the earlier mounts if it's a part of the sandbox that a volume covers. It returns what to mount
-// of the volume.
+// noteSeed records the last mount in earlier as the volume's seed, if that mount comes from the sandbox and has the
+// same destination as the volume. It returns the mount to use for the volume.
 func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, syncs bool) isolator.Mount {
 	last := len(earlier) - 1
 	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {

@@ -11,11 +11,11 @@ import (
 // MaxRelayed is the length of the longest record that Relay sends or accepts.
 const MaxRelayed = 32 << 10
 
-// Relay carries a connection over two streams: what conn reads goes to out, and what comes from in is written to conn. Each record has
-// some of the bytes, and an empty one means that its sender has closed that direction. If conn has no CloseWrite, that closes all of it.
+// Relay tunnels a connection over two record streams: it copies from conn to out, and from in to conn. An empty record means
+// that the sender has closed its direction. Relay then calls conn's CloseWrite method, or Close if conn has no CloseWrite.
 //
-// Relay returns nil once both directions are closed. If one fails, or ctx ends, it calls interrupt, which must end waiting reads of in. It
-// then returns an error, and closing conn resets the connection.
+// Relay returns nil once both directions are closed. If either direction fails or ctx ends, Relay calls interrupt,
+// which must unblock any pending reads from in. Relay then returns an error, and closing conn resets the connection.
 func Relay(ctx context.Context, conn net.Conn, in io.Reader, out io.Writer, interrupt func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -51,8 +51,8 @@ func send(to *Writer, from io.Reader) error {
 	return err
 }
 
-// receive writes records to a connection. Its peer may have answered and left without reading them. So that the answer isn't lost, a
-// failed write only counts once sent is closed.
+// receive writes records to a connection. The peer may send its response and disconnect without reading them. So that
+// the response isn't lost, receive ignores write errors until the sent channel is closed.
 func receive(to net.Conn, from *Reader, sent <-chan struct{}) error {
 	for {
 		record, err := from.Next()
@@ -75,7 +75,7 @@ func receive(to net.Conn, from *Reader, sent <-chan struct{}) error {
 	}
 }
 
-// closeWrite ignores errors, which mean that the peer has left.
+// closeWrite closes conn for writing, or completely if it can't be half-closed. It ignores errors, which mean that the peer is gone.
 func closeWrite(conn net.Conn) {
 	if half, ok := conn.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()

@@ -12,9 +12,9 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// NewHostProvider returns the list of servers for one connection; pass it to zk.WithHostProvider. It resolves their names again for
-// each round of attempts, so the connection outlasts errors of DNS and follows servers to new addresses. The library's own
-// resolves them once, and gives up if one is unknown.
+// NewHostProvider returns the server list for one connection; pass it to zk.WithHostProvider. It resolves the servers'
+// names again for each round of attempts, so the connection survives DNS errors and follows servers to new addresses.
+// The library's default provider resolves the names only once, and gives up if any name is unknown.
 func NewHostProvider() zk.HostProvider {
 	return &hostProvider{lookUp: net.DefaultResolver.LookupHost}
 }
@@ -27,7 +27,7 @@ type hostProvider struct {
 	mu sync.Mutex
 	// untried are the addresses that remain in this round.
 	untried []string
-	// attempts counts those since the last connection.
+	// attempts counts the connection attempts since the last successful connection.
 	attempts int
 }
 
@@ -45,7 +45,7 @@ func (h *hostProvider) Init(servers []string) error {
 // Len returns the number of servers.
 func (h *hostProvider) Len() int { return len(h.servers) }
 
-// Next returns the address to try. With retryStart, the library fails the waiting requests and pauses.
+// Next returns the address to try. If retryStart is true, the library fails all pending requests and pauses.
 func (h *hostProvider) Next() (address string, retryStart bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -60,7 +60,7 @@ func (h *hostProvider) Next() (address string, retryStart bool) {
 	return address, retryStart
 }
 
-// Connected ends the round, whose addresses may be outdated by the time that the connection breaks.
+// Connected ends the current round, because its addresses may be outdated by the time the connection breaks.
 func (h *hostProvider) Connected() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

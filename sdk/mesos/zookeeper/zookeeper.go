@@ -25,15 +25,15 @@ import (
 )
 
 const (
-	// Scheme is how a URL begins.
+	// Scheme is the prefix of a ZooKeeper URL.
 	Scheme = "zk://"
-	// NodePrefix is how the name of a master's node begins. ZooKeeper appends ten digits.
+	// NodePrefix is the prefix of a master node's name. ZooKeeper appends ten digits.
 	NodePrefix = "json.info_"
 	// timeout limits a search for the leader.
 	timeout = 5 * time.Second
 )
 
-// ErrNoLeader means that ZooKeeper answers, but has no master's node.
+// ErrNoLeader means that ZooKeeper is reachable, but no master has a node there.
 var ErrNoLeader = errors.New("no leader is announced there; the masters need the plugin hook-zookeeper with the same path")
 
 // URL is a parsed zk://[USER:PASSWORD@]HOST[:PORT],.../PATH. Printing it doesn't show the credentials.
@@ -170,7 +170,7 @@ func (u URL) ask(ctx context.Context) (addresses []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close() // now, because a command may exit before it's closed in the background
+	defer conn.Close() // don't rely on the background close: a command may exit first
 	masters, err := u.Masters(conn)
 	if err != nil || len(masters) == 0 {
 		return nil, cmp.Or(err, ErrNoLeader)

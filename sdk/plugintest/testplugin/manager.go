@@ -77,13 +77,13 @@ func (t *testManager) DeleteVolume(_ context.Context, r volume.DeleteVolumeReque
 	return os.RemoveAll(filepath.Join(t.dir, r.Instance, r.Volume))
 }
 
-// falseCopier lists CopyService, but creates a volume that must exist. The check ends before it calls the service.
+// falseCopier advertises CopyService, but wrongly creates a missing volume despite MustExist. The check fails before using the service.
 type falseCopier struct {
 	*testManager
 	copies
 }
 
-// copies has the methods of a volume.Copier, one level deeper than those of testManager, so that those win.
+// copies embeds volume.Copier one level deeper than testManager, so that testManager's methods take precedence.
 type copies struct{ volume.Copier }
 
 func newFalseCopier(ctx context.Context, h sdk.Host, c Config) (falseCopier, error) {

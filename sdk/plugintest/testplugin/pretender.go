@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// pretended are all abilities.
+// pretended lists every ability.
 var pretended = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanMount,
 	isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanLimit, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
@@ -76,7 +76,7 @@ func (p pretender) Signal(_ context.Context, r isolator.SignalRequest) error {
 	return p.command(r.Container).Process.Signal(syscall.Signal(r.Signal))
 }
 
-// Enter prints nonsense. In the mode clings, it runs the command and never kills it.
+// Enter prints nonsense. In "clings" mode, it runs the command and never kills it.
 func (p pretender) Enter(_ context.Context, r isolator.EnterRequest, started func(int)) (isolator.ExitStatus, error) {
 	out, err := net.Dial("unix", r.Stdout)
 	if err != nil {

@@ -21,9 +21,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
-// reader reads and writes shared documents, and appends what happens to the file "journal" in its data folder. With new rights, it
-// creates its agent's entry, or else the document "leader". It rejects the document "poison", and writes the changes that the document
-// "orders" has in JSON.
+// reader reads and writes shared documents, and logs events to the file "journal" in its data folder. When it gets new
+// rights, it creates its agent's entry, or the document "leader" on a master. It rejects the document "poison". The
+// document "orders" is a JSON list of changes for the reader to write.
 type reader struct {
 	mode string
 	host sdk.Host
@@ -68,7 +68,7 @@ type readingAuthorizer struct {
 	*reader
 }
 
-// Authorize gives the plugin's documents as the revision.
+// Authorize reports a summary of the plugin's documents as the answer's revision.
 func (a readingAuthorizer) Authorize(ctx context.Context, r authorizer.Request) (authorizer.Answer, error) {
 	answer, err := a.testAuthorizer.Authorize(ctx, r)
 	answer.Revision = a.summary()
@@ -148,8 +148,8 @@ func (r *reader) note(format string, args ...any) {
 	fmt.Fprintf(f, format+"\n", args...)
 }
 
-// trespasser ignores its rights, which package serve would prevent. After each update, it tries to write the documents of others,
-// and prints the results.
+// trespasser bypasses package serve so that it can ignore its rights. After each update, it tries to write other
+// owners' documents, and prints the results.
 type trespasser struct {
 	documentv1.UnimplementedDocumentServiceServer
 	updated chan struct{}

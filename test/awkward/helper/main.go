@@ -1,5 +1,5 @@
-// Command helper is a credential helper, built on Docker's library as the real ones are. What follows docker-credential- in its name says how
-// it behaves. Like the helper for ECR, it needs its environment: the secret is in HELPER_SECRET, and it appends each request to $HOME/asked.
+// Command helper is a credential helper, built on Docker's library like real helpers. The part of its name after docker-credential-
+// selects its behavior. Like ECR's helper, it needs its environment: it reads HELPER_SECRET, and logs each request to $HOME/asked.
 package main
 
 import (

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// Format checks a type that is stored as JSON. The recording commit writes the value with all of its fields filled in. Today's read
-// (nil for json.Unmarshal) has to keep every one of them, except for unused ones that no reader has ever needed, such as ".Outer.Inner".
+// Format checks a type that is stored as JSON. When recording, it saves value with every field filled in. Otherwise, it checks that
+// read (json.Unmarshal if nil) preserves every recorded field. unused lists fields that may be dropped, such as ".Outer.Inner".
 func Format[T any](t *testing.T, name string, value T, read func([]byte) (T, error), unused ...string) {
 	t.Helper()
 	Value(t, name, Filled(value), read, unused...)
 }
 
-// Value is like Format, but records the value as it is. Use it for types whose fields can't have just any value.
+// Value is like Format, but records the value as it is. Use it for types whose fields don't accept arbitrary values.
 func Value[T any](t *testing.T, name string, value T, read func([]byte) (T, error), unused ...string) {
 	t.Helper()
 	if Recording() {
@@ -38,7 +38,7 @@ func Value[T any](t *testing.T, name string, value T, read func([]byte) (T, erro
 	})
 }
 
-// Contains fails the test unless a value's JSON has everything that a document has, except at some paths. Its objects may have more members.
+// Contains fails the test unless value's JSON includes everything in document, apart from the paths in except. Extra fields are fine.
 func Contains(t *testing.T, value any, document []byte, except ...string) {
 	t.Helper()
 	text, err := json.Marshal(value)
@@ -85,14 +85,14 @@ func lost(path string, got, want any) (all []string) {
 	return []string{fmt.Sprintf("%s was stored as %v, but is read as %v", path, want, got)}
 }
 
-// Filled returns a value in which no exported field is zero, at any depth. Texts are their field's name in lower case, and numbers are
-// its length. Empty lists and maps get one element.
+// Filled returns value with every exported field made nonzero, at any depth. A string is set to its field's name in
+// lowercase, and a number to the length of that name. Empty slices and maps get one element.
 func Filled[T any](value T) T {
 	fill(reflect.ValueOf(&value).Elem(), "value", nil)
 	return value
 }
 
-// fill fills v. outer has the structs that v is part of, so that recursive types end.
+// fill fills v. outer lists the struct types that enclose v, to stop the recursion on recursive types.
 func fill(v reflect.Value, name string, outer []reflect.Type) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():

@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// Names is a list of names for each place, such as the flags of each command. Names have no spaces.
+// Names maps a place, such as a command, to the names that it has, such as its flags. Names can't contain spaces.
 type Names map[string][]string
 
 // Add adds names to a place.
 func (n Names) Add(place string, names ...string) { n[place] = append(n[place], names...) }
 
-// AddTags adds the names that a struct and those in it have in an encoding, such as "hcl" or "json".
+// AddTags adds the field names of a struct and its nested structs, as given by their tags for an encoding such as "hcl" or "json".
 func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...reflect.Type) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
@@ -31,7 +31,7 @@ func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...r
 	}
 }
 
-// Grows fails the test unless the names include all that were recorded in NAME.txt. More are fine.
+// Grows fails the test unless names includes every name that was recorded in NAME.txt. Additional names are fine.
 func Grows(t *testing.T, name string, names Names) {
 	t.Helper()
 	if Recording() {

@@ -36,7 +36,7 @@ func versionIn(t *testing.T, bin string) string {
 	return Run(t, bin, filepath.Join(bin, "mezzo"), "--version")
 }
 
-// build builds under another name first, so that an interrupted build isn't taken for a whole one.
+// build builds a release in a temporary folder and then renames it, so that an interrupted build isn't mistaken for a complete one.
 func build(t *testing.T, release, bin string) {
 	t.Helper()
 	Must(t, os.MkdirAll(filepath.Dir(bin), 0o755))

@@ -1,7 +1,7 @@
-// Package recorded compares today's code with what earlier commits have left in test/promises/testdata, in a folder for each commit.
+// Package recorded compares the current code with data that earlier commits recorded in test/promises/testdata, one folder per commit.
 //
-// scripts/record-promises copies this package and its users into those commits, and runs them with MEZZO_RECORD set to the commit's folder.
-// They then write instead of compare. So the package imports only the standard library.
+// scripts/record-promises copies this package and its tests into those commits, and runs them with MEZZO_RECORD set to the commit's
+// folder, which makes them record instead of compare. To build in old commits, the package imports only the standard library.
 package recorded
 
 import (
@@ -21,7 +21,7 @@ const Release = "58a4a171"
 // Releases returns the commits whose programs and APIs today's code has to stay compatible with, oldest first.
 func Releases() []string { return []string{"c17f77ff", "32c06437", Release} }
 
-// Recording reports whether tests are to write their data instead of checking it.
+// Recording reports whether tests should write their data instead of checking it.
 func Recording() bool { return os.Getenv("MEZZO_RECORD") != "" }
 
 func output(file string) string { return filepath.Join(os.Getenv("MEZZO_RECORD"), file) }
@@ -119,7 +119,7 @@ func SaveFolder(t *testing.T, name, dir string) {
 	Run(t, dir, "tar", "--xattrs", "--xattrs-include=trusted.*", "--numeric-owner", "--sort=name", "--sparse", "-czf", output(name+".tar.gz"), ".")
 }
 
-// Unpack puts what SaveFolder has recorded into a folder, and returns that.
+// Unpack extracts what SaveFolder recorded into dir, and returns dir.
 func (d Data) Unpack(t *testing.T, dir string) string {
 	t.Helper()
 	Run(t, dir, "tar", "--xattrs", "--xattrs-include=trusted.*", "--numeric-owner", "-xzf", d.path+".tar.gz")

@@ -10,8 +10,8 @@ import (
 // impliedLimits is what the shipped policies allow a team whose document has no limits.
 func impliedLimits() []string { return []string{"cpus"} }
 
-// limitsOf returns a team's limits, given those in its block. If the block omits them, a team keeps what it has. Otherwise, applying an
-// unchanged file would give a team from an earlier release the right that only new teams get.
+// limitsOf returns a team's limits, given the limits that its block declares. If the block declares none, an existing team keeps its
+// limits. Otherwise, applying an unchanged file would give a team from an earlier release a right that's meant only for new teams.
 func (c Cluster) limitsOf(name string, declared []string) []string {
 	before, exists := c.Teams.Teams[name]
 	switch {
@@ -23,7 +23,7 @@ func (c Cluster) limitsOf(name string, declared []string) []string {
 	return declared
 }
 
-// writeLimits writes a team's limits, unless a new team would get the same.
+// writeLimits writes a team's limits, unless they're the defaults for a new team.
 func writeLimits(b *bytes.Buffer, name string, t team.Team) {
 	if t.Limits == nil {
 		t.Limits = impliedLimits()

@@ -1,5 +1,5 @@
-// Package documentconv converts between package document and the messages of mezzo.document.v1, and passes updates in parts. Both ends
-// of a plugin's connection use it.
+// Package documentconv converts between package document and the messages of mezzo.document.v1, and splits large
+// updates into several messages. Both ends of a plugin's connection use it.
 package documentconv
 
 import (

@@ -13,7 +13,7 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// partSize is the size of the data at which a part of an update is full. With the largest document on top, it still fits in a message.
+// partSize is the data size at which a part of an update counts as full. A part can exceed it by one document and still fit in a message.
 const partSize = 1 << 20
 
 // SendUpdate passes an update of any size to a plugin, and returns when the update is in effect.
@@ -37,7 +37,7 @@ func SendUpdate(ctx context.Context, conn grpc.ClientConnInterface, u document.U
 	return err
 }
 
-// takePart removes as much from an update as one message holds, and returns that message.
+// takePart removes one message's worth of changes from u, and returns that message.
 func takePart(u *document.Update, r document.Rights) *documentv1.UpdateRequest {
 	put := 0
 	for size := 0; put < min(len(u.Put), handshake.MaxBatch) && size < partSize; put++ {

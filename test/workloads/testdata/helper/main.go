@@ -1,4 +1,4 @@
-// Command helper does for the probe what a shell can't: `helper listen PORT`, `helper raw PROTOCOL` and `helper threads COUNT`.
+// Command helper runs the probes that a shell can't: `helper listen PORT`, `helper raw PROTOCOL` and `helper threads COUNT`.
 package main
 
 import (
