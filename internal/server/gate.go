@@ -44,7 +44,7 @@ func Address(remote string) string {
 	return ip.String()
 }
 
-// strangerBody frees a stranger's seat when the body is read. Otherwise, a few bodies that never arrive would block all sign-ins.
+// strangerBody frees a stranger's seat before reading the body. Otherwise, a few bodies that never arrive would block all sign-ins.
 type strangerBody struct {
 	io.ReadCloser
 	ticket *admit.Ticket
@@ -66,13 +66,13 @@ func RefusalOr(ctx context.Context, err error) error {
 	return err
 }
 
-// HalfCloseGrace is how long a POST can run, from its start, if its client has shut down its side of the connection.
+// HalfCloseGrace is how long a POST may run, counting from its start, if the client has half-closed the connection.
 const HalfCloseGrace = time.Second
 
-// AllowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http
-// treats that as a disconnect. A plain read (not a stream) runs to its end: if the client is really gone, writing
-// fails. A POST may turn out to be a stream, which must notice sooner, so it only has HalfCloseGrace. Requests on
-// connections that stay open end at once. plain reports whether a GET is a plain read.
+// AllowHalfClose lets a request continue after its client has half-closed the connection, as nc does. net/http would
+// treat that as a disconnect. A GET for which plain returns true (a read that isn't a stream) runs to completion, since
+// its writes fail if the client is really gone. A POST may turn out to be a stream, which must notice a disconnect
+// sooner, so it only gets HalfCloseGrace. Requests on keep-alive connections are still canceled at once.
 func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
 	if !r.Close {
 		return r

@@ -19,7 +19,7 @@ func InterruptWrites(ctx context.Context, control *http.ResponseController, urge
 	return Interrupt(ctx, func() { _ = control.SetWriteDeadline(LastWrite(ctx, urgent...)) })
 }
 
-// Interrupt calls f when ctx ends. Call stop before the handler returns: the connection's next request may be somebody else's.
+// Interrupt calls f when ctx ends. Call stop before the handler returns, or f could affect the connection's next request.
 func Interrupt(ctx context.Context, f func()) (stop func()) {
 	done := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {

@@ -12,7 +12,7 @@ const (
 	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
-	// bookAfter is how long a write can block before its memory is charged. Otherwise, one quick event could get many streams shed.
+	// bookAfter is how long a write may block before its memory is charged. Charging at once would let one event get many streams shed.
 	bookAfter = 20 * time.Millisecond
 )
 
@@ -46,7 +46,7 @@ type pieceWriter struct {
 	err       error // the first write error
 }
 
-// Write implements io.Writer. A piece is sent only when more follows, so a response of one write never waits for a second turn.
+// Write implements io.Writer. It sends a piece only when more data follows, so a single-write response never queues at the gate twice.
 func (w *pieceWriter) Write(p []byte) (int, error) {
 	_, seated := w.ticket.Seated()
 	direct := !seated || len(p) > maxCopied

@@ -2,12 +2,11 @@
 
 // Command isolator-cluster is an isolator plugin that connects containers to the cluster network, which spans all agents.
 //
-// The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the network from
-// the machine. DATA_DIR is the plugin's folder in the agent's work_dir.
+// The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the
+// network from the machine. DATA_DIR is the plugin's folder in the agent's work_dir.
 //
-// `isolator-cluster probe [WIREGUARD_GO]` prints in JSON what the machine lacks for the network, for `mezzo cluster` and `mezzo
-// doctor`. `isolator-cluster firewall NEEDS` prints in JSON which of the machine's firewalls block what, and the commands that open
-// them.
+// `isolator-cluster probe [WIREGUARD_GO]` prints the machine's missing requirements as JSON, for `mezzo cluster` and `mezzo doctor`.
+// `isolator-cluster firewall NEEDS` prints, as JSON, the traffic that the machine's firewalls block and the commands to allow it.
 package main
 
 import (

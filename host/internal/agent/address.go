@@ -9,9 +9,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// chooseAddress decides which address the agent advertises on a new connection. The agent's tasks are advertised at the same
-// address, so loopback would send their clients to the wrong machine. The agent therefore advertises the connection's local address
-// instead of loopback. The agent's API stays on loopback, and clients reach it through the master.
+// chooseAddress decides which address the agent advertises on a new connection. Tasks are advertised at the same address,
+// so loopback would send their clients to the wrong machine. If the configured address is loopback, the agent therefore
+// advertises the connection's local address. Its API stays on loopback, and clients reach it through the master.
 func (a *Agent) chooseAddress(e MasterConnected) {
 	a.link.advertised = a.cfg.Address
 	host, port, _ := net.SplitHostPort(a.cfg.Address) // the daemon has validated it

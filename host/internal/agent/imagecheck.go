@@ -9,7 +9,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// imageCheckLabel is the task label that asks for the image's HEALTHCHECK. As a status label, it says that the check runs.
+// imageCheckLabel is the task label that enables the image's HEALTHCHECK. On a status update, it means that the check is running.
 const imageCheckLabel = "image_health_check"
 
 // maxStartInterval is the longest pause between the probes of an image's check until it first passes.

@@ -5,7 +5,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// predecessor returns the task that a launch must wait for, or nil. A predecessor that the executor doesn't have counts as failed.
+// predecessor returns the task that a launch must wait for, or nil. If the executor doesn't have that task, it counts as failed.
 func (x *arrival) predecessor() *task {
 	id := labels(x.infos[0].GetLabels())[jobproto.AfterLabel]
 	if id == "" || labels(x.info.GetLabels())[jobproto.OrderedLabel] != "true" {

@@ -69,7 +69,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	return isolator.CheckResult{}, fmt.Errorf("reach the container: %w", err)
 }
 
-// checkGuest runs the command of a guest's check in a session, because the guest's host is in other namespaces.
+// checkGuest runs a guest's check in a session, because the mezzo-init that hosts the guest is in different namespaces.
 func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	v := visit{request: isolator.EnterRequest{Container: request.Container, ID: "check-" + rand.Text(), Identity: request.Identity}}
 	defer v.closeFiles()

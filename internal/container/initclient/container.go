@@ -24,8 +24,8 @@ import (
 // handleVersion is the version of a Record. Increase it if an older runtime would misread a new Record.
 const handleVersion = 1
 
-// Record is the data in a container's handle. Agents used to start containers themselves. Record keeps the field names
-// of their checkpoints, so that such a checkpoint is a valid handle.
+// Record is the data in a container's handle. Its field names match the checkpoints of older agents, which started
+// containers themselves, so such a checkpoint is also a valid handle.
 type Record struct {
 	Boot  string `json:"boot"` // Pid and Start are valid only during this boot
 	Pid   int    `json:"pid,omitempty"`
@@ -88,7 +88,7 @@ type Container struct {
 	session bool
 	charged bool // its memory is charged to its parent's cgroup
 	killing sync.Once
-	// ended returns a channel that is closed when First.Wait has returned. Nobody waits for the process before the first call.
+	// ended returns a channel that is closed when First.Wait has returned. The first call starts that wait.
 	ended func() <-chan struct{}
 	gone  atomic.Bool // First.Wait has succeeded
 
@@ -154,7 +154,7 @@ func (c *Container) Own() bool {
 // Alive reports whether the first process is known to be running.
 func (c *Container) Alive() bool { return c.First != nil && !c.First.Ended() }
 
-// plain reports whether the container has no pid namespace of its own, which would end its processes with it.
+// plain reports whether the container lacks its own PID namespace, so that its processes can outlive its first process.
 func (c *Container) plain() bool { return c.runtime.System == nil || c.SharedPID || c.session }
 
 // ControlFolder returns the folder of all control sockets, which only the runtime's user can enter.
@@ -193,19 +193,19 @@ func (c *Container) await(ctx context.Context) error {
 	return nil
 }
 
-// settle reports whether an earlier runtime has released the command. If that isn't certain by the end of ctx, it kills the container.
+// settle reports whether an earlier runtime released the command. If that's still unknown when ctx ends, it kills the container.
 func (c *Container) settle(ctx context.Context) bool {
 	if c.released(ctx) || c.First == nil {
 		return c.released(ctx)
 	}
-	// A process records the release before it runs the command, and does nothing more once it's killed. So the next
-	// call of released is final, even if the process gets too little CPU time to exit soon.
+	// The process records the release before it runs the command, and can't record anything once it's killed. So after
+	// Kill, the result of released is final, even if the process is slow to exit.
 	c.Kill()
 	return c.released(ctx)
 }
 
-// released reads the status file. If a runtime dies while it holds mezzo-init, mezzo-init ends within moments, or finds that the command
-// was released just before. If the status file was removed and mezzo-init doesn't end, the command was released.
+// released reports whether the command was released, according to the status file. If a runtime dies before the release, mezzo-init
+// exits almost at once. So if the status file is gone and mezzo-init keeps running, the command must have been released.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
@@ -227,8 +227,8 @@ func (c *Container) released(ctx context.Context) bool {
 // exit returns how a container has ended.
 func (c *Container) exit() isolator.ExitStatus {
 	s, _ := ReadStatus(c.Status)
-	// If mezzo-init ended while no runtime was there, another process may have the ID by now. On Linux, the command has
-	// died with mezzo-init. Elsewhere it keeps running, so we take the risk.
+	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command
+	// died with mezzo-init, so don't kill that PID. On other systems the command keeps running, so we take the risk.
 	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that

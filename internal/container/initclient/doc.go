@@ -1,7 +1,7 @@
-// Package initclient runs containers under mezzo-init, behind the contract of launchers in sdk/isolator. It has the start socket,
-// the control socket, the status file, signals, input, sessions and checks. By itself, it runs plain processes; a [System] adds
-// namespaces and mounts.
+// Package initclient runs containers under mezzo-init, and implements sdk/isolator's launcher interfaces. It handles
+// the start socket, the control socket, the status file, signals, input, sessions and checks. By itself, it runs plain
+// processes; a [System] adds namespaces and mounts.
 //
-// A container's mezzo-init outlives the runtime that has started it. What the next runtime needs is in the container's handle, in
-// its status file, and in the note that mezzo-init holds. On Windows, the package supports only status files and notes.
+// A container's mezzo-init outlives the runtime that started it. The next runtime recovers the container from its handle,
+// its status file, and the Note that mezzo-init holds. On Windows, the package supports only status files and notes.
 package initclient

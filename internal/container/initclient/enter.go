@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Enter runs another command in a container; see isolator.Enterer. A new mezzo-init, which the container can't see, joins
-// its namespaces, so no process inside has to keep its privileges. That mezzo-init kills the command if the runtime exits.
+// Enter runs another command in a container; see isolator.Enterer. It starts a new mezzo-init, invisible to the container, that joins
+// the container's namespaces. So no process inside has to stay privileged. That mezzo-init kills the command if the runtime exits.
 func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (_ isolator.ExitStatus, err error) {
 	v := visit{request: request}
 	defer v.closeFiles()
@@ -82,8 +82,8 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// Rename it so that removeOrphan doesn't kill it: its command would survive, and a reload may still be serving it.
-	// It ends with this process.
+	// Use a name that removeOrphan doesn't look for. Killing this mezzo-init would leave its command running, and
+	// during a reload the old runtime may still be serving it. The session ends when this process does.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {

@@ -169,7 +169,7 @@ func (r *Runtime) Resize(ctx context.Context, request isolator.ResizeRequest) er
 	return Final(err)
 }
 
-// typeFrom copies from to the command's terminal until either side ends.
+// typeFrom copies input from a reader to the command's terminal, until either side closes.
 func (c *Container) typeFrom(ctx context.Context, from io.Reader) {
 	in, err := c.openInput(ctx)
 	for buffer := make([]byte, 4<<10); err == nil; {

@@ -100,7 +100,7 @@ func (l *Launch) start(ctx context.Context) (err error) {
 		return err
 	}
 	if l.charged && l.Cgroup != "" {
-		// The whole runtime can pause while it starts a process, so it starts none in a cgroup that tasks may have exhausted.
+		// Starting a process can stall the whole runtime if tasks have exhausted the cgroup, so let the process join the cgroup by itself.
 		l.Plan.JoinFiles, l.Cgroup = append(l.Plan.JoinFiles, l.Cgroup+"/cgroup.procs"), ""
 	}
 	message := initproto.AppendPlan(nil, l.Plan)
@@ -169,9 +169,8 @@ func (r *Runtime) OpenNull() (*os.File, error) {
 // about twice the plan's size in memory for as long as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so a mezzo-init with a small plan
-// joins the cgroup itself, after it has read the plan. With cgroup v2, only nested containers that share their parent's
-// cgroup have a cgroup to join.
+// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so it's only done for large plans. Otherwise,
+// mezzo-init joins after reading the plan. With cgroup v2, this only applies to nested containers that share their parent's cgroup.
 func chargeMemory(pid int, joinFiles []string) {
 	for _, file := range joinFiles {
 		folder, name := filepath.Split(file)
@@ -259,7 +258,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	if _, err := c.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	// A guest is already the command's process, and may get little CPU time. So we record the release for it, instead of waiting.
+	// A guest's process is the command itself, and may get little CPU time. So record the release on its behalf instead of waiting.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
 		_, _ = c.socket.Read(make([]byte, 1)) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices

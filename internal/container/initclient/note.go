@@ -12,7 +12,7 @@ import (
 // noteVersion is the version of a note's format. Increase it if an older runtime would start commands with too many rights.
 const noteVersion = 1
 
-// maxNoted is how many bytes of text a note can have. The runtime reads it again for every command.
+// maxNoted limits the bytes of text in a note, because the runtime rereads the note for every command.
 const maxNoted = 256 << 10
 
 // Texts are strings of arbitrary bytes, stored as base64. As JSON strings, some bytes would change, and others would grow sixfold.
@@ -113,7 +113,7 @@ func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 	return isolator.Command{Path: command[0], Args: command[1:], Env: all[index].Env.Strings()}, nil
 }
 
-// Encode returns the note with an environment and checks. An oversized note becomes a "too large" marker, or an error if it has checks.
+// Encode adds env and checks to the note and encodes it. An oversized note is stored as TooLarge, or is an error if it has checks.
 func (n Note) Encode(env []string, checks []isolator.Command) (_ string, err error) {
 	room := maxNoted - len(n.Dir) - len(n.Memo) - 64*len(n.Rlimits)
 	n.Version, n.Env = noteVersion, newTexts(env, &room)

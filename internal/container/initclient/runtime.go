@@ -192,11 +192,11 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: handleVersion, Data: data}
 }
 
-// settlePatience is how long half-launched containers get to notice that their runtime is gone, before they're killed. It's short
-// and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
+// settlePatience is how long half-launched containers get to notice that their runtime is gone before they're killed. It's
+// one short deadline for all of them, because it delays the agent's startup, and a task can make its own setup take minutes.
 const settlePatience = 500 * time.Millisecond
 
-// State reports how far the launch of each container has got; see isolator.Stater.
+// State reports how far each container's launch has progressed; see isolator.Stater.
 func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]isolator.State, error) {
 	ctx, stop := context.WithTimeout(ctx, settlePatience)
 	defer stop()

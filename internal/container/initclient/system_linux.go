@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// seal copies a program into memory, where nobody can change it, and returns a path that leads this process and its
-// children to the copy. The path is valid until the file is closed. Every container has a process that runs mezzo-init.
-// Without the copy, root in one container might overwrite the program that starts all other containers.
+// seal copies a program into immutable memory, and returns a path that this process and its children can use to run the
+// copy. The path is valid until the file is closed. Every container runs mezzo-init, so without the copy, root in one
+// container might be able to overwrite the program that starts all other containers.
 func seal(path string, system System) (string, *os.File, error) {
 	program, err := os.ReadFile(path)
 	if err != nil {

@@ -29,8 +29,8 @@ const (
 	Reads
 	// Streams stay open. They need seats only until they have started.
 	Streams
-	// Strangers haven't signed in, so their address serves as their principal. Addresses are cheap, so they never
-	// exceed the class's seats.
+	// Strangers are requests from clients that haven't signed in, so the client's address serves as the principal.
+	// Addresses are easy to get, so unlike other classes, this class never exceeds its seats.
 	Strangers
 
 	classes = iota
@@ -45,7 +45,7 @@ const (
 	MaxWait = 10 * time.Second
 	// Overhead is about how many bytes an open request takes besides its cost: its connection's buffers, and its goroutines' stacks.
 	Overhead = 32 << 10
-	// seatBytes is the cost in bytes for each additional seat, because the time to decode a request grows with its length.
+	// seatBytes is how many bytes of cost take one additional seat, because the time to decode a request grows with its length.
 	seatBytes = 16 << 10
 )
 
@@ -62,8 +62,8 @@ type Config struct {
 
 // Defaults returns the limits for this machine.
 //
-// Calls mostly wait for the state machine or a plugin, so they get many seats. Reads keep a CPU busy, so they get only half of the CPUs:
-// while all are busy, Go polls the network only every 10 ms. With garbage, a full ledger grows a daemon by less than 512 MB.
+// Calls mostly wait for the state machine or a plugin, so they get many seats. Reads are CPU-bound and get only half of the CPUs, because
+// Go polls the network only every 10 ms when all CPUs are busy. A full ledger adds less than 512 MB to a daemon, garbage included.
 func Defaults() Config {
 	cpus := runtime.GOMAXPROCS(0)
 	return Config{Memory: 192 << 20, Seats: [classes]int{Agents: 256, Changes: 128, Reads: max(1, cpus/2), Streams: 128, Strangers: 64}}

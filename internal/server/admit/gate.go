@@ -21,7 +21,7 @@ type Gate struct {
 
 // class has the seats of a Class.
 type class struct {
-	// taken is the number of seats in use. It can exceed the class's seats until lent seats are returned.
+	// taken is the number of seats in use. It can briefly exceed the limit, because a new principal gets its share without waiting.
 	taken int
 	// active counts the flows that have seats or wait for some.
 	active int
@@ -29,7 +29,7 @@ type class struct {
 	waiting list.List
 }
 
-// accountKey keeps strangers, who are named by their addresses, apart from principals.
+// accountKey identifies an account. The stranger flag keeps a client's address from colliding with a principal's name.
 type accountKey struct {
 	name     string
 	stranger bool
@@ -45,7 +45,7 @@ type account struct {
 	flows   [classes]*flow // nil until they are used
 }
 
-// flow is a principal's requests in one class.
+// flow tracks one principal's requests in one class.
 type flow struct {
 	seats  int
 	wide   int           // how many of its seated requests have several seats
@@ -63,9 +63,9 @@ func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64)
 	return g.admit(ctx, c, principal, cost, true)
 }
 
-// Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without
-// closing the connection, so it waits as long as it takes. It doesn't count as an open request. Its principal's fair
-// share is guaranteed only while fewer than twice the class's seats are in use.
+// Await is like Admit, but for a message on an open connection. Refusing such a message would mean closing the
+// connection, so Await has no time limit. The message doesn't count as an open request. Its principal's fair share is
+// guaranteed only while fewer than twice the class's seats are in use.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }

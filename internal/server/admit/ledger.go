@@ -16,7 +16,7 @@ type ledger struct {
 	measured time.Time
 }
 
-// enter adds a new ticket to its account. It sheds the ticket if there's no place for it.
+// enter adds a new ticket to its account. If that exceeds a limit, it sheds this ticket or another one.
 func (g *Gate) enter(t *Ticket, cost int64) {
 	a := t.account
 	a.users++
@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom reports whether a ticket's cost fits. To make room, it sheds from another account only if that account holds
-// more than least bytes, and more than the ticket's account would.
+// makeRoom reports whether a ticket's cost fits in the ledger. To make room, it may shed requests from the largest
+// account, but only if that account holds more than the least argument, and more than the ticket's account would hold.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)

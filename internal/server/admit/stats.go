@@ -10,13 +10,13 @@ const Others = "(others)"
 
 const maxNamed = 500
 
-// Who is a principal in a class.
+// Who identifies a principal's requests in one class.
 type Who struct {
 	Class     Class
 	Principal string
 }
 
-// Count is what has happened to a principal's requests since the daemon started.
+// Count holds the statistics for a principal's requests since the daemon started.
 type Count struct {
 	// Waiting is how many wait right now.
 	Waiting int
@@ -29,7 +29,7 @@ type Count struct {
 
 // Stats is a Gate's state.
 type Stats struct {
-	// Seats and Taken are by class.
+	// Seats and Taken are indexed by class.
 	Seats, Taken [classes]int
 	// Bytes is what the ledger holds, and Open the number of open requests.
 	Bytes int64

@@ -14,7 +14,7 @@ type Ticket struct {
 	ctx     context.Context //nolint:containedctx // the ticket is the request's lifetime
 	cancel  context.CancelCauseFunc
 
-	// The gate's lock guards these.
+	// The gate's lock guards the fields below.
 	class          Class
 	width          int   // how many seats it needs
 	cost           int64 // bytes that aren't charged yet
@@ -63,7 +63,7 @@ func (t *Ticket) Seated() (Class, bool) {
 	return t.class, t.seated
 }
 
-// Spare reports whether the ledger would stay at most half full with these bytes added. Check it before holding something optional.
+// Spare reports whether the ledger would be at most half full after adding bytes. Check it before holding optional memory.
 func (t *Ticket) Spare(bytes int64) bool {
 	if t == nil || t.gate == nil {
 		return true

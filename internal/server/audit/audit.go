@@ -71,8 +71,7 @@ func (a *Auditor) Record(ctx context.Context, e Entry) {
 	}
 }
 
-// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon already did. A nil
-// Auditor keeps nothing.
+// Keep adds another daemon's entry to the files. It doesn't log the entry, because that daemon already did. It's a no-op if a is nil.
 func (a *Auditor) Keep(from Daemon, e Entry) {
 	if a != nil && a.trail != nil {
 		r := e.record()

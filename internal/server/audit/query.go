@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// The routes at which masters and schedulers search their records.
+// The HTTP paths for searching a master's and a scheduler's audit records.
 const (
 	MasterPath    = "/audit"
 	SchedulerPath = "/v1/audit"
 )
 
-// How many records a search returns.
+// The default and the maximum number of records that a search returns.
 const (
 	DefaultLimit = 100
 	MaxLimit     = 10_000
@@ -23,7 +23,7 @@ const (
 
 // Query selects records. Empty fields select all.
 type Query struct {
-	// Principal is a whole name, and Object a part of the object. Action can be in any case.
+	// Principal must match exactly, Object matches any substring, and Action is case-insensitive.
 	Principal, Object, Action string
 	// Denied selects only refusals.
 	Denied bool

@@ -28,7 +28,7 @@ type Daemon struct {
 	Name string `json:"daemon_name"`
 }
 
-// Record is an Entry as it's stored and shown: a line of JSON with the keys of the log line. Files outlive releases, so only add fields.
+// Record is the stored form of an Entry: a line of JSON with the same keys as the log line. Other releases read it, so only add fields.
 type Record struct {
 	Time time.Time `json:"time"`
 

@@ -37,10 +37,10 @@ func NameAction(ctx context.Context, action string) { followed(ctx).action = act
 // NameObject says what a request is about, in case it's refused.
 func NameObject(ctx context.Context, object string) { followed(ctx).object = object }
 
-// Refuse marks a request as refused although its status won't be 403, for example because the caller mustn't learn that the object exists.
+// Refuse marks a request as refused even though its status isn't 403, for example to hide from the caller that the object exists.
 func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason }
 
-// Dismiss says that a request needs no further record, whatever its response.
+// Dismiss marks a request as needing no further audit record, whatever its response is.
 func Dismiss(ctx context.Context) { followed(ctx).settled.Store(true) }
 
 // Conclude records a request if it was refused and has no record yet. forbidden is the response's text if the status is 403.
@@ -53,7 +53,7 @@ func (a *Auditor) Conclude(ctx context.Context, r *http.Request, who server.Prin
 	}
 }
 
-// OfRequest returns the entry for a request of which only the method and the path are known. The query is left out: it could have a secret.
+// OfRequest returns an entry that describes a request by its method and path. It omits the query, which could contain a secret.
 func OfRequest(r *http.Request) Entry {
 	return Entry{Address: r.RemoteAddr, Action: "REQUEST", Object: ID(r.Method) + " " + ID(short(r.URL.Path))}
 }

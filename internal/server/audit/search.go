@@ -30,9 +30,9 @@ type Result struct {
 	More    bool     `json:"more,omitempty"`
 	// Oldest is the time of the oldest record in the regular files. It's zero if there is none.
 	Oldest time.Time `json:"oldest,omitzero"`
-	// OldestOverflow is the same for the records beyond a principal's share. It's set only if earlier ones may have been deleted.
+	// OldestOverflow is like Oldest, for the overflow files. It's set only if older overflow records may have been deleted.
 	OldestOverflow time.Time `json:"oldest_overflow,omitzero"`
-	// Lost is how many records couldn't be written, as far as the search has come across them.
+	// Lost is how many records couldn't be written. It only counts the losses that the search came across.
 	Lost int `json:"lost,omitempty"`
 }
 
@@ -111,7 +111,7 @@ func oldest(files []*os.File) time.Time {
 	return time.Time{}
 }
 
-// linesOf reads a file from its start. It cuts up overlong lines, such as the zeros that a power failure can leave.
+// linesOf returns a scanner over a file's lines. It splits overlong lines, such as the run of zeros that a power failure can leave.
 func linesOf(f *os.File) *bufio.Scanner {
 	lines := bufio.NewScanner(io.NewSectionReader(f, 0, 1<<62))
 	lines.Buffer(make([]byte, maxLine), maxLine)
@@ -167,7 +167,7 @@ func (s *search) scan(ctx context.Context, f *os.File, most int) (found []Record
 	return found, ctx.Err()
 }
 
-// prefilter returns a test that rules out most other lines much faster than decoding them would.
+// prefilter returns a function that rules out most nonmatching lines much faster than decoding them would.
 func (s *search) prefilter() func(line []byte) bool {
 	texts := []string{s.Principal, s.Object, strings.ToUpper(s.Action)}
 	if s.Denied {
@@ -184,7 +184,7 @@ func (s *search) prefilter() func(line []byte) bool {
 	}
 }
 
-// memoryOf estimates what records take, decoded and then encoded.
+// memoryOf estimates the memory that records use, counting both their decoded and their encoded form.
 func memoryOf(records []Record) (size int64) {
 	const fixed = 400
 	for _, r := range records {

@@ -18,22 +18,21 @@ import (
 const (
 	// Folder is the folder in data_dir that has the files.
 	Folder = "audit"
-	// DefaultSize and MinSize are sizes of all files together, in bytes.
+	// DefaultSize and MinSize are the default and the minimum total size of the files, in bytes.
 	DefaultSize, MinSize = 256 << 20, 2 * filesEach << 20
 	// filesEach is how many files a series has at most.
 	filesEach = 8
-	// sharesInSize is how many principals' daily shares fit in all files.
+	// sharesInSize sets a principal's daily share of bytes, which is the files' total size divided by this number.
 	sharesInSize = 64
 	// maxShares is how many principals' shares are tracked.
 	maxShares = 4096
 	extension = ".jsonl"
 )
 
-// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular
-// series, and its excess records go to the overflow series. So a flood's records are still written, but they evict only other
-// floods' records.
+// trail stores a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular
+// series, and its excess records go to the overflow series. So a flood of records is still written, but can't evict regular records.
 //
-// A record is one write without fsync. It survives a crash of the daemon, but a crash of the machine may lose the last seconds.
+// Each record is one write, without fsync. Records survive a crash of the daemon, but a crash of the machine may lose the last few seconds.
 type trail struct {
 	daemon Daemon
 	log    *slog.Logger
@@ -48,7 +47,7 @@ type trail struct {
 	closed bool
 }
 
-// series is a file and its predecessors.
+// series is a current file and its rotated predecessors.
 type series struct {
 	out *lumberjack.Logger
 	// lineEnded is false if the file may end in part of a line, after a restart or a failed write.

@@ -1,7 +1,6 @@
-// Package listener has what all of Mezzo's servers need below their protocols: a cap on connections, in total and for each address, the
-// server's half of a TLS handshake, TLS with a shared key, and a way to keep others off a port.
-// Limits on requests are the business of package admit and of http.Server. The package imports only
-// the standard library, x/sys, internal/sys/ownfolder, internal/server/reread and internal/sys/spawn.
+// Package listener provides the transport layer for all of Mezzo's servers: connection limits (total and per address), server-side
+// TLS handshakes, TLS with a shared key, and a way to keep other programs off a port. Package admit and http.Server limit requests.
+// The package imports only the standard library, x/sys, internal/sys/ownfolder, internal/server/reread and internal/sys/spawn.
 package listener
 
 import (
@@ -26,8 +25,8 @@ const (
 // clients may be behind one load balancer or NAT.
 func PerAddress(connections int) int { return connections - connections/8 }
 
-// Requests returns how many requests a server should allow at a time (admit.Config.Open). It's less than PerAddress, so
-// a client can still connect from the address of a principal that has used up this limit.
+// Requests returns how many concurrent requests a server should allow (admit.Config.Open). It's less than PerAddress,
+// so that when one principal has used up this limit, other clients at the same address can still connect.
 func Requests(connections int) int { return connections * 3 / 4 }
 
 // Limit returns a listener that has at most the given number of connections, and PerAddress of them from one IP

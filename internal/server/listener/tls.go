@@ -26,7 +26,7 @@ const (
 	maxReason = 300
 )
 
-// TLS does a server's half of handshakes, and logs those that fail. It is safe for concurrent use.
+// TLS performs server-side handshakes, and logs the failures. It is safe for concurrent use.
 type TLS struct {
 	Config *tls.Config
 	Log    *slog.Logger
@@ -156,9 +156,9 @@ func (c secureConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// SmallChain is for tls.Config.VerifyPeerCertificate. It refuses certificates that would take megabytes for as long as the connection
-// lasts: a URI of two bytes takes almost 200 in memory, and a certificate of 65 bytes takes 1,500. VerifyConnection is too late for that,
-// because TLS 1.2 first waits for the client's next message.
+// SmallChain is for tls.Config.VerifyPeerCertificate. It rejects certificate chains that would hold megabytes for the
+// life of the connection: once parsed, a 2-byte URI takes almost 200 bytes, and a 65-byte certificate takes 1,500.
+// VerifyConnection would run too late, because TLS 1.2 first waits for the client's next message.
 func SmallChain(shown [][]byte, _ [][]*x509.Certificate) error {
 	const longest, mostURIs, mostBytes = 8, 32, 32 << 10
 	if len(shown) > longest {

@@ -9,7 +9,7 @@ import (
 // mostUnsent is how many bytes can wait in the kernel for a client that doesn't read. Data in flight doesn't count, so fast clients stay fast.
 const mostUnsent = 32 << 10
 
-// limitUnsent keeps each unread response from taking 4 MB of the kernel's memory, which the gate can't count. The connection also works without it.
+// limitUnsent keeps an unread response from using 4 MB of kernel memory, which the gate can't count. It's best effort.
 func limitUnsent(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

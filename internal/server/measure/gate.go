@@ -41,7 +41,7 @@ func (w whole) Collect(ch chan<- prometheus.Metric) {
 	Gate{Stats: w.gate.Stats(), Named: func(string) bool { return true }}.Collect(ch)
 }
 
-// Describe sends nothing, because a Gate is for one response.
+// Describe sends nothing, because a Gate is only used for a single scrape.
 func (Gate) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

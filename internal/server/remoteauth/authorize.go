@@ -36,8 +36,8 @@ type Question struct {
 	Action authorizer.Action
 	// Objects have the fields of the action's kind.
 	Objects []map[string]any
-	// Tasks and Framework replace Objects for run_task. With an Executor, the tasks are a group. For issue_identity, there can be
-	// one task besides the Objects, which becomes their field "task".
+	// For run_task, Tasks and Framework are used instead of Objects. If Executor is set, the tasks form a task group.
+	// For issue_identity, Tasks may hold one task in addition to Objects. It becomes each object's "task" field.
 	Tasks     []*mesos.TaskInfo
 	Framework *mesos.FrameworkInfo
 	Executor  *mesos.ExecutorInfo
@@ -86,8 +86,8 @@ type Answer struct {
 	GovernsJobs bool `json:"governs_jobs"`
 	// Decisions has one decision for each object or task.
 	Decisions []Decision `json:"decisions,omitempty"`
-	// Filter is true for the objects that are allowed. If the policies can't be expressed that way, it's nil, and the caller asks
-	// about the objects.
+	// Filter is a predicate that matches the allowed objects. It's nil if the policies can't be expressed as a
+	// predicate, and the caller must then ask about each object.
 	Filter *authorizer.Predicate `json:"filter,omitempty"`
 	// Revision is the revision of the policies. It's empty if the master has no authorizer.
 	Revision string `json:"revision,omitempty"`

@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// LoginsPath is the leading master's endpoint with the revision of the shared logins. While the revision equals the
-	// parameter `known`, the master waits for up to LoginsWait.
+	// LoginsPath is the leading master's endpoint for the revision of the shared logins. It's a long poll: while the
+	// revision equals the `known` parameter, the master waits for up to LoginsWait.
 	LoginsPath = "/auth/logins"
 	// LoginsWait is how long the master waits for the logins to change.
 	LoginsWait = 20 * time.Second
-	// LeaderParameter asks SessionPath for the leader's answer if logins are shared, because a follower may have missed a change.
+	// LeaderParameter makes SessionPath use the leader's answer if logins are shared, because a follower may have missed a change.
 	LeaderParameter = "leader"
 
 	leaderSessionPath = SessionPath + "?" + LeaderParameter
 )
 
-// loginsWatch follows the revision of the masters' shared logins. Answers that were cached under another revision don't count.
-// Otherwise, a user who was removed, and hasn't sent a request since, would still be remembered during the next outage.
+// loginsWatch tracks the revision of the masters' shared logins, so that identities cached under an older revision can be
+// ignored. Otherwise, a removed user who hasn't sent a request since the removal would still be accepted during the next outage.
 type loginsWatch struct {
 	masters *leader.Client
 
@@ -34,7 +34,7 @@ type loginsWatch struct {
 	until time.Time
 }
 
-// covers reports whether an identity comes from the latest known revision of the logins.
+// covers reports whether a cached identity is current, meaning that the shared logins haven't changed since it was checked.
 func (w *loginsWatch) covers(who Identity) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

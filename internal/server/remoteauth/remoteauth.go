@@ -107,8 +107,8 @@ func (i Identity) In(list []string) bool {
 	})
 }
 
-// Authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from here,
-// they could also use the master directly.
+// Authenticate accepts the credentials that the master accepts. It allows anonymous clients only from this machine,
+// where they could use the master directly anyway.
 func (c *Checker) Authenticate(r *http.Request) (Identity, error) {
 	who, err := c.Identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
 	// Check the Host header too, because a web page can make its own name resolve to this machine (DNS rebinding).
@@ -152,12 +152,12 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 	return c.remember(credentials, who)
 }
 
-// errForgotten means that credentials must be checked like new ones.
+// errForgotten means that the credentials are no longer cached, and must be checked from scratch.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about a principal's cached credentials, one at a time. Each check needs a new connection, and
-// the same token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed
-// users would keep their access.
+// recheck asks the master about cached credentials, running only one check per principal at a time. Each check needs a
+// new connection, and one token can be spelled in many ways. Hundreds of concurrent checks would make the master seem
+// down, which would let removed users keep their access.
 func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
 	outages := c.outages.Load()
 	done, err := c.rechecking.Take(ctx, principal, 1)

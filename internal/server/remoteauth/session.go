@@ -47,7 +47,7 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// mastersCookie returns the name of a master's session cookie if the scheduler gets that cookie too, because both are on one host.
+// mastersCookie returns the name of a master's session cookie if the scheduler shares its host and so receives that cookie, or else "".
 func mastersCookie(r *http.Request, master *url.URL) string {
 	sameHost := IsLoopback(master.Host) || master.Hostname() == (&url.URL{Host: r.Host}).Hostname()
 	if !sameHost || origin.Secure(r) != (master.Scheme == "https") {
@@ -56,7 +56,7 @@ func mastersCookie(r *http.Request, master *url.URL) string {
 	return origin.CookieName(origin.SessionCookie, master.Host, origin.Secure(r))
 }
 
-// sessionOf returns the ID of a browser's session. Signing in here sets both cookies, so the master's cookie is never the older one.
+// sessionOf returns a browser's session ID. It prefers the master's cookie, which is never older, because signing in here sets both.
 func sessionOf(r *http.Request, master *url.URL) string {
 	if c, err := r.Cookie(mastersCookie(r, master)); err == nil {
 		return c.Value
@@ -109,7 +109,7 @@ func (c *Checker) sendAs(ctx context.Context, credentials string, request leader
 	return c.Masters.Send(ctx, master, request)
 }
 
-// Serve passes a request below /auth on to the master.
+// Serve proxies a request under /auth to the master.
 func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
 		return server.NewError(http.StatusNotFound, "not found")

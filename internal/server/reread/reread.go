@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// every is the shortest time between two checks of the files.
+// every is the minimum interval between checks of the files.
 const every = time.Second
 
 // Value is the result of loading some files. It is safe for concurrent use.
@@ -38,7 +38,7 @@ func New[T any](log *slog.Logger, load func() (T, error), files ...string) (*Val
 	return v, nil
 }
 
-// Secret follows a file with a secret. Final line breaks aren't part of it.
+// Secret returns a Value that tracks a secret in a file. Trailing line breaks are removed.
 func Secret(log *slog.Logger, file string) (*Value[string], error) {
 	return New(log, func() (string, error) {
 		data, err := os.ReadFile(file)
@@ -74,7 +74,7 @@ func (v *Value[T]) look() {
 	v.log.Info("changed files loaded", "files", v.files)
 }
 
-// checksum covers the files' contents. Unreadable files count as empty. So do pipes, because reading would leave nothing for load.
+// checksum hashes the files' contents. Unreadable files count as empty. So do pipes, because reading one would leave nothing for load.
 func checksum(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, file := range files {

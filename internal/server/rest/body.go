@@ -35,8 +35,8 @@ func Cost(r *http.Request) int64 {
 	return body + decodedFactor*int64(len(r.RequestURI))
 }
 
-// ReadBody checks the size and shape of a body, and charges the request for decoding it. The request keeps its seats meanwhile, so a
-// principal's uploads wait for each other before they take memory.
+// ReadBody reads a body, checks its size and shape, and charges the request for decoding it. The request keeps its
+// seats while it reads, so a principal's uploads queue up instead of all using memory at once.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))

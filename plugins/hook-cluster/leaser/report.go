@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// maxLines limits the agents' problems in a report, and separately their warnings.
+	// maxLines is the maximum number of agent problems in a report. The same limit applies separately to warnings.
 	maxLines = 20
-	// maxNames is how many machines a line names.
+	// maxNames is the maximum number of machines that one line lists.
 	maxNames = 3
 )
 
-// findings maps each text to the names of the machines that it's about.
+// findings maps each message to the names of the machines that it applies to.
 type findings map[string][]string
 
 func (f findings) add(machine string, texts ...string) {
@@ -32,7 +32,7 @@ func (f findings) add(machine string, texts ...string) {
 	}
 }
 
-// lines returns a line for each text. Texts about the most machines come first, so that one agent can't push them out.
+// lines returns a line for each message. Messages that affect the most machines come first, so that one agent can't crowd them out.
 func (f findings) lines() (lines []string) {
 	texts := slices.SortedFunc(maps.Keys(f), func(a, b string) int {
 		return cmp.Or(len(f[b])-len(f[a]), strings.Compare(a, b))
@@ -46,7 +46,7 @@ func (f findings) lines() (lines []string) {
 	return lines
 }
 
-// collectFindings adds what the agents have reported, and what only shows when their requests are compared.
+// collectFindings adds the agents' problems and warnings to the report, plus any conflicts between their requests.
 func (r *round) collectFindings() {
 	problems, warnings := findings{}, findings{}
 	largestMTU, hostnames := 0, map[netip.Addr]map[string]bool{}

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// cursorName is the name of the document with the address at which the search for a free block starts.
+// cursorName is the name of the document that stores where the next search for a free block starts.
 const cursorName = "cursor"
 
 // batchBytes is the size at which a round defers further leases to the next round, so that its write fits into one message.
@@ -80,7 +80,7 @@ func (r *round) readEntries() {
 			r.entries = append(r.entries, e)
 		}
 	}
-	// An agent can only copy a key that it has seen, so the older entry belongs to the key's owner.
+	// Sort oldest first. An agent can only copy a key that's already published, so the older entry belongs to the key's real owner.
 	slices.SortFunc(r.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.version, b.version), strings.Compare(a.agentID, b.agentID))
 	})
@@ -144,7 +144,7 @@ func (r *round) fillPool(network lease.Network) {
 	}
 }
 
-// answer updates an agent's lease. Which of its blocks the agent may use doesn't depend on what it asks for.
+// answer updates an agent's lease. The agent's tasks, not its request, decide which of its existing blocks it may use.
 func (r *round) answer(e entry) {
 	l, launched := r.leases[e.agentID], r.launched(e.agentID)
 	followTasks(&l, launched)

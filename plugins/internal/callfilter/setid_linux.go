@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ForbidSetID keeps this thread, and the processes that it starts, from giving any file the setuid or the setgid bit.
-// 32-bit programs can't run then.
+// ForbidSetID prevents this thread, and the processes that it starts, from setting the setuid or setgid bit on any
+// file. As a side effect, they can't run 32-bit programs.
 func ForbidSetID() error {
 	// The system calls that take a mode, and the index of that argument. In calls that open a file, the flags come just
 	// before the mode.
@@ -28,7 +28,7 @@ func ForbidSetID() error {
 	program := []unix.SockFilter{
 		load(architecture), {Code: equal, K: arch, Jt: 1}, fail(unix.ENOSYS),
 		load(number), {Code: anyBit, K: x32, Jf: 1}, fail(unix.ENOSYS),
-		// A filter can't read the modes that these calls take.
+		// Block these calls entirely, because a seccomp filter can't read their modes.
 		{Code: equal, K: unix.SYS_OPENAT2, Jt: 1}, {Code: equal, K: unix.SYS_IO_URING_SETUP, Jf: 1}, fail(unix.ENOSYS),
 	}
 	check := func(mode uint32) []unix.SockFilter {

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. If the volume covers
-// a folder of the sandbox, that folder is the source instead. mezzo-init links this package, so it imports little.
+// Package fill copies the contents of an image's folder into the empty volume that's mounted there, as Docker does. If the volume is
+// mounted over a sandbox folder, that folder (the seed) is the source instead. mezzo-init links this package, so it imports little.
 package fill
 
 import (
@@ -26,7 +26,7 @@ type User struct {
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
-// draft is the staging folder in a volume. A launch that is killed in mid-copy leaves a volume that still counts as empty.
+// draft is the staging folder in a volume. If a launch is killed while it copies into the draft, the volume still counts as empty.
 const draft = ".mezzo-draft"
 
 // copied marks a complete draft. If a launch is killed while it moves the draft into place, the next launch moves the rest.
@@ -144,7 +144,7 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 		return err
 	}
 	if f.trusted {
-		// Docker would leave the volume useless to a user who can't write to the image's folder.
+		// Unlike Docker, give the volume to the user if the user can't write to the image's folder. Otherwise, the volume would be useless.
 		if s, ok := info.Sys().(*syscall.Stat_t); ok && !f.isRoot && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
 			s.Uid, s.Gid = uint32(f.uid), uint32(f.gid) //nolint:gosec // IDs
 		}
@@ -263,7 +263,7 @@ func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
 	return err
 }
 
-// copyAttributes sets the owner, the mode and the time. No file becomes a setuid or setgid program.
+// copyAttributes copies a file's owner, mode and modification time. It drops the setuid and setgid bits, except on folders.
 func (f *filler) copyAttributes(info fs.FileInfo, to *os.Root, name string) error {
 	uid, gid := f.uid, f.gid
 	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.isSeed {

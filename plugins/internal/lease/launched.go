@@ -5,8 +5,8 @@ import "slices"
 // LaunchedName returns the name of the document with an agent's Launched.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
-// Launched lists the principals that have unfinished tasks on the network on one agent. The leading master itself
-// writes it, together with each Request, and after each of its regular checks.
+// Launched lists the principals that have unfinished tasks on one agent's part of the network. The leading master, not
+// its plugin, writes this document along with each Request, and after each periodic check.
 type Launched struct {
 	Containers []string `json:"containers"`
 	FrontDoors []string `json:"front_doors"`
@@ -15,7 +15,7 @@ type Launched struct {
 	Misses map[string]int `json:"misses"`
 }
 
-// Standing says what an agent may do with a group's blocks.
+// Standing is the state of a group's blocks on an agent.
 type Standing int
 
 const (
@@ -27,8 +27,8 @@ const (
 	Open
 )
 
-// closingMisses is the number of misses at which a block starts closing. The time before lets short tasks follow each
-// other, and the time after lets the leader see the last start.
+// closingMisses is the number of misses after which a block starts closing. The delay keeps the block open between
+// short tasks. The remaining misses before withdrawal give the leader time to notice a task that has just started.
 const closingMisses = 2
 
 // StandingOf returns the standing of a group's blocks. It returns false if the document doesn't say.

@@ -52,7 +52,7 @@ type Lease struct {
 	// PublicKey is the agent's key for WireGuard, in base64, and Endpoint is where it listens.
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
-	// Addresses is copied from the Request. Other agents only use it to mark their tasks' packets, so a false address gains nothing.
+	// Addresses is copied from the Request. Other agents use it only to mark their tasks' packets, so lying about it gains nothing.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Blocks    []Block      `json:"blocks,omitempty"`
 	// ReadsTags is copied from the Request. An agent that doesn't read tags would treat a tagged packet as coming from
@@ -60,7 +60,7 @@ type Lease struct {
 	ReadsTags bool `json:"reads_tags,omitempty"`
 	// Closing has the groups whose blocks are about to be withdrawn. The agent asks before it starts another container in these groups.
 	Closing []Group `json:"closing,omitempty"`
-	// Withdrawn are the blocks of groups that have no task on the agent. No machine accepts their addresses. They are kept for the group's next task.
+	// Withdrawn holds the blocks of groups with no task on the agent. They're kept for the next task, but no machine accepts their traffic.
 	Withdrawn []Block `json:"withdrawn,omitempty"`
 	// Refusal says why the agent didn't get everything that it asked for.
 	Refusal string `json:"refusal,omitempty"`

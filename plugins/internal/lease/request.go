@@ -21,7 +21,7 @@ type Request struct {
 	MTU int `json:"mtu,omitempty"`
 	// Wants needn't repeat the blocks that the agent already has, because a group keeps its blocks while it has a task.
 	Wants []Want `json:"wants,omitempty"`
-	// Attempt changes when the agent repeats a request, because each write of the entry makes the leader check the agent's tasks at once.
+	// Attempt is incremented to repeat a request, because any write to the entry makes the leader check the agent's tasks right away.
 	Attempt int `json:"attempt,omitempty"`
 	// Problems and Warnings are for the operator. The masters collect them from all agents.
 	Problems []string `json:"problems,omitempty"`
@@ -36,10 +36,10 @@ type Want struct {
 	Addresses int `json:"addresses"`
 }
 
-// MaxAddresses is how many addresses of a machine get into its Lease.
+// MaxAddresses is the maximum number of a machine's addresses in its Lease.
 const MaxAddresses = 32
 
-// maxName limits the names that get into a Lease, because all agents keep all leases.
+// maxName limits the length of names in a Lease, because every agent stores all leases.
 const maxName = 255
 
 // Validate returns an error if the request has something that no peer could use.

@@ -93,8 +93,8 @@ func (f Files) Write(folder string) error {
 	return nil
 }
 
-// FileMounts returns the mounts of the files in a folder. They are read-only because nothing limits how much a task
-// could write to them. In a container without its own root filesystem, they can only cover files that exist.
+// FileMounts returns the mounts for the files in folder. They're read-only, because nothing would limit how much a task
+// writes to them. In a container without its own root filesystem, files that don't exist on the machine are skipped.
 func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
 	var out []isolator.Mount
 	for _, name := range containerFiles {
@@ -145,8 +145,8 @@ func resolverFile(d DNS) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// machineResolver returns the machine's resolv.conf. If all its servers listen on the machine's loopback interface, where
-// containers can't reach them, it returns the file in which systemd-resolved lists the servers that it forwards to.
+// machineResolver returns the machine's resolv.conf. If that file only lists loopback servers, which containers can't
+// reach, it returns systemd-resolved's list of upstream servers instead.
 func machineResolver(usual, systemd string) ([]byte, error) {
 	b, err := os.ReadFile(usual)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -64,7 +64,7 @@ func (c *Changes) Make(s Sandbox, r isolator.ChangeMountRequest) error {
 	return c.mount(s, tree, r.Destination)
 }
 
-// mount attaches a tree, unless its folder is there already.
+// mount attaches a mount tree at path, unless the same folder is already mounted there.
 func (c *Changes) mount(s Sandbox, tree int, path string) error {
 	return s.enter(path, 0, func(target int) error {
 		var there, volume unix.Stat_t
@@ -82,8 +82,8 @@ func (c *Changes) mount(s Sandbox, tree int, path string) error {
 	})
 }
 
-// unmount fails while the container has files open in the volume. It never crosses a mount point: the container could
-// have moved a mount into the path, to make unmount expose the agent's folders there.
+// unmount unmounts a volume, and fails while the container has files open in it. It never crosses a mount point,
+// because the container could have moved a mount into the path to trick unmount into exposing the agent's folders.
 func (c *Changes) unmount(s Sandbox, path string) error {
 	return s.enter(filepath.Dir(path), unix.RESOLVE_NO_XDEV, func(parent int) error {
 		if err := unix.Fchdir(parent); err != nil {
@@ -115,7 +115,7 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 			return err
 		}
 		defer unix.Close(sandbox) //nolint:errcheck // it only names the folder
-		// In an image, a task can put a link above the sandbox. It could lead to the mounts that hide the agent's folders in a volume.
+		// In an image, a task can replace a parent of the sandbox with a symlink, for example to the mounts that hide the agent's folders.
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
 			return cmp.Or(err, errors.New("the container has replaced its sandbox"))
 		}

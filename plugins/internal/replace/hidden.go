@@ -13,9 +13,9 @@ import (
 
 var errNoneHidden = errors.New("the file hides no earlier version")
 
-// overwriteHidden writes into the earlier version of a file, which is mounted directly below the current version.
-// Unmounting the current version then replaces the file atomically. So before Linux 6.5, a file such as an identity
-// token can keep changing without piling up mounts. Call it through apart.
+// overwriteHidden writes content to the file's previous version, which is mounted directly under the current version.
+// Unmounting the current version then replaces the file atomically. Before Linux 6.5, this lets a file such as an
+// identity token keep changing without piling up mounts. Call it inside Container.apart.
 func (c Container) overwriteHidden(path, content string) error {
 	top, _, err := openSecret(path, c.Owner)
 	if err != nil {
@@ -45,7 +45,7 @@ func (c Container) overwriteHidden(path, content string) error {
 	return errors.Join(err, file.Close())
 }
 
-// isSecretMount reports whether a mount is a file that a runtime has made.
+// isSecretMount reports whether a mount is a secret file that a runtime created.
 func (c Container) isSecretMount(id uint64) bool {
 	for line := range strings.Lines(readIn(c.Proc, "thread-self/mountinfo")) {
 		if strings.HasPrefix(line, strconv.FormatUint(id, 10)+" ") {

@@ -31,7 +31,7 @@ func (c Container) Notify(signals []string) (unhandled string, err error) {
 		if n.signal == 0 {
 			return "", errors.New("there is no signal " + name)
 		}
-		// Try the command first, then servers that have detached from it, and checks.
+		// Try the oldest child first, which is the command. The other children are daemonized servers and checks.
 		if !slices.ContainsFunc(n.childrenOf(c.First), func(child string) bool { return n.send(child, c.First) }) {
 			return name, nil
 		}
@@ -52,9 +52,9 @@ func (n notifier) send(pid, parent string) (sent bool) {
 		return false
 	}
 	caught, shell := fieldOf(status, "SigCgt"), stopping.IsShell(readIn(process, "cmdline"))
-	// A process that blocks the signal reads it when it's ready. But shells block signals, too, while they start a command.
+	// Blocking the signal counts as handling it, since the process reads it later. Shells don't count: they block signals while forking.
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
-	// With a trap on EXIT, bash catches every signal that would end it, even SIGSEGV, and then ends all the same.
+	// With a trap on EXIT, bash catches every fatal signal, even SIGSEGV, but still exits. So try such a shell's children first.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {
 		for _, child := range n.childrenOf(pid) {
 			sent = n.send(child, pid) || sent

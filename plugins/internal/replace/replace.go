@@ -112,8 +112,8 @@ func (c Container) apart(f func() error) (err error) {
 	return f()
 }
 
-// openSecret opens a file that a runtime has made for a user. We can look into folders that the user can't, so all
-// other paths get the same error.
+// openSecret opens a secret file that a runtime created for owner. It returns the same error for every other path, so
+// that it reveals nothing about folders that the user can't read.
 func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	top, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// A book has up to maxGiven addresses of up to maxServices jobs. It evicts the addresses that were answered least recently.
+	// A book holds up to maxGiven addresses from up to maxServices jobs. It evicts the addresses that were given out least recently.
 	maxGiven, maxServices = 1024, 128
 	// bookPause is the minimum time between two background updates of a book. retryPause applies after a failure.
 	bookPause, retryPause = 50 * time.Millisecond, time.Second
@@ -37,8 +37,8 @@ type savedBook struct {
 	Given []*given `json:"given"`
 }
 
-// addressBook tracks the addresses that DNS has given out in one network namespace, and keeps them leading to their
-// services. The containers of a pod share a book, which also answers their queries at Docker's resolver address.
+// addressBook tracks the addresses that DNS has given out in one network namespace, and redirects them to another instance
+// when theirs ends. A pod's containers share one book, which also answers their queries at Docker's resolver address.
 type addressBook struct {
 	// table is the name of its nftables table. Two forwarders can serve the containers of one pod, each with a book of its own.
 	table   string
@@ -52,7 +52,7 @@ type addressBook struct {
 	containers []*container
 	given      map[netip.Addr]*given
 	watched    map[taskdns.Service]*watch
-	// installed has the nonzero routes that are in the kernel.
+	// installed holds the routes that have been written to the kernel, or nil if they're unknown. It omits zero routes.
 	installed map[netip.Addr]route
 	// mayHaveTable is false while the kernel is known not to have the table.
 	mayHaveTable bool
@@ -106,7 +106,7 @@ func (b *addressBook) add(c *container) {
 	b.wake()
 }
 
-// remove takes out a container that has ended. The book ends with the last one.
+// remove removes a container that has ended. Removing the last container shuts the book down.
 func (b *addressBook) remove(c *container) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -123,8 +123,8 @@ func (b *addressBook) remove(c *container) {
 	b.wake()
 }
 
-// note records the addresses in a scheduler's reply. Before it returns, it removes any redirects left from those
-// addresses' earlier instances.
+// note records the addresses in a scheduler's reply. If an address now belongs to a new instance, note removes the
+// address's old redirect before it returns.
 func (b *addressBook) note(m *dns.Msg, server netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -163,7 +163,7 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records one address, and reports whether its meaning has changed. If an instance has several names, the narrower scope wins.
+// give records an address, and reports whether its entry changed. If an instance has several names, the narrower scope wins.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {

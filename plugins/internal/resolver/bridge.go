@@ -24,7 +24,7 @@ type localSubnets struct {
 	read    time.Time
 }
 
-// withoutMisleading removes the addresses of containers on other machines that would lead to this machine's containers instead.
+// withoutMisleading removes the addresses of remote containers that are also in a local subnet, and so would reach the wrong container.
 func (c *container) withoutMisleading(records []dns.RR) []dns.RR {
 	return slices.DeleteFunc(records, func(r dns.RR) bool {
 		if r.Header().Ttl != taskdns.RemoteTTL {
@@ -52,8 +52,8 @@ func (c *container) isLocal(address net.IP) bool {
 	return slices.ContainsFunc(c.local.subnets, func(subnet *net.IPNet) bool { return subnet.Contains(address) })
 }
 
-// readLocalSubnets returns the subnets of the machine's closed bridges. A bridge without a gateway has no address, so
-// the subnets of the container's own links to such bridges count, too.
+// readLocalSubnets returns the subnets of the machine's closed bridges (see closedBridges). A bridge without a gateway
+// has no address, so the result also includes the subnets of the container's own links to those bridges.
 func (c *container) readLocalSubnets() ([]*net.IPNet, error) {
 	links, err := netlink.LinkList()
 	if err != nil {

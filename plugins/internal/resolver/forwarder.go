@@ -136,7 +136,7 @@ type container struct {
 	local   localSubnets
 }
 
-// open locks the folder, listens, and points the container's resolv.conf there.
+// open locks the container's folder, starts listening, and points the container's resolv.conf at the listening address.
 func (c *container) open() (err error) {
 	if c.lock, err = os.Open(c.folder); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (c *container) open() (err error) {
 	return c.writeResolvConf()
 }
 
-// choose listens at a new address. It's random, because each container on the machine's network needs its own, across all agents.
+// choose listens on a random loopback address. Each host-network container needs its own address, even across agents.
 func (c *container) choose() (err error) {
 	for range 3 {
 		n := rand.Uint32() //nolint:gosec // it's no secret

@@ -8,7 +8,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// isLookup reports whether a query only asks for records, and neither copies a zone nor changes one.
+// isLookup reports whether a query is a plain lookup, rather than a zone transfer or an update.
 func isLookup(query *dns.Msg) bool {
 	kind := query.Question[0].Qtype
 	return query.Opcode == dns.OpcodeQuery && kind != dns.TypeAXFR && kind != dns.TypeIXFR

@@ -24,7 +24,7 @@ const (
 	timeout = 4 * time.Second
 	// A query also goes to the next DNS server after serverPatience, and to the next scheduler after schedulerPatience.
 	serverPatience, schedulerPatience = time.Second, 250 * time.Millisecond
-	// shortPatience is how long to wait for the schedulers about a short name that no other server knows.
+	// shortPatience is how long to wait for the schedulers to resolve a short name that no other server knows.
 	shortPatience = time.Second
 	// longPatience is how long to wait for the complete reply after a truncated one.
 	longPatience = time.Second
@@ -62,7 +62,7 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 	case c.Zone.Domain == "":
 		return c.askServers(ctx, protocol, query)
 	case dns.IsSubDomain(domain+".", name):
-		// The usual servers know the domain if the operator has them forward it, perhaps to a scheduler that the agent can't reach.
+		// Also try the usual servers. The operator may have set them up to forward the domain to a scheduler that the agent can't reach.
 		elsewhere := func(ctx context.Context) *dns.Msg {
 			if m := c.askServers(ctx, protocol, query); m != nil && len(m.Answer) > 0 {
 				return m
@@ -81,10 +81,10 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 // usualConfig returns the DNS settings that the container would have without this resolver.
 func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual) }
 
-// usualServers returns the servers for names that aren't jobs, and the network from which to ask them.
+// usualServers returns the servers for names that aren't jobs, and the network namespace from which to query them.
 //
-// The machine's servers may be on its loopback interface, or have only IPv6, so they're asked from the machine's network. Their addresses
-// then come from the machine's own file, never from one that a tenant could have written. A closed network stays closed to DNS, too.
+// The machine's servers may be on loopback or IPv6-only, so they're queried from the machine's network. Their addresses then come from the
+// machine's own resolv.conf, never from a file that a tenant could have written. A container without a gateway doesn't get this access.
 func (c *container) usualServers() ([]string, *os.File) {
 	if c.MachineServers && c.network != nil && c.gateway() != nil {
 		return readConfig(resolvConf).Servers, nil
@@ -129,7 +129,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 		}
 	}
 	m := first(ctx, serverPatience, certain, all)
-	if c.network != nil && int(unrouted.Load()) == len(all) { // a closed network has no other names; after a failure, musl would try no short one
+	if c.network != nil && int(unrouted.Load()) == len(all) { // no server is routable; answer NXDOMAIN, or musl wouldn't try the short name
 		return new(dns.Msg).SetRcode(query, dns.RcodeNameError)
 	}
 	if m != nil && borrowsNetwork {
@@ -138,7 +138,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	return m
 }
 
-// lookup is a question for the schedulers.
+// lookup is a query for the schedulers.
 type lookup struct {
 	name string
 	kind uint16
@@ -231,7 +231,7 @@ func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
 	})
 	m.Answer = c.withoutMisleading(m.Answer)
 	for _, r := range slices.Concat(m.Answer, m.Extra) {
-		// In a cluster on one machine, the agent's address is loopback.
+		// In a single-machine cluster, the agent has a loopback address. A container with its own network must use its gateway instead.
 		if a, ok := r.(*dns.A); ok && a.A.IsLoopback() && c.network != nil {
 			if gateway := c.gateway(); gateway != nil {
 				a.A = gateway
@@ -252,7 +252,7 @@ func (c *container) exchange(ctx context.Context, from *os.File, protocol string
 	}
 	defer conn.Close() //nolint:errcheck // the reply has come, or won't
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// The schedulers of 0.1.0 add their signature to the size that a query allows, so dns.Client's buffer would be too small.
+	// Release 0.1.0's schedulers exceed a query's size limit by the length of their signature, so dns.Client's buffer would be too small.
 	server := &dns.Conn{Conn: conn, TsigProvider: key, UDPSize: taskdns.MaxDatagram}
 	if options := query.IsEdns0(); options != nil {
 		server.UDPSize = max(server.UDPSize, options.UDPSize())
@@ -275,8 +275,8 @@ func whole(m *dns.Msg) bool   { return !m.Truncated }
 func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
 func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
 
-// first returns the first good reply, or else the first bad one, or nil. Each attempt starts when an earlier attempt
-// fails or is slow.
+// first returns the first good reply, or else the first bad reply, or nil. It starts the next attempt whenever an
+// attempt fails or takes longer than patience.
 func first(ctx context.Context, patience time.Duration, good func(*dns.Msg) bool, attempts []attempt) (bad *dns.Msg) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

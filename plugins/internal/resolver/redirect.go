@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install writes the book's routes to nftables, and deletes the conntrack entries that they make stale. The machine's
-// filter admits any flow that the machine itself has translated. So the routes go into the client's network namespace,
-// and the filter sees an ordinary flow to the successor.
+// install writes the book's routes to nftables, and deletes the conntrack entries that they make stale. The routes go
+// into the client's network namespace, because the machine's filter admits any flow that the machine itself has
+// translated. This way, the filter sees and checks an ordinary flow to the successor.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {
@@ -43,8 +43,8 @@ func (b *addressBook) install() error {
 	})
 }
 
-// isMisled reports whether a flow must be routed again. The kernel consults the table only for a flow's first packet. A
-// TCP connection stays with its server for as long as the server exists.
+// isMisled reports whether a flow's conntrack entry is stale and must be deleted, since the kernel applies routes only
+// to a flow's first packet. A TCP connection stays with its server for as long as that server exists.
 func (b *addressBook) isMisled(f flow.Flow) bool {
 	g := b.given[f.Destination]
 	switch {
@@ -74,9 +74,9 @@ func (b *addressBook) uninstall() error {
 	})
 }
 
-// writeTable puts routes into a table in this thread's network, in one step. A network gets the table only with its
-// first route, so until then its packets aren't tracked. The table then stays, because removing the last NAT chain
-// stops the translation of open connections.
+// writeTable atomically writes routes to a table in this thread's network namespace. The table isn't created until the
+// first route, which avoids connection tracking until then. After that, the table stays, because removing the last NAT
+// chain would stop the translation of open connections.
 func writeTable(name string, routes map[netip.Addr]route) error {
 	conn, err := nftables.New()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// maxName is how long a name can be, without its last dot.
+// maxName is the maximum length of a DNS name, not counting the trailing dot.
 const maxName = 253
 
 // mayBeJob reports whether a name could be a job's name without the schedulers' domain, such as db or db.shop.
@@ -43,8 +43,8 @@ func withName(m, query *dns.Msg) *dns.Msg {
 	return m
 }
 
-// resolveJobFirst prefers a job to other hosts, since anybody can register db.shop. It asks the schedulers and the
-// usual servers in parallel, so that neither can delay the other's names for long.
+// resolveJobFirst prefers a job over another host with the same name, since anybody can register a domain like db.shop.
+// It asks the schedulers and the usual servers in parallel, so that neither can delay the other's names for long.
 func (c *container) resolveJobFirst(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	ofJob, ofOthers := make(chan *dns.Msg, 1), make(chan *dns.Msg, 1)
 	go func() { ofJob <- c.askForJob(ctx, query) }()
@@ -81,7 +81,7 @@ func (c *container) resolveJobLast(ctx context.Context, protocol string, query *
 	if m == nil {
 		return usual
 	}
-	// A client also gets here if the servers of a search domain have failed. The name may be theirs.
+	// Clients also try the bare name after a search domain's servers fail. Use the job only if no search domain has the name.
 	for _, domain := range c.usualConfig().Search {
 		if domain == "." { // systemd-resolved writes this for "no search domain"
 			continue

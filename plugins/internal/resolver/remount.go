@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// keepMounts runs forever. A container without an image has its files mounted on the machine's own. When a program such as NetworkManager
-// replaces a file by renaming, the kernel drops the mount. Only that triggers a remount, so a task can't pile up mounts.
+// keepMounts restores the mounts of containers without an image, whose files are mounted over the machine's. The kernel drops such a
+// mount when a program like NetworkManager renames a new file into place. Nothing else triggers a remount, so tasks can't pile up mounts.
 func (f *forwarder) keepMounts() {
 	for range time.Tick(time.Second) {
 		for n, path := range []string{resolvConf, nsswitchConf} {
@@ -28,7 +28,7 @@ func (f *forwarder) keepMounts() {
 			for _, c := range f.served {
 				if c.MachineFiles && c.seen[n] != file.Ctim {
 					c.seen[n] = file.Ctim
-					go c.remount(path) //nolint:errcheck // see there
+					go c.remount(path) //nolint:errcheck // see remount
 				}
 			}
 			f.mu.Unlock()

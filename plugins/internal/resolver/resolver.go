@@ -1,17 +1,16 @@
 //go:build linux
 
-// Package resolver lets tasks resolve the names of jobs. A container with an isolator.Resolver gets its own /etc/resolv.conf, with
-// one server at a loopback address in its network. That server asks the job scheduler for its domain, and the container's usual
-// servers for the rest.
+// Package resolver lets tasks resolve job names. A container with an isolator.Resolver gets its own /etc/resolv.conf,
+// which lists one server at a loopback address in the container's network. That server forwards queries for the
+// scheduler's domain to the job scheduler, and all other queries to the container's usual servers.
 //
-// The usual servers can't be in the file as a fallback: musl asks all servers at once, and believes the first NXDOMAIN. So another
-// process, the forwarder, serves the addresses, and outlives the plugin and the agent. Each process of the plugin starts its own
-// forwarder, which also takes over the containers of dead forwarders. It exits once the plugin and its last container have ended.
+// The usual servers can't be listed as a fallback, because musl asks all servers at once and believes the first NXDOMAIN. So the server
+// runs in a separate process, the forwarder, which outlives the plugin and the agent. Each plugin process starts its own forwarder,
+// which also takes over the containers of dead forwarders. A forwarder exits once its plugin and its last container have ended.
 //
-// Each container has a folder with its files and a record. The forwarder that serves it holds a lock on the folder.
+// Each container has a folder with its files and a record. The forwarder that serves the container holds a lock on the folder.
 //
-// In a container's own network, the forwarder also keeps the addresses that it has given out leading to their services; see
-// addressBook.
+// If a container has its own network, the forwarder also redirects the addresses of ended instances to their successors; see addressBook.
 //
 // The package imports only the SDK, netns, flow, a few packages in internal, miekg/dns, netlink, nftables, procfs and golang.org/x.
 package resolver
@@ -145,7 +144,7 @@ const nscdFolder, nscdConf = "/var/run/nscd", "/etc/nscd.conf"
 
 var nscdWithoutHosts = regexp.MustCompile(`(?m)^\s*enable-cache\s+hosts\s+no\b`)
 
-// hideNscd hides the folder, because each start of nscd makes a new socket. glibc then looks up users and groups by itself, too.
+// hideNscd hides nscd's whole folder, because each start of nscd creates a new socket. glibc then bypasses nscd for users and groups too.
 func hideNscd(r *isolator.LaunchRequest) {
 	folder, err := filepath.EvalSymlinks(nscdFolder)
 	if text, _ := os.ReadFile(nscdConf); err == nil && !nscdWithoutHosts.Match(text) {
@@ -167,8 +166,8 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 	return os.Chmod(file, 0o644) //nolint:gosec // every user reads it
 }
 
-// Trust notes which of a container's servers the agent asks from the machine's network, because the container's own may have no route to
-// them. A tenant can name any server, so Trust accepts only the scheduler's default port on this machine and on the masters.
+// Trust records which of a container's servers are queried from the machine's network, since the container may have no route
+// to them. A tenant can name any server, so Trust accepts only the scheduler's default port, on this machine or on a master.
 func (r *Record) Trust(ctx context.Context) {
 	for _, server := range r.Zone.Servers {
 		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {
@@ -187,7 +186,7 @@ func isMaster(ctx context.Context, masters []string, a netip.Addr) bool {
 	})
 }
 
-// Serve returns when a forwarder answers a container's queries. If that fails, it logs why, and the container keeps its usual servers.
+// Serve hands a container to the forwarder, and waits until it's served. On failure, it logs why, and the usual servers stay in use.
 func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 	if r.request.OwnNetworkOnly && isMachines(r.Network) {
 		return

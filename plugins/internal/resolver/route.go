@@ -11,18 +11,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// rosterLag is how long a roster may lack an instance that a DNS answer has named, because the answer can be newer than the roster.
+// rosterLag is how long to wait for an instance from a DNS answer to appear in the roster, which can be older than the answer.
 const rosterLag = 2 * time.Second
 
-// refusalTime is how long connections to an ended address without a successor are refused. After that, clients probably
-// mean the address's next owner.
+// refusalTime is how long connections are refused to an address whose instance has ended without a successor. After
+// that, clients are probably trying to reach the address's next owner.
 const refusalTime = 10 * time.Minute
 
-// route says where an address leads. The zero value is the address's own instance.
+// route says where packets for an address go. The zero value sends them to the address's original instance.
 type route struct {
 	// To is the address of the successor, if there is one.
 	To netip.Addr `json:"to,omitzero"`
-	// Ended is set once the address's own instance is gone. Any job can get the address next, so it's refused unless it has a successor.
+	// Ended is set once the original instance is gone. Any job could get the address next, so connections are refused unless To is set.
 	Ended bool `json:"ended,omitempty"`
 }
 
@@ -35,7 +35,7 @@ type given struct {
 	Route route         `json:"route"`
 	// At is when the address last appeared in an answer.
 	At time.Time `json:"at"`
-	// VacantSince is set while the address has ended and has no successor.
+	// VacantSince is when the route became Ended without a successor. Otherwise, it's zero.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
 
 	listed bool   // whether a roster has had the instance
@@ -101,7 +101,7 @@ func (g *given) follow(r *roster) {
 	g.limitRefusal(r.heard)
 }
 
-// limitRefusal lets an address reach its next owner once it has been refused for refusalTime. A later successor still takes it over.
+// limitRefusal clears a route that has refused connections for refusalTime. A successor that appears later still takes the address over.
 func (g *given) limitRefusal(now time.Time) {
 	switch {
 	case g.Route != route{Ended: true}:
@@ -113,7 +113,7 @@ func (g *given) limitRefusal(now time.Time) {
 	}
 }
 
-// readySuccessor prefers the same index, so that a job's old addresses spread over its instances as they did at first.
+// readySuccessor picks a ready instance to take over the address. It prefers the same index, to keep the addresses spread evenly.
 func (g *given) readySuccessor(r *roster) netip.Addr {
 	sameIndex := firstAddress(r.byIndex[g.Index], isReady)
 	if g.Scope != taskdns.AnyIndex || len(r.ready) == 0 {
@@ -124,8 +124,8 @@ func (g *given) readySuccessor(r *roster) netip.Addr {
 	return cmp.Or(heir, sameIndex, current, r.ready[int(g.Index)%len(r.ready)].Address)
 }
 
-// lastResort returns where an ended address leads while no successor is ready. The last successor keeps the address, as the original
-// instance did. A new instance with the same index gets it at once, because members often need each other to become ready.
+// lastResort returns where to send an ended instance's traffic while no successor is ready. The current successor stays, even if it's
+// no longer ready. A new instance with the same index takes over at once, because instances often need each other to become ready.
 func (g *given) lastResort(r *roster) netip.Addr {
 	if g.Scope == taskdns.AnyIndex {
 		return firstAddress(r.byAddress[g.Route.To], func(taskdns.Member) bool { return true })

@@ -33,7 +33,7 @@ type watches struct {
 	byPrincipal map[string]map[watchKey]*watch
 }
 
-// watchKey has the whole zone, because a tenant can name any server, and its answers must apply only to the containers that name it.
+// watchKey identifies a watch. It includes the zone's servers, so that answers from a tenant's own server can't affect other containers.
 type watchKey struct {
 	zone    string
 	service taskdns.Service

@@ -1,4 +1,4 @@
-// Package rotate rotates the files with a command's output. mezzo-init links it, so it imports little.
+// Package rotate rotates a command's output files. mezzo-init links it, so it imports little.
 package rotate
 
 import (

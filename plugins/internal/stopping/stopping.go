@@ -1,10 +1,10 @@
 //go:build unix
 
-// Package stopping gives every process of a container the signal that starts its grace period, once, and waits for them. The
-// container's first process uses it, so it imports only the standard library, and little of that.
+// Package stopping sends each of a container's processes the stop signal exactly once, and waits for them to exit. The
+// container's first process uses it, so it imports only a small part of the standard library.
 //
 // A server stops its workers in its own order, so a process normally gets the signal only once its parent is gone. Shells don't
-// forward signals, so their children get the signal at the same time. Without /proc, only the command's process group is reached.
+// forward signals, so their children get the signal at the same time. Without /proc, only the command's process group is signaled.
 package stopping
 
 import (
@@ -46,8 +46,8 @@ func (s *Stop) SignalGroup(command int) {
 	s.pass(nil, true)
 }
 
-// Await signals orphans as they appear, until the container is empty or killed is closed. Call it after the command has
-// ended. look returns the orphans, and whether any process is left.
+// Await signals orphans as they appear, until the container is empty or the killed channel is closed. Call it after the
+// command has ended. The look function returns the current orphans, and whether any process is left.
 func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struct{}) {
 	const longest, collectEvery = 100 * time.Millisecond, 16
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longest) {
@@ -67,7 +67,7 @@ func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struc
 	}
 }
 
-// pass signals processes, and perhaps the group. It lists all targets first, so that it spares processes that a shell's trap starts.
+// pass signals processes, and the group if withGroup is set. It lists all targets first, to spare processes that a shell's trap starts.
 func (s *Stop) pass(processes []int, withGroup bool) {
 	due := s.collect(nil, processes)
 	if withGroup && s.group != 0 {
@@ -78,7 +78,7 @@ func (s *Stop) pass(processes []int, withGroup bool) {
 	}
 }
 
-// collect appends the processes that haven't had the signal, and the children that shells among them are waiting for.
+// collect appends to due the processes that haven't been signaled yet. For a shell, it also appends the children that it's waiting for.
 func (s *Stop) collect(due, processes []int) []int {
 	for _, pid := range processes {
 		if s.reached[pid] {

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Needs says what the machine's other firewalls must let through. They belong to the operator, so Mezzo only says how to open them.
+// Needs lists the traffic that the machine's other firewalls must allow. The operator owns them, so Mezzo only suggests commands.
 type Needs struct {
 	// Address is the machine's address. Other machines connect to the ports in the TCP and UDP fields.
 	Address netip.Addr `json:"address"`
@@ -41,7 +41,7 @@ type Blockage struct {
 	Command string `json:"command"`
 }
 
-// opening is what one firewall must open.
+// opening lists the traffic that one firewall blocks and has to allow.
 type opening struct {
 	tcp, udp   []uint16
 	services   bool // for containers
@@ -91,12 +91,12 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 			{in: someTunnel, out: someVeth, source: container, destination: container},
 			{in: device, out: someVeth, destination: container, status: statusRedirected},
 		}
-		if n.Range.IsValid() && !isIptables(c, "FORWARD") && slices.ContainsFunc(flows, drops) { // iptables gets the passage
+		if n.Range.IsValid() && !isIptables(c, "FORWARD") && slices.ContainsFunc(flows, drops) { // keepPassage handles iptables
 			blame().forwarding = true
 		}
 		return
 	}
-	// A firewall that admits only some machines has been set up on purpose.
+	// A port counts as closed only if every client is dropped. A firewall that admits some machines was set up that way on purpose.
 	isClosed := func(protocol byte, port uint16) bool {
 		return len(clients) > 0 && !slices.ContainsFunc(clients, func(client netip.Addr) bool {
 			return !drops(packet{in: device, source: client, destination: n.Address, protocol: protocol, port: port})
@@ -129,7 +129,7 @@ func (n Needs) outside() (device string, clients []netip.Addr) {
 		return "", nil
 	}
 	clients = slices.Clone(n.peers)
-	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4) // then the device is unknown
+	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4) // on error, the device is unknown
 	at := slices.IndexFunc(addresses, func(a netlink.Addr) bool { return a.IP.Equal(n.Address.AsSlice()) })
 	if at >= 0 {
 		device = deviceOf(addresses[at])
@@ -146,7 +146,7 @@ func (n Needs) outside() (device string, clients []netip.Addr) {
 	return device, clients[:min(len(clients), enough)]
 }
 
-// findLegacyBlockage looks at the older implementation of iptables, which nftables doesn't show. It only finds chains that drop by default.
+// findLegacyBlockage checks iptables-legacy, whose rules aren't visible through nftables. It only finds chains that drop by default.
 func findLegacyBlockage(ctx context.Context, n Needs) []Blockage {
 	if tables, _ := os.ReadFile("/proc/thread-self/net/ip_tables_names"); !bytes.Contains(tables, []byte("filter")) || !n.Range.IsValid() {
 		return nil

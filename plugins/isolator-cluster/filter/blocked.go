@@ -5,12 +5,12 @@ package filter
 // dnsPort stays open in blocked ranges, because clouds have their resolvers at the same addresses as their metadata services.
 const dnsPort = 53
 
-// input decides on containers' flows to the machine itself, which can have an address in a blocked range, too.
+// input filters containers' flows to the machine itself, because the machine can have an address in a blocked range too.
 func (l layout) input() []clause {
 	return append([]clause{rule(isKnown, accept)}, l.refuseBlocked()...)
 }
 
-// refuseBlocked ends a chain. It refuses containers' new flows to the blocked ranges.
+// refuseBlocked returns the last rules of a chain, which reject containers' new flows to the blocked ranges.
 func (l layout) refuseBlocked() []clause {
 	toDNS := destinationPort.is(portBytes(dnsPort)...)
 	rules := []clause{

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// The agents of one machine route to each other's containers, so each agent knows the others' devices by these prefixes.
+// Agents on the same machine route to each other's containers. These prefixes let each agent recognize the others' devices.
 const (
 	// VethPrefix starts the name of every veth on the machine's side.
 	VethPrefix = "mzc"
@@ -22,7 +22,7 @@ func VethName(instance string, address netip.Addr) string {
 	return InstanceVethPrefix(instance) + hex.EncodeToString(address.AsSlice())
 }
 
-// InstanceVethPrefix starts the names of one agent's veths.
+// InstanceVethPrefix returns the name prefix of one agent's veths.
 func InstanceVethPrefix(instance string) string {
 	sum := sha256.Sum256([]byte(instance))
 	return VethPrefix + hex.EncodeToString(sum[:2])

@@ -18,16 +18,16 @@ import (
 
 type setName string
 
-// The sets and maps that follow the leases.
+// The sets and maps that are built from the leases.
 const (
 	groupMap     setName = "groups"      // from a block to its group's number
 	doorBlockSet setName = "door_blocks" // the blocks of front doors
 	agentSet     setName = "agents"      // the other agents' addresses
-	tagReaderSet setName = "tag_readers" // those of them that may get tags
+	tagReaderSet setName = "tag_readers" // the agents that can read tags
 	tagMap       setName = "tags"        // from a tag to its group's number
 )
 
-// The sets and maps that follow the containers.
+// The sets and maps that are built from the containers.
 const (
 	vethSet     setName = "veths"      // each veth with its container's address
 	memberSet   setName = "members"    // each address with its group
@@ -36,7 +36,7 @@ const (
 	routedSet   setName = "routed"     // ports that front doors reach
 	doorPortSet setName = "door_ports" // the ports inside of front doors
 	portMap     setName = "ports"      // forwarded ports that other groups' tasks can't use
-	ownerSet    setName = "owners"     // each of those with its group
+	ownerSet    setName = "owners"     // each port in portMap, with its group
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use
 )
 
@@ -76,7 +76,7 @@ type element struct {
 // contents maps elements to their values. Elements of sets have no value.
 type contents map[element]string
 
-// without returns the elements that other lacks, or has with another value.
+// without returns the elements of c that are missing from other, or have a different value there.
 func (c contents) without(other contents) contents {
 	rest := contents{}
 	for e, value := range c {
@@ -177,7 +177,7 @@ func (l *leases) groupOf(address netip.Addr) string {
 	return l.contents[element{groupMap, addressKey(netip.PrefixFrom(address, l.blockBits).Masked().Addr())}]
 }
 
-// loses reports whether a block is gone in newer leases, or belongs to another group.
+// loses reports whether any of l's blocks is missing from newer, or belongs to a different group there.
 func (l *leases) loses(newer *leases) bool {
 	for e, group := range l.contents {
 		if address, _ := netip.AddrFromSlice([]byte(e.key)); e.set == groupMap && newer.groupOf(address) != group {
@@ -190,7 +190,7 @@ func (l *leases) loses(newer *leases) bool {
 // containerContents returns the elements for containers.
 func containerContents(instance string, l *leases, containers map[netip.Addr]*member) contents {
 	c := contents{}
-	// Where two containers ask for a port, the later one gets it. But no other container takes a port from a front door.
+	// If two containers ask for the same port, the later container gets it, except that front doors always win over other containers.
 	members, owners := slices.SortedFunc(maps.Values(containers), comparePrecedence), map[string]string{}
 	for _, m := range members {
 		address := addressKey(m.Address)

@@ -1,12 +1,12 @@
-// Package filter keeps the nftables rules of the cluster network: who reaches whom, forwarded ports, and masquerading.
+// Package filter maintains the cluster network's nftables rules: isolation, forwarded ports, and masquerading.
 //
-// Each agent has one table. Its rules are fixed, and containers and blocks are elements of its sets, so a launch is one
-// small transaction. The table outlives the plugin. rules.go has the rules, and contents.go the elements.
+// Each agent has one table, which outlives the plugin. The rules (rules.go) are fixed, and containers and blocks are
+// elements of the table's sets (contents.go), so a launch is one small transaction.
 //
-// A forwarded port must not let tasks around the isolation, but the port's machine can't tell who opened a connection
-// on another machine. So every agent gives its tasks' packets to other agents an unusual IP TTL, and doesn't forward
-// connections that arrive with it. Routers only count that field down, whereas some clear DSCP, and a range of source
-// ports would limit the number of connections.
+// Tasks must not be able to bypass isolation through a forwarded port, but the port's machine can't tell who opened a
+// remote connection. So every agent sets an unusual IP TTL on its tasks' packets to other agents, and doesn't forward
+// connections that arrive with that TTL. The TTL works because routers only decrement it. DSCP wouldn't, since some
+// routers clear it, and a range of source ports would limit the number of connections.
 //
 // A container may use its own team's forwarded ports, so the first packet of its flow to another agent also carries a
 // tag that identifies its team; see tag.go.

@@ -16,7 +16,7 @@ import (
 // doorInterval is how often a starting front door is probed to see whether it's listening.
 const doorInterval = 100 * time.Millisecond
 
-// member is a container that has been added. It isn't modified.
+// member is a container that has been added to the Filter. It's immutable.
 type member struct {
 	Container
 
@@ -62,7 +62,7 @@ func commonPort(some, others []clusternet.Forward) (port uint16, found bool) {
 	return 0, false
 }
 
-// awaitDoor gives a front door its ports once it listens, so that replacing a door refuses no client.
+// awaitDoor waits until a front door is listening before giving it its ports, so that no client is refused while a door is replaced.
 func (f *Filter) awaitDoor(door *member) {
 	for !listens(door.Container) {
 		select {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Masquerading keeps a source port below 1024 privileged, and may choose an offered port. It could be limited to a range of ports, but
-// the library omits the flag that makes the kernel obey the range. So these rules use SNAT, and choose the address as masquerading would.
+// These rules use SNAT instead of masquerading, which keeps source ports below 1024 privileged and may pick a port that the agent offers.
+// Masquerading accepts a port range, but the library omits the flag that enforces it. The address is chosen as masquerading would.
 
 // exit is an address of the machine that can become the source of containers' outgoing flows.
 type exit struct {
@@ -50,8 +50,8 @@ func (l layout) exitsChanged() bool {
 	return err == nil && !slices.Equal(l.exits, exitsAmong(addresses))
 }
 
-// translateLeaving returns the SNAT rules for outgoing flows. A flow gets an ordinary source port, and its interface's
-// address in the next hop's subnet, or else the interface's first address.
+// translateLeaving returns the SNAT rules for outgoing flows. A flow gets a source port from ordinaryPorts. Its source
+// address is the interface's address in the next hop's subnet, or else the interface's first address.
 func (l layout) translateLeaving(leaving clause) []clause {
 	var exact, first, other []clause
 	for _, hasPorts := range []clause{isTCP, isUDP} {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clause is a condition or an action of a rule. The clauses are those that nft would make, so "nft list ruleset" can show them.
+// clause is a condition or an action of a rule. Clauses match what nft itself generates, so that "nft list ruleset" can show them.
 type clause = []expr.Any
 
 func rule(clauses ...clause) clause { return slices.Concat(clauses...) }
@@ -82,7 +82,7 @@ func (f field) hasAny(bits []byte) clause {
 	return f.masked(bits).compare(expr.CmpOpNeq, make([]byte, f.size))
 }
 
-// with loads a field, with some more bits set.
+// with loads the field ORed with bits.
 func (f field) with(bits []byte) clause {
 	others := make([]byte, len(bits))
 	for n, b := range bits {
@@ -171,7 +171,7 @@ func goTo(chain string) clause { return clause{&expr.Verdict{Kind: expr.VerdictG
 
 func jumpTo(chain string) clause { return clause{&expr.Verdict{Kind: expr.VerdictJump, Chain: chain}} }
 
-// setTTL also rewrites the next byte, because the checksum is updated in steps of two bytes.
+// setTTL sets a packet's TTL. It also rewrites the next byte unchanged, because checksum updates work on 16-bit words.
 func setTTL(ttl byte) clause {
 	return append(header(expr.PayloadBaseNetworkHeader, ttlOffset, 2).load(1),
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{ttl, 0}},

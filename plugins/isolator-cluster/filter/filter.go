@@ -97,7 +97,7 @@ func (f *Filter) Close() {
 	f.table.close()
 }
 
-// Destroy removes all that an agent's Filter has changed on the machine. Call it when the agent has no containers, and after Close.
+// Destroy undoes all changes that an agent's Filter made to the machine. Call it after Close, when the agent has no containers.
 func Destroy(instance string) error {
 	t := newTable(instance)
 	defer t.close()
@@ -150,7 +150,7 @@ func (f *Filter) Add(c Container) error {
 	return nil
 }
 
-// Remove cuts a container off, and ends the flows that others have started to it. It's idempotent.
+// Remove disconnects a container, and ends its incoming flows. It's idempotent.
 func (f *Filter) Remove(address netip.Addr) error {
 	var removed *member
 	err := f.change(func() {
@@ -161,7 +161,7 @@ func (f *Filter) Remove(address netip.Addr) error {
 	return err
 }
 
-// change runs a function that modifies the leases or the containers, and returns when the kernel has the result.
+// change calls modify to change the leases or the containers, and returns once the change has been written to the kernel.
 func (f *Filter) change(modify func()) error {
 	f.mu.Lock()
 	modify()
@@ -207,7 +207,7 @@ func (f *Filter) advance(last, next *snapshot) error {
 		if f.table.update(removed, added) == nil {
 			return nil
 		}
-		// Somebody else has changed the table.
+		// The update failed, so another program must have changed the table. Replace the whole table.
 	}
 	var err error
 	if next.layout, err = f.newLayout(next.leases); err != nil {

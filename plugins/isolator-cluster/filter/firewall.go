@@ -12,8 +12,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// firewall is another program's firewall, and the openings that it needs. Its commands match containers by device
-// instead of by address range, so they admit nobody once the machine has left its cluster.
+// firewall is another program's firewall, and the traffic that it has to allow. The suggested commands match containers
+// by device rather than by address range, so the rules are harmless once the machine has left its cluster.
 type firewall struct {
 	opening
 
@@ -80,8 +80,8 @@ func ufw(path []string) *firewall {
 	}}
 }
 
-// firewalld opens ports in the zone that has dropped the first packet. It changes both the running and the saved configuration,
-// because a reload would delete other programs' iptables rules.
+// firewalld returns a firewall whose command opens ports in the zone that dropped the first packet. A reload would
+// delete other programs' iptables rules, so the command changes both the running and the saved configuration instead.
 func firewalld(path []string) *firewall {
 	const zoneChain = "filter_IN_"
 	nowAndSaved := func(flags string) string { return "firewall-cmd" + flags + " && firewall-cmd --permanent" + flags }
@@ -108,8 +108,8 @@ func firewalld(path []string) *firewall {
 	}}
 }
 
-// iptables edits the file that is loaded at boot. Saving the present rules there would also save the rules of Docker
-// and other programs.
+// iptables returns a firewall whose command also edits the rules file that's loaded at boot. It doesn't just save the
+// current rules, because those include the rules of Docker and other programs.
 func iptables(program string) *firewall {
 	return &firewall{name: program, command: func(o opening) string {
 		rules := o.portRules("INPUT -p %s -m multiport --dports %s")
@@ -137,7 +137,7 @@ func plainNftables(c *nftables.Chain) *firewall {
 		if o.forwarding {
 			rules = append(rules, `oifname "`+VethPrefix+`*"`)
 		}
-		// A line about a chain that the file lacks would keep the whole firewall from loading.
+		// Only append to a file that defines the chain. A rule for an undefined chain would keep the whole firewall from loading.
 		definition := `(?s)table ` + regexp.QuoteMeta(table) + `\s*\{.*chain ` + regexp.QuoteMeta(c.Name) + `\s*\{`
 		insert := `"insert rule ` + table + " " + c.Name + ` $r accept"`
 		file := savedRules(definition, "/etc/nftables.conf", "/etc/sysconfig/nftables.conf")

@@ -15,8 +15,8 @@ import (
 
 type selector func(flow.Flow) bool
 
-// flowsTo selects the flows that were admitted only because of a container's own ports and labels. Other flows belong
-// to its group, as its address does. The member is nil if the container ended while the plugin was down.
+// flowsTo selects a container's incoming flows, if its ports or labels may have admitted any. Other flows can stay, because
+// they belong to the container's group, as its address does. m is nil if the container ended while the plugin was down.
 func flowsTo(address netip.Addr, m *member) selector {
 	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil
@@ -24,7 +24,7 @@ func flowsTo(address netip.Addr, m *member) selector {
 	return func(f flow.Flow) bool { return f.Server == address }
 }
 
-// flowsBefore selects the flows of clients that have sent UDP to a port before it was forwarded. They would never reach the container.
+// flowsBefore selects UDP flows to c's ports that started before the ports were forwarded. Such flows would never reach the container.
 func flowsBefore(c Container) selector {
 	ports := map[uint16]bool{}
 	for _, forward := range c.Forwards {
@@ -59,14 +59,14 @@ func (f *Filter) endFlows(s selector) {
 	}
 }
 
-// sweeper deletes flows. That takes a pass over the kernel's whole table, so callers that have waited share the next pass.
+// sweeper deletes flows. Each deletion scans the kernel's whole conntrack table, so waiting callers share the next scan.
 type sweeper struct {
 	passing sync.Mutex
 	mu      sync.Mutex
 	waiting []selector
 }
 
-// sweep returns when the flows are gone. Only the caller that makes the pass gets its error.
+// sweep returns once the selected flows are gone. If the scan fails, only the caller that ran it gets the error.
 func (s *sweeper) sweep(own selector) error {
 	s.mu.Lock()
 	s.waiting = append(s.waiting, own)

@@ -20,12 +20,12 @@ import (
 
 const (
 	forwardingOff = "0"
-	// forwardingByUs means the same to the kernel as 1. It tells all agents of the machine, also after a restart, what to turn off again.
-	// Whoever turns on ip_forward overwrites it, and so takes over.
+	// forwardingByUs turns forwarding on, like 1. The unusual value tells the machine's agents, even after a restart,
+	// which devices to turn off again. Setting ip_forward overwrites the value, so the agents then leave forwarding on.
 	forwardingByUs = "77"
 )
 
-// uplink is a device of the machine that forwards only because of the containers.
+// uplink is a network device on which forwarding is enabled only for the containers' sake.
 type uplink struct {
 	name     string
 	isBridge bool
@@ -105,8 +105,8 @@ func stopForwarding(instance string) error {
 	return err
 }
 
-// guardUplinks drops the new flows that the machine wouldn't forward without us. It leaves alone flows that another
-// program redirects, and frames that a bridge passes to the firewall.
+// guardUplinks drops new flows that are only forwarded because we enabled forwarding, unless they go to a container. It
+// exempts flows that another program redirects, and bridged frames that pass through the firewall.
 func (l layout) guardUplinks() (rules []clause) {
 	for _, u := range l.uplinks {
 		stray := rule(inDevice.startsWith(deviceKey(u.name)), outDevice.doesNotStartWith(VethPrefix), isNotRedirected)

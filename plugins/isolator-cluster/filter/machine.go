@@ -35,7 +35,7 @@ func (l *leases) sameLayout(other *leases) bool {
 	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits
 }
 
-// allowLoopbackClients lets the kernel route a connection from 127.0.0.1 to a veth. The chain arrive keeps the other direction closed.
+// allowLoopbackClients lets the kernel route a connection from 127.0.0.1 to a veth. The "arrive" chain blocks the other direction.
 func allowLoopbackClients(veth string) error {
 	setting := "/proc/sys/net/ipv4/conf/" + veth + "/route_localnet"
 	if err := os.WriteFile(setting, []byte("1"), 0); err != nil {

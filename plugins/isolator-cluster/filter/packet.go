@@ -25,7 +25,7 @@ type packet struct {
 	state, status       uint32 // of connection tracking
 }
 
-// load returns the register's value after an expression, given its value before, or nil if the value is unknown.
+// load returns the register's value after expression e, or nil if that value is unknown. before is the register's previous value.
 func (p packet) load(e expr.Any, before []byte) []byte {
 	switch e := e.(type) {
 	case *expr.Cmp: // a range can be two of these
@@ -72,7 +72,7 @@ func (p packet) readHeader(e *expr.Payload) []byte {
 	return value[:e.Len]
 }
 
-// deviceIndex returns an index that no rule can name for our devices, because they come and go.
+// deviceIndex returns a device's index. Our own devices come and go, so they get an index that no rule can match.
 func deviceIndex(name string) []byte {
 	if isOurDevice(name) {
 		return number(math.MaxInt32)
@@ -90,7 +90,7 @@ func ifKnown(value []byte) []byte {
 	return nil
 }
 
-// matchesExtension understands the extensions of iptables with which firewalls open ports.
+// matchesExtension evaluates the iptables match extensions that firewalls use to open ports.
 func (p packet) matchesExtension(m *expr.Match) (matches, known bool) {
 	switch info := m.Info.(type) {
 	case *xt.Comment:

@@ -12,9 +12,9 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// A packet must pass every table, so ours can't overrule another firewall. Docker, ufw and some clouds make iptables
-// drop all forwarded packets. On such machines, the Filter adds a passage: two rules that accept what comes from or
-// goes to its veths. The passage comes as late as it can, so the operator's own rules about containers still apply.
+// A packet must pass every table, so our table can't override another firewall. Docker, ufw and some clouds make iptables
+// drop all forwarded packets. On such machines, the Filter adds a passage: two iptables rules that accept packets from and
+// to its veths. The passage goes as late in the chain as possible, so the operator's own rules for containers still apply.
 
 // withChains calls a function with the chains that other programs have attached to IPv4 netfilter hooks.
 func withChains(use func(*tracer, []*nftables.Chain) error) error {
@@ -39,7 +39,7 @@ func isIptables(c *nftables.Chain, name string) bool {
 	return c.Table.Family == nftables.TableFamilyIPv4 && c.Table.Name == "filter" && c.Name == name
 }
 
-// withForwardRules calls a function with the chain FORWARD of iptables, if there is one, and applies the changes that it queues.
+// withForwardRules calls change with the iptables FORWARD chain, if there is one, and applies the changes that it queues.
 func withForwardRules(change func(*tracer, *nftables.Chain, []*nftables.Rule) error) error {
 	return withChains(func(t *tracer, chains []*nftables.Chain) error {
 		n := slices.IndexFunc(chains, func(c *nftables.Chain) bool { return isIptables(c, "FORWARD") })
@@ -66,7 +66,7 @@ func keepPassage(instance string) error {
 			return nil
 		}
 		for _, device := range []field{inDevice, outDevice} {
-			// iptables can list only rules that it could have written itself.
+			// Add a counter as iptables would, because iptables can only list rules in its own format.
 			accepting := rule(device.startsWith(InstanceVethPrefix(instance)), clause{&expr.Counter{}}, accept)
 			add(&nftables.Rule{Table: c.Table, Chain: c, Position: position, Exprs: accepting})
 		}

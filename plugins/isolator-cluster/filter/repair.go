@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// checkInterval is how often the Filter looks for what the kernel doesn't announce, and retries after an error.
+	// checkInterval is how often the Filter polls for changes that the kernel doesn't announce, and how often it retries after an error.
 	checkInterval = 5 * time.Second
 	// repairPause is the shortest time between two checks, in case another program keeps changing the firewall.
 	repairPause = 100 * time.Millisecond
@@ -61,7 +61,7 @@ func (f *Filter) startRepairs(ctx context.Context, events *netlink.Conn) {
 	})
 }
 
-// watch requests a check when another program has changed our tables, or when a chain was added or changed, which may drop our packets.
+// watch requests a check when another program changes our tables, or when any chain is added or changed, since it may drop our packets.
 func (f *Filter) watch(ctx context.Context, events *netlink.Conn, r *repairs) {
 	const newChain = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWCHAIN
 	name := []byte(TableName(f.config.Instance) + "\x00")
@@ -104,7 +104,7 @@ func (f *Filter) check(ctx context.Context, damaged bool) {
 	f.problems = problems
 }
 
-// checkFirewalls keeps the passage, and returns the problems with other firewalls.
+// checkFirewalls adds or repairs the iptables passage, and returns the problems with other firewalls.
 func (f *Filter) checkFirewalls(ctx context.Context) (problems []string) {
 	if err := keepPassage(f.config.Instance); err != nil {
 		problems = append(problems, fmt.Sprintf("let the containers' packets through iptables: %v", err))
@@ -155,7 +155,7 @@ func (f *Filter) repair(damaged bool) (bool, error) {
 	return f.written != nil, err
 }
 
-// isMissing may only be called after a transaction has succeeded.
+// isMissing reports whether the table has been deleted from the kernel. Call it only after a transaction has succeeded.
 func (t *table) isMissing() bool {
 	tables, err := t.conn.ListTablesOfFamily(nftables.TableFamilyIPv4)
 	return err == nil && !slices.ContainsFunc(tables, func(other *nftables.Table) bool { return other.Name == t.ipv4.Name })

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// IsListenedOn reports whether a program on the machine listens on a port. Forwarding the port would take that program's clients away.
-// A container is no such program, because it has no socket on the machine.
+// IsListenedOn reports whether a program on the machine listens on a port. Forwarding the port would steal that
+// program's clients. Containers don't count, because they have no sockets in the machine's network namespace.
 func IsListenedOn(port clusternet.Forward) bool {
 	address := fmt.Sprint(":", port.MachinePort)
 	if port.Protocol == clusternet.UDP {
@@ -31,7 +31,7 @@ func IsListenedOn(port clusternet.Forward) bool {
 	return errors.Is(err, syscall.EADDRINUSE)
 }
 
-// HasDoorOn reports whether a front door has a port of the machine.
+// HasDoorOn reports whether a front door uses the given machine port.
 func (f *Filter) HasDoorOn(port clusternet.Forward) bool {
 	same := func(p clusternet.Forward) bool {
 		return p.MachinePort == port.MachinePort && p.Protocol == port.Protocol

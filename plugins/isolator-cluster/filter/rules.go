@@ -20,15 +20,15 @@ var (
 	privilegedPorts = portRange{0, 1023}
 
 	loopback = netip.MustParsePrefix("127.0.0.0/8")
-	// standIn is the source address that a container sees when the real address would mean the container itself.
+	// standIn replaces a packet's source address when a container would see the real source as itself, as with 127.0.0.1.
 	standIn = netip.MustParseAddr("169.254.1.1")
 )
 
 const (
-	// taskTTL is the IP TTL of tasks' packets to other agents. They arrive with more than usualTTL. Other packets start
-	// with at most usualTTL, or with 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the initial IP TTL of tasks' packets to other agents. On arrival, their TTL is still above usualTTL.
+	// Other packets start at usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
-	// bridgePrefix starts the names of the bridges whose containers count as tasks, too.
+	// bridgePrefix is the name prefix of bridges whose containers also count as tasks.
 	bridgePrefix = "mezzo"
 	loopbackName = "lo\x00"
 
@@ -78,7 +78,7 @@ func (l layout) chainsIPv6() []chain {
 	return []chain{{"arrive", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeTracking, rules}}
 }
 
-// arrive drops packets with a forged source in the range. WireGuard has already checked the packets from the tunnel.
+// arrive drops packets that spoof a source address in the cluster's range. WireGuard has already checked the packets from the tunnel.
 func (l layout) arrive() []clause {
 	return []clause{
 		rule(inDevice.startsWith(l.veths), destination.within(loopback), drop), // route_localnet would let them in
@@ -93,8 +93,8 @@ func (l layout) arrive() []clause {
 	}
 }
 
-// redirectArriving forwards ports. A task's connection is forwarded only from a container of the port's own group. The machine
-// refuses the others like any connection to a closed port.
+// redirectArriving forwards ports. A connection from a task is forwarded only if it comes from a container in the group
+// that owns the port. Other tasks' connections are refused, as if the port were closed.
 func (l layout) redirectArriving() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
@@ -111,7 +111,7 @@ func (l layout) redirectLocal() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(l.isTask(), accept),
-		rule(timeToLive.is(taskTTL), accept), // the pull of an image
+		rule(timeToLive.is(taskTTL), accept), // image pulls use this TTL
 		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
 	}
 }
@@ -130,7 +130,7 @@ func (l layout) forward() []clause {
 	}
 }
 
-// admit decides on a new flow to a container. The packet's mark holds the source's group, until the chain admitted clears it.
+// admit filters new flows to a container. It keeps the source's group in the packet's mark, which the "admitted" chain clears.
 func (l layout) admit() []clause {
 	block := source.network(l.blockBits)
 	return []clause{
@@ -146,7 +146,7 @@ func (l layout) admit() []clause {
 	}
 }
 
-// output keeps the machine's own processes out of the range, and marks the packets of tasks on its network.
+// output blocks the machine's own processes from the cluster's range, and sets taskTTL on the packets of host-network tasks.
 func (l layout) output() []clause {
 	return []clause{
 		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also in known flows, which the other agent may have forgotten
@@ -170,7 +170,7 @@ func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{
 		rule(outDevice.startsWith(VethPrefix), accept),
-		// The peer's WireGuard accepts only sources in our blocks, so an error is sent in the name of the container that it's about.
+		// The peer's WireGuard only accepts sources in our blocks, so give an ICMP error the address of the unreachable container.
 		rule(outDevice.startsWith(TunnelPrefix), source.outside(l.addresses), isUnreachable, quotedDestination.load(1), setSource),
 		rule(outDevice.startsWith(TunnelPrefix), accept),
 		rule(outDevice.startsWith(loopbackName), accept),

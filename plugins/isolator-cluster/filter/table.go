@@ -26,7 +26,7 @@ func TableName(instance string) string { return "mezzo-" + instance }
 
 func isOurTable(t *nftables.Table) bool { return strings.HasPrefix(t.Name, TableName("")) }
 
-// table writes an agent's tables. Only sender can be used concurrently.
+// table writes an agent's tables. Only its sender field is safe for concurrent use.
 type table struct {
 	ipv4, ipv6 *nftables.Table
 	sets       map[setName]*nftables.Set
@@ -41,7 +41,7 @@ func newTable(instance string) *table {
 	return &table{ipv4: ipv4, ipv6: &nftables.Table{Name: ipv4.Name, Family: nftables.TableFamilyIPv6}, sets: newSets(ipv4)}
 }
 
-// transact sends what a function has queued. The kernel applies all of it at once, or nothing.
+// transact calls queue, and sends the queued changes to the kernel as one atomic transaction.
 func (t *table) transact(queue func() error) error {
 	if t.conn == nil {
 		conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(t.prepare))

@@ -12,18 +12,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// A container's flow to another agent's address is masqueraded, so that agent can't see its team. The container's own agent therefore
-// writes a part of its address, the tag, into the identification field of the flow's first packet, and says so with the time to live.
-// Tasks can forge neither, because their agent overwrites the time to live. Clients outside the cluster can, but they need no tag.
+// A container's flow to another agent's address is masqueraded, so the receiving agent can't see the container's team. The sending
+// agent therefore writes a tag (part of the container's address) into the IP ID field of the flow's first packet, and flags the tag
+// with a special TTL. Tasks can't forge a tag, because their agent overwrites the TTL. Outside clients can, but they don't need a tag.
 //
-// The port's own agent decides, so other agents needn't know who has which port, and can't be out of date.
+// The agent that has the port makes the decision, so other agents don't need an up-to-date list of who owns which port.
 
 const (
-	// taggedTTL is the time to live of packets with a tag. They arrive with more than taskTTL.
+	// taggedTTL is the initial TTL of tagged packets. On arrival, their TTL is still above taskTTL.
 	taggedTTL = 192
-	// maxTagged is the length of the largest packet that gets a tag. A larger one might be fragmented, and then needs its identification.
+	// maxTagged is the size of the largest packet that gets a tag. A larger packet might be fragmented, which needs the IP ID field.
 	maxTagged = 1280
-	// tagShift is how many of an address's last bits its tag leaves out. The next 16 bits tell all blocks of a /12 apart.
+	// tagShift is how many low bits of an address its tag omits. The next 16 bits are enough to distinguish all blocks in a /12.
 	tagShift = 4
 
 	lengthOffset, identificationOffset = 2, 4 // in the header of IPv4
@@ -74,7 +74,7 @@ func (l layout) tagLeaving() clause {
 	return rule(isNew, inDevice.startsWith(l.veths), in(tagReaderSet, destination), isShort, jumpTo("tag"))
 }
 
-// writeTag and readTag copy the tag bit by bit. With a map or a shift, nft couldn't read the rules that it lists.
+// writeTag and readTag copy the tag bit by bit. If they used a map or a shift, nft couldn't parse its own listing of the rules.
 func writeTag() []clause {
 	rules := []clause{rule(constant(1, portBytes(0)), setIdentification, setTTL(taggedTTL))}
 	for n := range 16 {
@@ -94,7 +94,7 @@ func readTag() []clause {
 	return rules
 }
 
-// fromContainer handles a container's new flow to the machine. group loads the container's group.
+// fromContainer returns the rules for a container's new flow to the machine. The group clause loads the container's group.
 func fromContainer(group clause) []clause {
 	return []clause{
 		rule(group, setPacketMark, in(ownerSet, protocol, destinationPort, packetMark), goTo("redirect_own")),

@@ -24,7 +24,7 @@ const (
 	byExtension
 	// byClass needs the net_cls controller of cgroup v1.
 	byClass
-	// byOrigin treats all of the machine's processes as tasks. That refuses too much, but it keeps teams apart on any kernel.
+	// byOrigin treats all of the machine's processes as tasks. It's too strict, but it keeps teams apart on any kernel.
 	byOrigin
 )
 
@@ -46,7 +46,7 @@ func (l layout) isTask() clause {
 	return nil
 }
 
-// replaceTable writes a snapshot's table with the best taskMatch that the kernel accepts, and notes that in its layout.
+// replaceTable writes a snapshot's table with the best taskMatch that the kernel accepts, and records the choice in s.layout.
 func (f *Filter) replaceTable(s *snapshot) (err error) {
 	matches := []taskMatch{bySocket, byExtension, byOrigin}
 	if s.layout.tasks == (cgroup{}) {
@@ -68,7 +68,7 @@ func isUnsupported(err error) bool {
 	return errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP)
 }
 
-// Limitation says what the rules refuse because the kernel lacks something, or returns nil.
+// Limitation returns an error if a missing kernel feature makes the rules stricter than they should be.
 func (f *Filter) Limitation() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()

@@ -131,7 +131,7 @@ func (t *tracer) act(table *nftables.Table, e expr.Any, p packet) (_ verdict, fi
 	return undecided, false
 }
 
-// test reports whether a rule goes on after an expression.
+// test reports whether the packet matches an expression, and whether the tracer understood the expression.
 func (t *tracer) test(table *nftables.Table, e expr.Any, value []byte, p packet) (matches, known bool) {
 	switch e := e.(type) {
 	case *expr.Cmp:
@@ -169,7 +169,7 @@ func (t *tracer) contains(table *nftables.Table, name string, key []byte) (found
 	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // a key of several fields
 		return false, false
 	}
-	// Intervals are stored as their bounds, so the last bound up to the key decides.
+	// A set stores intervals as their bounds, so the greatest bound that isn't above the key decides the match.
 	var last nftables.SetElement
 	for _, e := range elements {
 		order := bytes.Compare(e.Key, last.Key)

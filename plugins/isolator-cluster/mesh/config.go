@@ -21,7 +21,7 @@ const DefaultPort = 5054
 // The limits of the setting mtu. All IPv4 hosts must accept packets of 576 bytes.
 const minMTU, maxMTU = 576, 65000
 
-// Config has the plugin's settings endpoint, mtu and wireguard_go. All are optional.
+// Config holds the plugin's endpoint, mtu and wireguard_go settings. All are optional.
 type Config struct {
 	// Endpoint is where other machines reach this one: HOST:PORT, HOST or :PORT.
 	Endpoint string

@@ -15,7 +15,7 @@ type finding struct {
 	warning bool
 }
 
-// Report sets the problem of a topic, or clears it if err is nil. All agents get each change, so the text must not have counters or times.
+// Report sets a topic's problem, or clears it if err is nil. Every change goes to all agents, so keep counters and times out of the text.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
 // Warn is like Report, for a problem that doesn't stop the network from working.

@@ -19,8 +19,8 @@ const (
 	keepaliveBytes = 32
 )
 
-// handshakes finds the peers that don't answer. WireGuard is silent while it has nothing to send, so an old handshake means nothing by
-// itself. A peer is silent if the device has sent it something, and no handshake has followed. During a session, it's silent if data gets no reply.
+// handshakes detects peers that don't respond. WireGuard sends nothing while idle, so an old handshake alone means nothing. A peer
+// counts as silent if the device sent it something and no handshake followed, or if data sent during a session gets no reply.
 type handshakes struct {
 	// patience is how long a peer has to answer.
 	patience time.Duration
@@ -32,9 +32,9 @@ type handshakes struct {
 type contact struct {
 	added          time.Time
 	sent, received int64
-	// asked is when the device was first seen sending data after the peer's last packet, or zero if it has sent none since.
+	// asked is when we first saw the device send data that the peer hasn't replied to. It's zero if there is no such data.
 	asked time.Time
-	// unanswered is when the device was first seen sending without a session. It's zero while there is a session.
+	// unanswered is when we first saw the device try to send without a session. It's zero while there is a session.
 	unanswered time.Time
 }
 
@@ -79,7 +79,7 @@ func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 		}
 	}
 	next := peers[max(0, slices.IndexFunc(peers, func(p peer) bool { return p.agentID > ownID }))]
-	// A new peer may not know this agent yet. After a handshake that it ignores, WireGuard would hold back traffic for five seconds.
+	// A new peer may not know this agent yet, so wait a little. If it ignored a handshake, WireGuard would stall for five seconds.
 	if c, known := h.peers[next.key]; known && h.now.Sub(c.added) >= h.patience/4 {
 		probed[next.key] = true
 	}

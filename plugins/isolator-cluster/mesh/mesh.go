@@ -45,19 +45,19 @@ type Mesh struct {
 	mu   sync.Mutex
 	stop context.CancelFunc
 
-	// What the host has passed. generation counts the changes of the network and the leases.
+	// These fields come from the host. generation counts the changes to the network and the leases.
 	agentID    string                       // empty without the right to write
 	entries    map[string]document.Document // by agent ID
 	network    lease.Network
 	leases     map[string]lease.Lease
 	generation int
 
-	// What the machine has. advanced is closed and replaced when view or obstacle changes.
+	// These fields describe the machine's state. advanced is closed and replaced when view or obstacle changes.
 	view     lease.View
 	obstacle error // why no container can be connected
 	advanced chan struct{}
 
-	// What the request says.
+	// These fields make up the agent's request to the masters.
 	self     lease.Request // without wants and findings
 	selfID   string        // the agent ID that the key belongs to
 	wants    map[lease.Group]*want
@@ -67,8 +67,8 @@ type Mesh struct {
 
 var _ document.Author = (*Mesh)(nil)
 
-// New returns a mesh that changes nothing before Start. It calls onView with each new view, one call at a time, before the tunnel or
-// Blocks uses that view. After an error, it calls onView again. A view whose range overlaps the machine's network is held back.
+// New returns a mesh that changes nothing until Start. The mesh passes each new view to onView before the tunnel or Blocks uses
+// it. Calls never overlap, and are retried after an error. A view whose range overlaps the machine's network is held back.
 func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	s, err := c.parse()
 	if err != nil {
@@ -136,7 +136,7 @@ func (m *Mesh) UpdateDocuments(_ context.Context, u document.Update) error {
 	return nil
 }
 
-// take stores a document. A removed one has no version and no data.
+// take stores a document. A removed document has no version and no data.
 func (m *Mesh) take(d document.Document) {
 	if id, ok := strings.CutPrefix(d.Name, document.AgentEntry("")); ok {
 		m.entries[id] = d
@@ -192,7 +192,7 @@ func (m *Mesh) viewAfter(generation int, agentID string) (v lease.View, now int,
 	return v, m.generation, true
 }
 
-// advance lets Blocks use a view.
+// advance publishes a view, and wakes the callers that are waiting in Blocks.
 func (m *Mesh) advance(v lease.View, obstacle error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

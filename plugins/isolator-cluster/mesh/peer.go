@@ -24,7 +24,7 @@ type peer struct {
 	hostname string
 	key      wgtypes.Key
 	endpoint netip.AddrPort
-	// blocks are the only sources that WireGuard accepts from the key, and the only destinations that it sends there.
+	// blocks are the peer's allowed IPs: the only sources that WireGuard accepts from the peer, and the only destinations routed to it.
 	blocks []lease.Block
 }
 
@@ -40,8 +40,8 @@ func remotePeers(v lease.View, under underlay) (peers []peer) {
 	return peers
 }
 
-// peerChanges returns the changes that turn a device's peers into the wanted ones. Removals come first, so that a key loses its blocks
-// before another gets them. endpoints has the endpoints that were set last, and probed has the peers that should get keepalives.
+// peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block leaves one
+// peer before it joins another. endpoints holds the most recently set endpoints, and probed the peers that should get keepalives.
 func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Key]netip.AddrPort, probed map[wgtypes.Key]bool) []wgtypes.PeerConfig {
 	unwanted := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range present {

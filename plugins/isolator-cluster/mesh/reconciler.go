@@ -109,7 +109,7 @@ func (r *reconciler) renewIdentity() error {
 	return nil
 }
 
-// introduce updates what the request says about the machine. Without an address, it sets only the MTU.
+// introduce updates the machine's details in the agent's request. If the machine has no address, it sets only the MTU.
 func (r *reconciler) introduce(under underlay, mtu int) {
 	m := r.mesh
 	m.mu.Lock()
@@ -146,11 +146,11 @@ func (r *reconciler) takeView(under underlay) error {
 	return err
 }
 
-// claimRange routes the range away from the machine's other networks.
+// claimRange adds the fallback route, which keeps packets for the range off the machine's other networks.
 func (r *reconciler) claimRange(addresses netip.Prefix, under underlay) error {
 	conflict, hidden := under.overlaps(addresses)
 	r.mesh.Warn("wider route", hidden)
-	// A route that appears later is reported, but must not cut off the containers that are running.
+	// If a conflicting route appears after the range was claimed, only report it. It must not cut off running containers.
 	if conflict != nil && !r.routes.claimed(under.routes, addresses) {
 		r.mesh.Report("range", conflict)
 		return conflict

@@ -22,21 +22,21 @@ import (
 const (
 	// answerTimeout is how long a launch or a write waits for the masters.
 	answerTimeout = 20 * time.Second
-	// retryInterval is how often the agent asks again while the leader knows of no task of a group, as happens just after a failover.
+	// retryInterval is how often the agent asks again if the leader knows of no task in a group, as happens just after a failover.
 	retryInterval = time.Second
 	// maxRequest is the masters' limit for an agent's entry, in bytes.
 	maxRequest = 8 << 10
 )
 
-// want is what the agent asks for one group.
+// want is the agent's request for addresses for one group.
 type want struct {
 	addresses int
 	// waiting counts the launches that can't go on without an answer.
 	waiting int
 }
 
-// Blocks returns a group's blocks on this agent, oldest first, once they have the needed number of addresses. That number includes
-// the addresses in use. Blocks asks the masters for more a little before they're needed, so most calls return at once.
+// Blocks returns a group's blocks on this agent, oldest first. It waits until they hold at least needed addresses,
+// counting addresses in use. It asks the masters for more addresses shortly before they run out, so most calls don't wait.
 func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.Prefix, error) {
 	if err := g.Validate(); err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
@@ -44,7 +44,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	defer m.ask(g, needed+needed/4)()
-	m.askAgain(g) // the request may have the want already
+	m.askAgain(g) // in case the request already includes this want
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
 	for {
@@ -80,7 +80,7 @@ func (m *Mesh) askAgain(g lease.Group) {
 	}
 }
 
-// lacksProof reports whether the leader knew of no task of a group when it last looked.
+// lacksProof reports whether the leader's last check found no task in the group on this agent.
 func lacksProof(own lease.Lease, g lease.Group) bool {
 	return slices.Contains(own.Unproven, g) || slices.Contains(own.Closing, g)
 }
@@ -97,7 +97,7 @@ func unanswered(v lease.View, g lease.Group) error {
 		cmp.Or(v.Own.Refusal, "see `mezzo status` for whether they and their plugin cluster are running"))
 }
 
-// ask puts a want into the request, unless the group has that many addresses. The want stays at least until done is called.
+// ask requests addresses for a group, unless the group already has enough. The want stays in the request at least until done is called.
 func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -153,7 +153,7 @@ func (m *Mesh) publishOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The next change need not wait until this one has come back from the masters.
+	// Record the write locally, so that the next change doesn't have to wait for the masters to send it back.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.entries[m.selfID].Version == c.Replaces {
@@ -162,7 +162,7 @@ func (m *Mesh) publishOnce(ctx context.Context) error {
 	return nil
 }
 
-// nextChange returns false if the entry is up to date, or can't be written yet.
+// nextChange returns the change that updates the agent's entry. It returns false if the entry is up to date or can't be written yet.
 func (m *Mesh) nextChange() (document.Change, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,7 +189,7 @@ func (m *Mesh) encodeRequest() []byte {
 	})
 	data, _ := json.Marshal(r) // only plain values
 	if len(data) > maxRequest {
-		// Many teams start at once. Drop the wants that are already met, and leave any that still don't fit to later requests.
+		// Many teams are starting at once. Drop the wants that are already met, and defer any that still don't fit to a later request.
 		r.Wants = slices.DeleteFunc(r.Wants, func(w lease.Want) bool {
 			_, has := m.leases[m.agentID].BlocksOf(w.Group)
 			return has >= w.Addresses

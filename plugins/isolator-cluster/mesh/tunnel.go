@@ -82,8 +82,8 @@ func (t *tunnel) create(ctx context.Context) error {
 	return nil
 }
 
-// startUserspace runs wireguard-go, which creates the device and then goes on in the background. It has its own
-// session, so the signals for the plugin's process group don't reach it.
+// startUserspace runs wireguard-go, which creates the device and then daemonizes. It runs in its own session, so
+// signals for the plugin's process group don't reach it.
 func (t *tunnel) startUserspace(ctx context.Context) error {
 	path, err := FindUserspace(t.settings.userspace)
 	if err != nil {
@@ -98,7 +98,7 @@ func (t *tunnel) startUserspace(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	// The last line has the reason, after the time.
+	// The last line of output has a timestamp, followed by the reason.
 	text := strings.TrimSpace(string(output))
 	reason := text[strings.LastIndexByte(text, '\n')+1:]
 	if i := strings.Index(reason, "Failed"); i >= 0 {
@@ -121,7 +121,7 @@ func FindUserspace(configured string) (string, error) {
 	return "", fmt.Errorf("%s is missing: install the package wireguard-go, or the kernel module wireguard", places[0])
 }
 
-// configure changes what differs between the device and the peers. Sessions with the other peers go on.
+// configure applies only the differences between the device and peers, so sessions with unchanged peers continue.
 func (t *tunnel) configure(id identity, peers []peer) (err error) {
 	if t.client == nil {
 		if t.client, err = wgctrl.New(); err != nil {
@@ -170,7 +170,7 @@ func (t *tunnel) listen(current int) error {
 	return nil
 }
 
-// observe reads the device's counters between two calls of configure. It reports whether it could.
+// observe reads the device's traffic counters between calls to configure, and reports whether it succeeded.
 func (t *tunnel) observe() bool {
 	if t.link == nil || t.client == nil {
 		return false

@@ -26,7 +26,7 @@ const (
 	lookupInterval = time.Minute
 )
 
-// addressFinder turns the host of the setting endpoint into an address.
+// addressFinder resolves the host in the endpoint setting to an address.
 type addressFinder struct {
 	host    string
 	address netip.Addr // the last address that host resolved to
@@ -115,7 +115,7 @@ func (u *underlay) readMTU(index int, way netlink.Route) {
 	}
 }
 
-// tunnelMTU returns the configured MTU if it fits the interface. The error says why it doesn't.
+// tunnelMTU returns the MTU to use, which is the configured MTU if it fits the interface. If not, it also returns a warning.
 func (u underlay) tunnelMTU(configured int) (int, error) {
 	fits := min(u.mtu-overhead, maxMTU)
 	switch {

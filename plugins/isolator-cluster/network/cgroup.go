@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The filter recognizes a task on the agent's own network by its v2 cgroup. Where isolator-cgroups uses version 1, this
-// plugin gives each such container an otherwise unused cgroup, below the one that the filter looks for.
+// The filter recognizes a host-network task by its v2 cgroup. If isolator-cgroups uses cgroup v1, this plugin creates a
+// v2 cgroup for each such container, under the cgroup that the filter matches.
 
 // cgroupParents returns the folders in which the containers get cgroups. There are none if isolator-cgroups makes them.
 func (i *Isolator) cgroupParents() []string {
@@ -54,8 +54,8 @@ func (i *Isolator) containersWithCgroups(instance string) (all []isolator.Contai
 	return all
 }
 
-// removeCgroups only logs errors. A frozen process ends only when isolator-cgroups cleans up, which may come after this plugin. The next
-// Recover finds what is left.
+// removeCgroups removes a container's cgroups, and only logs errors. A frozen process doesn't exit until
+// isolator-cgroups cleans up, which may happen after this call. The next Recover finds any leftovers.
 func (i *Isolator) removeCgroups(c isolator.Container) {
 	for _, parent := range i.cgroupParents() {
 		if err := removeCgroup(filepath.Join(parent, cgroupName(c))); err != nil && !errors.Is(err, unix.ENOENT) {

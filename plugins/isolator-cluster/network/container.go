@@ -66,7 +66,7 @@ func (i *Isolator) planOutside(s isolator.Spec) isolator.Plan {
 	return isolator.Plan{CgroupPaths: cgroups, Passive: true}
 }
 
-// explain names the network in an error, and gives the error a code that shows it to the task's user.
+// explain adds the network's name to an error, and gives the error a code that makes it visible to the task's user.
 func explain(action string, err error) error {
 	code := sdk.CodeOf(err)
 	if code == sdk.Unknown {
@@ -75,7 +75,7 @@ func explain(action string, err error) error {
 	return sdk.Errorf(code, "%s network %q: %w", action, clusternet.Name, err)
 }
 
-// connect gives the record an address, saves it, and then makes what it describes.
+// connect assigns an address to the record, saves the record, and then sets up the container's network.
 func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record) (err error) {
 	if err := i.join(c.Instance); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *reco
 
 const setupTimeout = 10 * time.Second
 
-// blocks returns a group's blocks. If the masters lack their plugin, the error is final, because the agent's retries wouldn't help.
+// blocks returns a group's blocks. If the masters don't run hook-cluster, retries wouldn't help, so it returns a permanent error.
 func (i *Isolator) blocks(ctx context.Context, group lease.Group, needed int) ([]netip.Prefix, error) {
 	isSetUp := func() bool { return i.mesh.View().Network.Range.IsValid() }
 	if !isSetUp() {

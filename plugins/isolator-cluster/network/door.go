@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// checkDoorPorts returns an error if a program on the machine listens on a front door's port. Another front door is no obstacle.
+// checkDoorPorts returns an error if a program on the machine listens on a front door's port. Other front doors don't count.
 func checkDoorPorts(ports []clusternet.Forward) error {
 	for _, p := range ports {
 		if filter.IsListenedOn(p) {
@@ -21,7 +21,7 @@ func checkDoorPorts(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkForwards returns an error if a task's port belongs to a program on the machine or a front door. Offers account for neither.
+// checkForwards returns an error if a program on the machine or a front door uses a task's port. Offers don't know about such ports.
 func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	open := f.opened()
 	for _, p := range ports {
@@ -35,7 +35,7 @@ func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkReserved returns an error if a container would get a reserved port, even a free one, because its daemon may be restarting.
+// checkReserved returns an error if a container asks for a reserved port. The port may only be free because its daemon is restarting.
 func checkReserved(ports []clusternet.Forward, reserved []int) error {
 	for _, p := range ports {
 		if slices.Contains(reserved, int(p.MachinePort)) {

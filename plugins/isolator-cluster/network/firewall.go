@@ -29,14 +29,14 @@ type reporter interface {
 	Warn(topic string, err error)
 }
 
-// recovered has the containers that earlier processes have connected.
+// recovered holds the containers that earlier plugin processes connected.
 type recovered struct {
 	all []filter.Container
 	// ended containers lose their rules at once, because other tasks can get their ports before Cleanup.
 	ended []netip.Addr
 }
 
-// expect sets what the filter will be opened with. report gets the problems that the filter finds on the machine.
+// expect stores the arguments for opening the filter later. report receives the problems that the filter finds on the machine.
 func (f *firewall) expect(config filter.Config, earlier recovered, report reporter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,12 +95,12 @@ func (f *firewall) taskCgroups() ([]string, error) {
 	}
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.config.TaskCgroups(), nil // a task that starts before the first lease must be known later
+	return f.config.TaskCgroups(), nil // the filter must also recognize tasks that start before the first lease
 }
 
 const rivalryInterval = 30 * time.Second
 
-// watchProblems runs as long as the process. Each problem has its own topic, because its text can end with a command to paste.
+// watchProblems reports the filter's problems forever. Each problem gets its own topic, because its text may end in a command to paste.
 func watchProblems(f *filter.Filter, r reporter) {
 	const topics = 3
 	for waited := time.Duration(0); ; waited += time.Second {

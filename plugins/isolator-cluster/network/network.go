@@ -63,7 +63,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	return i, nil
 }
 
-// checkMachine returns an error if the plugin lacks what even the network of a single machine needs.
+// checkMachine returns an error if the machine can't even run a single-machine network.
 func checkMachine() error {
 	if os.Geteuid() != 0 {
 		return fmt.Errorf("the plugin runs as user %d; run the agent as root", os.Geteuid())
@@ -145,7 +145,7 @@ func (i *Isolator) join(instance string) error {
 	if i.unfit != nil {
 		return i.unfit
 	}
-	// Containers can detach the folder of the namespaces only if it's mounted before they start.
+	// Mount the namespaces' folder before any container starts. Otherwise, containers couldn't detach it.
 	if err := netns.Share(); err != nil {
 		return fmt.Errorf("prepare %s: %w", netns.Dir, err)
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
 )
 
-// Lacks says what a machine lacks for the network. A field is empty if the machine has that part.
+// Lacks describes a machine's missing requirements for the network. A field is empty if that requirement is met.
 type Lacks struct {
 	NFTables  string `json:"nftables"`
 	WireGuard string `json:"wireguard"`
 }
 
-// Probe returns what this machine lacks. wireguardGo is the setting of that name. Probe changes nothing, but the kernel may load modules.
+// Probe returns what this machine lacks. wireguardGo is the wireguard_go setting. Probe changes nothing, but the kernel may load modules.
 func Probe(wireguardGo string) (lacks Lacks) {
 	if err := checkMachine(); err != nil {
 		lacks.NFTables = err.Error()

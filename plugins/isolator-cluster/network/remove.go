@@ -29,7 +29,7 @@ func Remove(dataDir string) error {
 	return os.RemoveAll(filepath.Join(dataDir, releasedFolder))
 }
 
-// removeInstance removes the filter last, so that no container is ever unprotected.
+// removeInstance removes one agent's network. It removes the filter last, so that no container is ever unprotected.
 func removeInstance(s store, instance string) error {
 	containers, err := s.containers(instance)
 	if err != nil {

@@ -30,7 +30,7 @@ const (
 	recordName       = "record.json"
 )
 
-// open makes the folders. The instance's folder also tells Remove whose network is on the machine.
+// open creates the folders. Remove uses the instance's folder to find out which agents have a network on the machine.
 func (s store) open(instance string) error {
 	return errors.Join(
 		os.MkdirAll(filepath.Join(s.dir, containersFolder, instance), 0o700),
@@ -98,7 +98,7 @@ func (s store) save(c isolator.Container, r *record) error {
 
 func (s store) remove(c isolator.Container) error { return os.RemoveAll(s.folder(c)) }
 
-// noteReleased ignores errors, because a full disk must not keep containers from being removed. The address is then only reused sooner.
+// noteReleased records when an address was released. It ignores errors, so that a full disk can't block a container's removal.
 func (s store) noteReleased(address netip.Addr) {
 	_ = os.WriteFile(filepath.Join(s.dir, releasedFolder, address.String()), nil, 0o600)
 }

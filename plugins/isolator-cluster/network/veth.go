@@ -23,8 +23,8 @@ const containerInterface = "eth0"
 
 // gateway is the address of the machine's end of every veth. It's link-local, so it takes no address from the range.
 //
-// The machine has it only as a local route. Programs such as Open MPI and NCCL offer their peers the addresses of all
-// interfaces, and this address would lead each peer back to its own machine.
+// It's a local route rather than an interface address, because programs such as Open MPI and NCCL advertise the
+// addresses of all interfaces. A peer that connected to this address would reach its own machine.
 var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
@@ -132,7 +132,7 @@ func (e end) start() error {
 	if err := kernel.LinkSetUp(link); err != nil {
 		return err
 	}
-	// All namespaces share the kernel's limit of 1,024 neighbors, which permanent entries don't count against.
+	// Use a permanent entry, which doesn't count against the kernel's limit of 1,024 neighbors across all namespaces.
 	index := link.Attrs().Index
 	neighbor := &netlink.Neigh{LinkIndex: index, IP: e.other.AsSlice(), HardwareAddr: hardwareAddress(e.other), State: netlink.NUD_PERMANENT}
 	if err := kernel.NeighSet(neighbor); err != nil {
@@ -151,7 +151,7 @@ func only(a netip.Addr) *net.IPNet {
 	return &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}
 }
 
-// hardwareAddress returns the locally administered MAC address of the end that has an IP address.
+// hardwareAddress derives a locally administered MAC address from an IP address.
 func hardwareAddress(a netip.Addr) net.HardwareAddr {
 	return append(net.HardwareAddr{0x02, 0x6d}, a.AsSlice()...)
 }

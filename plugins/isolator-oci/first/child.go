@@ -17,7 +17,7 @@ import (
 // EndOfFile is Ctrl-D, which ends a terminal's input.
 const EndOfFile = "\x04"
 
-// child is a command and its streams. The command gets pipes or a terminal, because it couldn't open a socket as /dev/stdout.
+// child is a command and its streams. The command gets pipes or a terminal rather than sockets, which can't be opened as /dev/stdout.
 type child struct {
 	pid      int // 0 if it didn't start
 	visiting bool
@@ -34,7 +34,7 @@ func newChild() *child {
 	return &child{ended: make(chan syscall.WaitStatus, 1), streams: [3]uintptr{0, 1, 2}}
 }
 
-// refuse ends a command that can't be executed.
+// refuse reports that a command can't be executed, and marks the command as ended.
 func (c *child) refuse(p Program, err error, stderr io.Writer) {
 	var number syscall.Errno
 	if !errors.As(err, &number) { // the program isn't in PATH

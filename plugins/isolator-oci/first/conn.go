@@ -85,7 +85,7 @@ func (c *Conn) Receive(message any, limit uint32) (files []Socket, err error) {
 	return files, nil
 }
 
-// receiveFiles reads the start of a header. It leaves errors to the next read, so it also works where a runtime has replaced the socket.
+// receiveFiles reads the start of a header and any attached files. It ignores errors, in case a runtime has replaced the socket.
 func (c *Conn) receiveFiles(header []byte) (n int, files []Socket) {
 	rights, size := make([]byte, unix.CmsgSpace(4*mostFiles)), 0
 	if raw, err := c.SyscallConn(); err == nil {

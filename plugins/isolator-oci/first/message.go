@@ -27,7 +27,7 @@ type Command struct {
 	Rotation isolator.Rotation
 	Sandbox  string // the sandbox's path inside the container
 
-	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are names such as RLIMIT_CORE.
+	// Rlimits are set here, because a runtime would apply them to its own setup too. The keys are names such as RLIMIT_CORE.
 	Rlimits map[string]syscall.Rlimit
 
 	// Idle says that there is no command. Any signal ends the process.
@@ -47,9 +47,9 @@ type Message struct {
 	Grace, Told bool // see isolator.SignalRequest
 }
 
-// Visit is an additional command in a running container. These files are attached: a connection, stdout and stderr
-// unless it's a check, and stdin if it has input. The connection accepts messages, and gets an [Answer] when the
-// command starts and when it ends. Closing the connection kills the command.
+// Visit is an additional command in a running container. The attached files are a connection, then stdout and stderr
+// (except for a check), then stdin (if Input is set). The command takes messages from the connection, and an [Answer]
+// is sent when it starts and when it ends. Closing the connection kills the command.
 type Visit struct {
 	Program Program
 	Input   bool
@@ -64,7 +64,7 @@ type Answer struct {
 	Status syscall.WaitStatus `json:",omitempty"`
 }
 
-// Program is a command whose JSON keeps bytes that aren't UTF-8.
+// Program is a command whose JSON encoding preserves bytes that aren't UTF-8.
 type Program isolator.Command
 
 // MarshalJSON returns the path, the arguments and the variables as three lists.

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// output passes the command's output through pipes. If the command had the sandbox's files, opening /dev/stdout would truncate one.
+// output copies the command's output through pipes. If the command wrote directly to a file, reopening /dev/stdout would truncate it.
 type output struct {
 	readers []*os.File
 	copying sync.WaitGroup
@@ -81,7 +81,7 @@ func divert(stream int) (from *os.File, to int, _ error) {
 	return os.NewFile(uintptr(pipe), "pipe"), file, err
 }
 
-// finish copies what has been written so far. It doesn't wait for more, because a daemon or another container may have been given a pipe.
+// finish copies the output so far. It doesn't wait for EOF, because a daemon or another container may still hold a pipe open.
 func (o *output) finish() {
 	for _, r := range o.readers {
 		_ = r.SetReadDeadline(time.Unix(1, 0))

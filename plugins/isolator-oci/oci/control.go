@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// controlFile is the socket in a bundle on which the holder answers requests, one for each connection.
+// controlFile is the name of the holder's socket in a bundle. The holder answers one request per connection.
 const controlFile = "control"
 
 // request asks a holder for one thing. A newer plugin talks to older holders, so only add fields to requests and replies.
@@ -34,7 +34,7 @@ type request struct {
 	Nest    bool                          `json:",omitempty"` // the connection stays open until the container ends
 }
 
-// reply is a holder's answer. The first process answers visits, so a reply also decodes a [first.Answer], too.
+// reply is a holder's answer. It embeds [first.Answer], because the first process answers visits directly.
 type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`
@@ -60,7 +60,7 @@ func dial(path string) (*net.UnixConn, error) {
 	return atShortPath(path, connect)
 }
 
-// errNoControl is for a container whose holder has no socket.
+// errNoControl means that a container's holder is from an older release, and doesn't support the request.
 var errNoControl = sdk.Errorf(sdk.FailedPrecondition, "an older isolator-oci has started the container, and can't do that; restart the task")
 
 // call is a request that has been sent to a holder. It's closed when its context ends.

@@ -82,7 +82,7 @@ func sharesKernel(pid int) bool {
 	return err == nil
 }
 
-// ReplaceFiles has the holder replace files, so that they count toward the container's memory; see isolator.FileReplacer.
+// ReplaceFiles asks the holder to replace the files, so that they count toward the container's memory; see isolator.FileReplacer.
 func (i *Isolator) ReplaceFiles(ctx context.Context, r isolator.ReplaceFilesRequest) (unhandled string, err error) {
 	answer, err := i.ask(ctx, r.Container, request{Replace: &r})
 	return answer.Unhandled, err

@@ -93,7 +93,7 @@ func (c *Container) openNamespaces() error {
 	return nil
 }
 
-// bequeath answers the holder of a nested container, and returns when that holder has ended.
+// bequeath sends the container's heritage and namespaces to a nested container's holder, and returns when that holder exits.
 func (c *Container) bequeath(nested *first.Conn) {
 	if nested.Send(reply{Heritage: &c.Heritage}, c.namespaces...) == nil {
 		_, _ = io.Copy(io.Discard, nested)
@@ -160,7 +160,7 @@ func (c *Container) endWith(parent *call) {
 	}()
 }
 
-// sweep kills the processes in the container's mount namespace. They outlive the first process if the PID namespace isn't their own.
+// sweep kills the processes in the container's mount namespace. In a shared PID namespace, they would outlive the first process.
 func (c *Container) sweep() {
 	mounts, _ := c.namespaces[0].(*os.File)
 	own, err := mounts.Stat()

@@ -75,14 +75,14 @@ func withVariables(env, added []string) []string {
 	return append(slices.DeleteFunc(env, func(v string) bool { name, _, _ := strings.Cut(v, "="); return names[name] }), added...)
 }
 
-// sameRights compares processes as a runtime would read them, so an empty list is the same as none.
+// sameRights reports whether two processes have the same settings. It compares their JSON, so an empty list equals a missing list.
 func sameRights(a, b *specs.Process) bool {
 	one, _ := json.Marshal(a) // plain data always marshals
 	other, _ := json.Marshal(b)
 	return slices.Equal(one, other)
 }
 
-// visitAs has the runtime start another first process for a visit.
+// visitAs runs a visit with different rights, by asking the runtime to start another first process.
 func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
 	if v.Check && !v.Quiet { // run it as a session, because a runtime would chown its own stderr to the user
 		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
@@ -98,8 +98,8 @@ func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket
 	if v.Identity.NoUserNamespaces {
 		forbidden |= callfilter.UserNamespaces | callfilter.Counters
 	}
-	// The runtime enters the folder as root. The container could replace the folder's path with a symlink, but can't
-	// change the first process's working directory.
+	// The runtime enters the working directory as root, and the container could replace its path with a symlink. So use
+	// the first process's working directory, which the container can't change.
 	process.Cwd = fmt.Sprintf("/proc/%d/cwd", c.firstInside())
 	ours, theirs, err := socketPair()
 	if err != nil {

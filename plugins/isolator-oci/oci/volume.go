@@ -32,7 +32,7 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 		}
 		var syncs bool
 		syncs, m.Options = jobproto.CutSync(m.Options)
-		// Only mounts that the kernel has locked could hide a folder for good.
+		// Hiding a folder inside a volume would take kernel-locked mounts, so refuse such volumes.
 		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
 			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
 		}) {
@@ -157,7 +157,7 @@ func (r *root) open(m isolator.Mount) (int, error) {
 	return copyTree(int(source.Fd()), "", m.Options)
 }
 
-// makeInSandbox makes the folders of a path that are missing in the sandbox, and gives them to its user.
+// makeInSandbox creates any missing folders of a path in the sandbox, owned by the sandbox's user.
 func (r *root) makeInSandbox(path string) (*os.File, error) {
 	top, err := os.OpenFile(r.Sandbox, unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {

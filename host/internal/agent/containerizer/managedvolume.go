@@ -36,7 +36,7 @@ type ManagedVolume struct {
 // VolumeRef names a volume the way a task does, and the requesting principal. If ID is set, the volume must have that ID.
 type VolumeRef struct{ Driver, Name, ID, Principal string }
 
-// VolumeManager is implemented by Volumes whose plugin may have the contract's ManagerService.
+// VolumeManager is implemented by Volumes whose plugin may serve the optional ManagerService.
 type VolumeManager interface {
 	// Manages reports whether the plugin has the service. It's false for a plugin that has never been up.
 	Manages() bool
@@ -45,7 +45,7 @@ type VolumeManager interface {
 	Delete(ctx context.Context, volume, id string) error
 }
 
-// VolumeCopier is implemented by Volumes whose plugin may have the contract's CopyService.
+// VolumeCopier is implemented by Volumes whose plugin may serve the optional CopyService.
 type VolumeCopier interface {
 	// Copies reports whether the plugin has the service. It's false for a plugin that has never been up.
 	Copies() bool

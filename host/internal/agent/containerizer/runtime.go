@@ -22,8 +22,8 @@ type Replaceable interface {
 	Pin(ctx context.Context) (_ context.Context, release func())
 }
 
-// InProcess is embedded in a runtime that runs inside the agent, and adds the methods beyond the SDK's launcher. It
-// lists the abilities.
+// InProcess is a list of abilities that a runtime inside the agent embeds. It supplies the methods that the agent needs
+// in addition to the SDK's Launcher interface.
 type InProcess []isolator.Ability
 
 // Can implements Able.
@@ -40,18 +40,18 @@ func (InProcess) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) 
 	return isolator.Plan{}, nil
 }
 
-// Isolate is never called either.
+// Isolate is never called for the built-in runtime.
 func (InProcess) Isolate(context.Context, isolator.IsolateRequest) error { return nil }
 
-// Watch is never called either.
+// Watch is never called for the built-in runtime.
 func (InProcess) Watch(context.Context, isolator.WatchRequest, func(isolator.Limitation) error) error {
 	return nil
 }
 
-// Update is only called with isolator.CanLimit.
+// Update does nothing. A runtime with isolator.CanLimit must override it.
 func (InProcess) Update(context.Context, isolator.UpdateRequest) error { return nil }
 
-// Usage is only called with isolator.CanLimit.
+// Usage returns errors.ErrUnsupported. A runtime with isolator.CanLimit must override it.
 func (InProcess) Usage(context.Context, isolator.UsageRequest) (map[string]Usage, error) {
 	return nil, errors.ErrUnsupported
 }

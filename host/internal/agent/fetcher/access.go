@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-// Access is a download's only way to reach what its URI names, so it controls what a task can reach through downloads.
+// Access provides all network and file access for a download, so it controls what a task can reach through downloads.
 type Access interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	// Start starts one of the operator's programs.

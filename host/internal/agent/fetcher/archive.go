@@ -80,7 +80,7 @@ func (u *unpacker) byContent(file *os.File) error {
 			}
 			break // an empty or very old tar archive has no magic number
 		}
-		// An archive can be endless without containing any file, so limit the archive's own size too.
+		// An archive can decompress endlessly without yielding a file, so limit its decompressed size too.
 		whole := newRoom(config)
 		r = bufio.NewReaderSize(&keepsError{from: whole.bound(inner)}, buffer)
 	}

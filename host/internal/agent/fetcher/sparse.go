@@ -15,7 +15,7 @@ type sparse struct {
 	size int64
 }
 
-// isSparse reports whether an entry should be written with holes. On Windows, holes would take space that isn't counted.
+// isSparse reports whether an entry should be written with holes. It's false on Windows, where holes would use uncounted disk space.
 func isSparse(h *tar.Header) bool {
 	marked := h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.size"] != ""
 	return marked && runtime.GOOS != "windows"

@@ -22,10 +22,10 @@ const (
 // every launch calls.
 type Fitness struct {
 	workDir, runtimeDir folder
-	// downPlugin names a plugin that every launch needs and that is down, or returns "".
+	// downPlugin returns the name of a required plugin that is down, or "" if all are up.
 	downPlugin func() string
 
-	// Only check uses these two.
+	// Only the check method uses the fields below.
 	last      agent.Refusal
 	pluginsUp time.Time // when all plugins were last seen running
 }

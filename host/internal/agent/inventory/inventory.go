@@ -1,6 +1,5 @@
-// Package inventory detects and monitors what an agent has: the machine's resources and operating system, what
-// isolators contribute and hooks change, free disk space, and what the agent can lend. It imports the state machine for
-// its events, the plugin host and the configuration.
+// Package inventory detects and monitors an agent's resources and operating system, the changes that isolators and hooks make to
+// them, free disk space, and what the agent can lend. It imports the plugin host, the configuration, and the state machine's events.
 package inventory
 
 import (
@@ -72,8 +71,8 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	return withDefaults(all, systemAttributes()), err
 }
 
-// Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources that aren't
-// configured, such as the machine's memory, may differ. Resources from isolators may differ only if those resources have failed.
+// Compatible returns an error if the agent has changed too much since it registered under this ID. Detected resources,
+// such as the machine's memory, may change. An isolator's resources may change only if they have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
 	saved := v.Store.Agent()
 	if saved.ID == "" {

@@ -9,8 +9,8 @@ import (
 // sendBuffer limits the unread data in a connection, which the kernel charges to the agent. Linux allows twice this amount.
 const sendBuffer = 16 << 10
 
-// listener merges the sockets of all principals. The sockets take turns: each offers one connection at a time, and a
-// channel serves its senders in order. So a flood fills only the queue of its own socket.
+// listener merges the sockets of all principals. Each socket offers one connection at a time, and the channel serves
+// senders in order, so the sockets take turns. A flood of connections only fills its own socket's queue.
 type listener struct {
 	address net.Addr
 	next    chan accepted

@@ -97,8 +97,8 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 	return account{}, fmt.Errorf("user %.100q: %w", name, err)
 }
 
-// findUntrusted resolves a user that policy has allowed by its name alone. If the machine has no account with that
-// name, the image may only choose IDs that mean nothing on the machine: a container reaches the machine's files through
+// findUntrusted resolves a user that policy has allowed by name only. If the machine has no such account, the image may
+// only assign IDs that are unused on the machine. That's because a container can reach the machine's files through
 // volumes, and through file descriptors that other tasks send it.
 func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
 	ids, err := l.resolve(ctx, name)
@@ -247,7 +247,7 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	} else if s.Trust == containerizer.InNamespace {
 		plan.volumeOwner = &fetcher.Owner{UID: nobody, GID: nobody}
 	}
-	// An entrypoint may switch from root to any other user. Nobody else can reach the sandbox.
+	// An entrypoint may switch from root to any user, so open the sandbox to all. On the machine, only root can reach it.
 	open := plan.owner == nil && s.Trust != containerizer.AsUser && onlyRootReaches(s.Sandbox)
 	if err := giveSandbox(s.Sandbox, *former, *cmp.Or(found.ids, &fetcher.Owner{}), open); err != nil {
 		return fmt.Errorf("give the sandbox to user %.100q: %w", s.User, err)
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's name, so a
-// non-root user keeps its groups on the machine instead. The task still runs, because some frameworks always ask for a group.
+// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's
+// name, so the request is ignored for a non-root user. That isn't an error, because some frameworks always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// dialTimeout is needed because a server with a full backlog never answers.
+// dialTimeout limits Dial, because a server with a full backlog never answers.
 const dialTimeout = 10 * time.Second
 
 // Dial connects to a container's port; see containerizer.Attacher.

@@ -21,8 +21,8 @@ func wantsDockerDefaults(s *containerizer.Spec) bool {
 	return s.Trust != containerizer.AsUser || label == "true" || s.Image.LikeDocker && label != "false"
 }
 
-// startsInRoot reports whether a command starts in /, instead of in the sandbox. Without a WORKDIR, an image's own program
-// expects /, as in ENTRYPOINT ["./start"]. A task that has its own program, or puts files into the sandbox, expects the sandbox.
+// startsInRoot reports whether a command starts in / instead of the sandbox. If an image has no WORKDIR, its own program expects
+// /, as in ENTRYPOINT ["./start"]. A task that overrides the program, or puts files into the sandbox, expects the sandbox.
 func startsInRoot(s *containerizer.Spec, i *isolator.Image) bool {
 	own := slices.Concat(i.Entrypoint, i.Cmd)
 	return i.WorkingDir == "" && len(own) > 0 && !s.Command.Shell && s.Command.Value == own[0] && wantsDockerDefaults(s) && !fillsSandbox(s)

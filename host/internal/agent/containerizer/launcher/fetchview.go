@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// findView makes a container's downloads see the same network and the same files of the machine as the container does.
+// findView restricts a container's downloads to the network and the host files that the container itself can see.
 func (l *Launcher) findView(ctx context.Context, c *container, plan *merged) error {
 	if !l.config.IsolateFetching || len(c.spec.URIs) == 0 {
 		return nil

@@ -68,7 +68,7 @@ func (m *merged) addSync(labels map[string]string) {
 	}
 }
 
-// addOwners tells the runtime the owners that a task's labels name for its volumes.
+// addOwners passes the volume owners from a task's labels to the runtime.
 func (m *merged) addOwners(labels map[string]string) error {
 	for i, v := range m.volumes {
 		key := jobproto.OwnerLabel + v.Destination

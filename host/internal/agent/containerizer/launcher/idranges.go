@@ -27,8 +27,8 @@ type idRanges struct {
 	ranges map[string]uint32 // the reverse of owners, for ranges within principalIDs
 }
 
-// principalIDs returns the IDs for the principals' ranges, from start up to but not including end. The ranges come after the
-// shared range. They begin at multiples of their size, so two never partly overlap, even if the shared range moves.
+// principalIDs returns the half-open interval of IDs that's available for the principals' ranges, which come after the
+// shared range. Each range is aligned to its size, so two ranges never partly overlap, even if the shared range moves.
 func principalIDs(shared uint32) (start, end uint32) {
 	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs treat higher IDs as negative
 	start = min((shared+2*size-1)/size*size, ceiling)
@@ -116,7 +116,7 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Many directory services list nothing, or take minutes. That must not stop images from running, and other launches are waiting.
+	// Use a short timeout and ignore errors: many directory services list nothing or take minutes, and other launches are waiting.
 	ctx, stop := context.WithTimeout(context.Background(), time.Second)
 	defer stop()
 	_, _ = addAccounts(ctx, users, nss.Users), addAccounts(ctx, groups, nss.Groups)

@@ -72,7 +72,7 @@ func (l *Launcher) defaultRegistry() string {
 	return ""
 }
 
-// firstImage describes the image of a group's first task. It returns nil if there is none, or the task can't use it.
+// firstImage describes the image of a task group's first task. It returns nil if there is no image, or the task can't use it.
 func (l *Launcher) firstImage(name string) *isolator.Image {
 	if name == "" || len(name) > maxImageText || l.images == nil {
 		return nil

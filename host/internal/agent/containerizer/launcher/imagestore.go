@@ -15,13 +15,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// ImageCounts are the numbers behind the metrics for images.
+// ImageCounts holds the counters for the image metrics.
 type ImageCounts struct {
 	Pulls       timing.Timer // successful pulls
 	Unremovable atomic.Int64 // failed attempts to remove a container's files
 }
 
-// imageRecord is an image in a container's record. Only its name is saved before the store is asked.
+// imageRecord describes an image in a container's record. A placeholder is saved before the store is called, and filled in afterward.
 type imageRecord struct {
 	Name   string   `json:"name"`
 	Digest string   `json:"digest"`

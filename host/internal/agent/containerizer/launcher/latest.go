@@ -35,7 +35,7 @@ func UnlinkLatest(sandbox string) error {
 		return nil
 	}
 	own := filepath.Base(sandbox)
-	// A new run can replace the link at any moment. So move it aside, look again, and put it back if it's the new run's.
+	// A new run can replace the link at any moment. So rename the link, check it again, and restore it if it belongs to the new run.
 	if to, _ := os.Readlink(link); to == own {
 		if err := os.Rename(link, draft); errors.Is(err, fs.ErrNotExist) {
 			return nil

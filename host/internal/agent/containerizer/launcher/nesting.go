@@ -25,7 +25,7 @@ type heritage struct {
 	Volumes map[string]sharedPath `json:"volumes,omitempty"`
 	// NetworkFiles are the isolators' mounts of /etc/hosts and the like.
 	NetworkFiles []isolator.Mount `json:"network_files,omitempty"`
-	// Hosts is only in version 1; see firstVersion.
+	// Hosts is only set in version 1 records; see firstVersion.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
@@ -93,8 +93,8 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	return h
 }
 
-// nestedPID returns which pid namespace a nested container may have. A container with an image could reach the
-// machine's files through the processes in its parent's namespace.
+// nestedPID returns the PID namespace that a nested container may use. Sharing is restricted for a container with an
+// image, because it could reach the machine's files through its parent's processes.
 func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
 	case !m.parentPID && len(m.RootFS) == 0:

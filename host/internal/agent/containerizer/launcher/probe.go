@@ -113,7 +113,7 @@ func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.N
 	return netip.AddrPortFrom(ip, p.Port).String()
 }
 
-// lookupTimeout leaves a probe most of answerPatience.
+// lookupTimeout is short, so that most of answerPatience is left for the probe itself.
 const lookupTimeout = 2 * time.Second
 
 // taskAddress returns the address at which clients reach a container: its address in its first network, or else the
@@ -189,7 +189,7 @@ func (m *merged) traces(c *capabilitySets) bool {
 func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
 	able := i.can(isolator.CanCheckCommands)
 	switch {
-	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // the container could take over their privileged starter
+	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // it could ptrace the privileged process that starts checks
 		return nil, errors.New("a container with CAP_SYS_PTRACE can't have checks of type COMMAND: use HTTP or TCP")
 	case traces:
 		m.skipImageCheck("the container has CAP_SYS_PTRACE")
@@ -217,9 +217,9 @@ func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, trac
 	return nil, err
 }
 
-// checkProbes returns an error if the agent can't or must not connect to a container that a plugin created. Such a
-// container may be a virtual machine: its process is in the agent's network, but the task isn't. Its checks must not
-// reach other services in the agent's network.
+// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. Such a
+// container may be a virtual machine, whose process is in the agent's network even though the task isn't. Its checks
+// must not be able to reach other services in the agent's network.
 func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
 	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil

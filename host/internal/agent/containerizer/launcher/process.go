@@ -161,7 +161,7 @@ func (p *process) wait() (status isolator.ExitStatus, err error) {
 func (p *process) waitOnce() (status isolator.ExitStatus, err error) {
 	i, ctx := p.runtime, p.ctx
 	if !p.started && !p.c.wasDestroyed() {
-		// An earlier agent, or this one, meant to start the command but may not have reached the runtime.
+		// This agent or an earlier one meant to start the command, but the call may not have reached the runtime.
 		if err := p.start(ctx); err != nil && sdk.CodeOf(err).Final() && ctx.Err() == nil {
 			p.launcher.log(p.c).Error("could not start the command; ending the container", "error", err)
 			p.c.kill()

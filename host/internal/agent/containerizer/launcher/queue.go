@@ -7,9 +7,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues holds the launcher's work queues. Each has a separate line per principal, so that no principal delays the
-// others, however many frameworks it has. A framework without a principal gets its own line. To avoid deadlock, work
-// never waits for a turn while it holds a turn that doesn't expire.
+// queues holds the launcher's work queues. Each queue has a separate line per principal, so no principal can delay the
+// others, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid deadlock,
+// never wait for a turn while holding a turn that doesn't expire.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
 	// blocked isn't for fairness. It caps the threads that a principal can block in file system calls, because Go kills
@@ -24,13 +24,13 @@ const (
 	launchesAtOnce = 16
 	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes of one principal can run on memory that their containers
-	// requested. One more process can run on the agent's memory.
+	// downloadsAtOnce is how many mezzo-fetch processes one principal can run using its containers' requested memory.
+	// One additional process can borrow the agent's memory.
 	downloadsAtOnce = 4
 	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Other principals' launches contend
 	// with that work, in the plugins and for kernel locks. If the limit were lower than launchesAtOnce, short tasks would pile up.
 	endsAtOnce = 16
-	// endTurn is how long a signal or a clean-up keeps its turn. So even if an isolator hangs, 160 ended containers are reported per second.
+	// endTurn is how long a signal or a cleanup keeps its turn. Even if an isolator hangs, 160 containers can then end per second.
 	endTurn = 100 * time.Millisecond
 	// blockedAtOnce is how many threads one principal can block.
 	blockedAtOnce = 16
@@ -55,8 +55,8 @@ func (q *queues) takeEndTurn(ctx context.Context, c *container) (done func()) {
 	return done
 }
 
-// look calls f, which uses file systems that a container controls. It returns when ctx ends, even if a file system
-// hangs or a task keeps a folder locked.
+// look calls f, which may block on a file system that a container controls. look returns when ctx ends, even if the
+// file system hangs or a task keeps a folder locked.
 func (q *queues) look(ctx context.Context, c *container, f func() error) error {
 	return q.blocked.Await(ctx, c.tenant, blockedAtOnce, f)
 }

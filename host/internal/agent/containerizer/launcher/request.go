@@ -43,7 +43,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	if i.can(isolator.CanDiscover) {
 		r.Spec.Env, r.Resolver = jobproto.TakeResolver(r.Spec.Env, r.Spec.Image, l.config.Masters, l.config.OffersPort53)
 	}
-	if i.builtIn { // these can be large, and are only for deciding
+	if i.builtIn { // these can be large, and the built-in runtime doesn't need them
 		r.Spec.Labels, r.Spec.Image = nil, onlyVariables(m.image)
 	}
 	if i.can(isolator.CanKeepSecrets) {
@@ -68,7 +68,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	return r, err
 }
 
-// onlyVariables returns an image with only its variables, or nil for nil. The runtime trusts them less than the task's variables.
+// onlyVariables strips an image (which may be nil) down to its environment variables. The runtime trusts them less than the task's.
 func onlyVariables(image *isolator.Image) *isolator.Image {
 	if image == nil {
 		return nil
@@ -97,7 +97,7 @@ func (m *merged) forLauncher(s containerizer.Spec, resolve bool) isolator.Plan {
 		p.Mounts = slices.Concat(m.ownFiles(s.Sandbox), m.Mounts)
 	}
 	for i := 0; resolve && i < len(p.Mounts); i++ {
-		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // or the runtime reports it
+		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // Launch reports errors
 			p.Mounts[i].Source = path
 		}
 	}

@@ -143,7 +143,7 @@ func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, p
 		}
 	}
 	c.adopt(l.newProcess(i, c, pid, start))
-	// If the plugin has died meanwhile, its next process may be a different version.
+	// Check again, because the plugin may have been restarted with a different version in the meantime.
 	if err := cmp.Or(l.checkAbilities(i, &c.spec, plan), l.checkProbes(i, &c.spec, plan, pid)); err != nil || i.can(isolator.CanHold) {
 		return err
 	}
@@ -211,8 +211,8 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {
-		// Only the runtime process that created the container can release it. If that process ends or is replaced during the call,
-		// the command may have run, and even ended. waitOnce finds out from the runtime's next process.
+		// Only the runtime process that created the container can release it. If that process exits or is replaced during the
+		// call, the command may still have run, or even ended. waitOnce gets the outcome from the runtime's next process.
 		reachable := ctx.Err() == nil && i.down() == nil
 		err := p.start(ctx)
 		if replaced := errors.Is(ctx.Err(), context.Canceled); reachable && c.ctx.Err() == nil && (replaced || i.down() != nil) {
@@ -235,7 +235,7 @@ func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	return nil
 }
 
-// cleanUpRuntime has the built-in runtime end and forget a container. Other runtimes do that as isolators.
+// cleanUpRuntime tells the built-in runtime to clean up a container. Other runtimes are cleaned up along with the isolators.
 func (l *Launcher) cleanUpRuntime(c *container) error {
 	if i := c.runBy(); i == nil || !i.builtIn || c.record.Debug {
 		return nil

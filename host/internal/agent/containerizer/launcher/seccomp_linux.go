@@ -26,9 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that select a profile's rules. That's the bounding set, unless an
-// ordinary user merely inherits it from the agent. Docker's profile allows user namespaces with CAP_SYS_ADMIN, although
-// creating a user namespace doesn't need that capability.
+// profileCapabilities returns the capabilities that select a seccomp profile's rules. Normally that's the bounding set.
+// If a non-root user just inherits that set from the agent, it's reduced. Otherwise, the CAP_SYS_ADMIN in the set would
+// make Docker's profile allow user namespaces, which any user can create without that capability.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0

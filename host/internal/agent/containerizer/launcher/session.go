@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// session is a debug container's call to its parent's runtime, which runs the command.
+// session tracks the call that runs a debug container's command in its parent's runtime.
 type session struct {
 	done   chan struct{} // closed when the call has returned
 	status isolator.ExitStatus
@@ -112,7 +112,7 @@ func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, s
 	return status, err
 }
 
-// replaceFiles carries out a session with the command jobproto.ReplaceFiles, and prints the result as that command would.
+// replaceFiles handles a session whose command is jobproto.ReplaceFiles, and prints the result as that command would.
 func replaceFiles(p *process, replacer isolator.FileReplacer, r isolator.EnterRequest, begin func(pid int)) (isolator.ExitStatus, error) {
 	var unhandled string
 	request, err := jobproto.ParseSession(r)

@@ -63,7 +63,7 @@ func duplicate(f *os.File) (*os.File, error) {
 	return os.NewFile(uintptr(h), f.Name()), nil
 }
 
-// checkByExec has a launcher that only has Exec run the command of a check.
+// checkByExec runs a check's command through Exec, for launchers that have no Check method.
 func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	r := c.recorded()
 	request := isolator.EnterRequest{Container: check.Container}

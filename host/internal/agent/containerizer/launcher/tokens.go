@@ -71,7 +71,7 @@ func (l *Launcher) getTokens(ctx context.Context, c *container, _ *merged) error
 	return nil
 }
 
-// nameTokenFiles sets the variables that name token files to the files' absolute paths; see tokenfile.Variable.
+// nameTokenFiles expands the environment variables that refer to token files into absolute paths; see tokenfile.Variable.
 func nameTokenFiles(_ context.Context, c *container, plan *merged) error {
 	env := c.spec.Command.Environment
 	for _, f := range c.recorded().Tokens {

@@ -69,7 +69,7 @@ func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *contai
 // setFileCaps is the bit of CAP_SETFCAP.
 const setFileCaps = 1 << 31
 
-// withRemedy adds advice to a launch's error: how a task that names no user can avoid a user namespace. Runtime errors are only text.
+// withRemedy adds advice on avoiding a user namespace to a launch error. It has to match on text, since runtime errors have no types.
 func withRemedy(s *containerizer.Spec, err error) error {
 	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
 		return err
@@ -80,12 +80,12 @@ func withRemedy(s *containerizer.Spec, err error) error {
 // isMachineRoot reports whether policy has let the command be root on the machine.
 func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != containerizer.InNamespace }
 
-// confineVolumes keeps a container with InNamespace from gaining rights through its volumes.
+// confineVolumes keeps an InNamespace container from gaining rights through its volumes.
 //
-// On an ID-mapped mount, the container's root acts as the machine's root, and can leave setuid programs. So a volume is mapped only
-// if it's the task's own, and lies below a folder that only root can enter. Containers mount such volumes with nosuid. In all other
-// volumes, files get the container's host IDs, which belong to no account. But whoever ran a setuid program with those IDs could act
-// as the team, so the container must not be able to leave such programs there either.
+// On an ID-mapped mount, the container's root acts as the machine's root, and could leave setuid programs behind. So a volume
+// is mapped only if it belongs to the task and is under a folder that only root can enter. Containers mount such volumes with
+// nosuid. In all other volumes, files get the container's host IDs, which belong to no account. But anyone who ran a setuid
+// program with those IDs could act as the team, so the container must not be able to create setuid programs there either.
 func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	if m.trust != containerizer.InNamespace {
 		return nil
@@ -112,10 +112,10 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	return nil
 }
 
-// confineNamed decides how a container with InNamespace gets a driver's volume; see confineVolumes. It returns the ID that the container's
-// root has in the volume.
+// confineNamed decides how to mount a driver's volume in an InNamespace container; see confineVolumes. It returns the
+// ID that the container's root has in the volume.
 //
-// Unless the plugin is known to keep its volumes private, a volume may also be mounted elsewhere, or on other machines, and without nosuid.
+// Unless the plugin is known to keep its volumes private, assume that the volume is also mounted elsewhere without nosuid.
 func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
 	if m.trust != containerizer.InNamespace {
 		return 0, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// copier returns nil unless the plugin can copy its volumes. Such a plugin also checks their IDs.
+// copier returns the plugin's VolumeCopier, or nil if it can't copy volumes. A plugin that can copy volumes also checks their IDs.
 func (p *volumePlugin) copier() containerizer.VolumeCopier {
 	if c, ok := p.Volumes.(containerizer.VolumeCopier); ok && c.Copies() {
 		return c
@@ -92,7 +92,7 @@ func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	use.snapshotAt = time.Now()
 }
 
-// pausedSince returns the IDs of the containers that use the volumes that a snapshot may have frozen at any time after `then`.
+// pausedSince returns the IDs of the containers whose volumes a snapshot may have frozen since the given time.
 func (v *volumes) pausedSince(then time.Time) (users []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

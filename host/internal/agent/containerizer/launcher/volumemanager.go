@@ -18,7 +18,7 @@ var _ containerizer.ManagedVolumes = (*Launcher)(nil)
 // changer is the name prefix for API requests in a volume's list of users. Container IDs have no spaces, so the names can't collide.
 const changer = "request "
 
-// manager returns nil unless the plugin can list, grow and delete its volumes.
+// manager returns the plugin's VolumeManager, or nil if it can't list, grow and delete volumes.
 func (p *volumePlugin) manager() containerizer.VolumeManager {
 	if m, ok := p.Volumes.(containerizer.VolumeManager); ok && m.Manages() {
 		return m
@@ -158,7 +158,7 @@ func errOtherID(has, wanted string) error {
 	return sdk.Errorf(sdk.FailedPrecondition, "the volume of that name on this machine has the ID %q, not %.80q", has, wanted)
 }
 
-// checkListed checks MustExist and ID for a plugin that may ignore them. If the plugin has no IDs, only the name is checked.
+// checkListed enforces MustExist and ID for a plugin that may ignore them. If the plugin has no IDs, only the name is checked.
 func (p *volumePlugin) checkListed(ctx context.Context, id volumeID, r *volume.MountRequest) error {
 	if !r.MustExist || p.manager() == nil || p.copier() != nil {
 		return nil
