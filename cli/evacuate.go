@@ -128,8 +128,8 @@ func (s *evacuationState) start() int64 {
 	return *s.NoticeDeadline
 }
 
-// run returns when the frameworks that support evacuation have moved what they can, or their time is up. It fails if a
-// task must still stay for a quorum after the deadline.
+// run waits until the frameworks that support evacuation have moved what they can, or their time is up. It fails if,
+// after the deadline, a task still can't move without breaking a quorum.
 func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 	s, err := e.state(ctx)
 	if refused(err) {

@@ -21,7 +21,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// jobLookup asks the job scheduler for the tasks of a job. The scheduler remembers tasks that the master has forgotten, and knows their indexes.
+// jobLookup asks the job scheduler for a job's tasks. Unlike the master, the scheduler remembers old tasks and knows their indexes.
 type jobLookup struct {
 	cmd   *cobra.Command
 	login *leader.Login
@@ -116,7 +116,7 @@ func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle
 var errOnlyJob = errors.New("you may see this job, but you don't have the right to see its tasks and their files; " +
 	"an administrator can list you as one of the team's viewers, in teams.hcl if the team comes from there")
 
-// hidesTasks reports whether the scheduler has named a task of a framework that the master doesn't show to the user.
+// hidesTasks reports whether the scheduler returned a task whose framework the master hides from the user.
 func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
 	if l.framework == "" {
 		return false
@@ -125,7 +125,7 @@ func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
 	return errors.Is(err, client.ErrNotFound)
 }
 
-// explain replaces a "not found" error if the real cause is a missing permission. Masters and agents answer alike in both cases.
+// explain replaces a "not found" error if the real cause is a missing permission, which masters and agents also report as "not found".
 func (l *jobLookup) explain(ctx context.Context, c *client.Client, err error) error {
 	if (leader.IsStatus(err, http.StatusNotFound) || errors.Is(err, client.ErrNotFound)) && l.hidesTasks(ctx, c) {
 		return errOnlyJob

@@ -124,8 +124,8 @@ type quotaRole struct {
 	Borrow   bool               `json:"borrow,omitempty"`
 }
 
-// withLending adds to roles what they lend and borrow. The master doesn't know that lent resources can be reclaimed, so
-// withLending drops the shortfall that the master reports for a lender that isn't waiting for anything.
+// withLending adds each role's lending and borrowing amounts to roles. The master doesn't know that lent resources can be
+// reclaimed, so it reports a shortfall for lenders. withLending drops that shortfall unless the lender is actually waiting.
 func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
 	all := make([]quotaRole, len(roles))
 	for n, r := range roles {

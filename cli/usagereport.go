@@ -82,7 +82,7 @@ func (r *usageReport) add(to *usageRecord, hours map[string]float64) {
 	}
 }
 
-// resources returns the usual resources, so that a CSV file always has their columns, and then the others that were used.
+// resources returns the standard resources, so that a CSV file always has their columns, followed by any others that were used.
 func (r *usageReport) resources() []string {
 	usual, others := []string{"cpus", "gpus", "mem", "disk"}, map[string]bool{}
 	for _, record := range r.Records {

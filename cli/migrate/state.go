@@ -35,8 +35,8 @@ type Entry struct {
 	Result Result `json:"result"`
 	// Existing is the destination's value, if it differs from Value.
 	Existing string `json:"existing,omitempty"`
-	// Down is set if the machine is down at the source. Only its window is copied, since the destination may have tasks
-	// there by now.
+	// Down is set if the machine is down in the source cluster. Only its window is copied, since it may have tasks in
+	// the new cluster by now.
 	Down bool `json:"down,omitempty"`
 
 	// Exactly one of these fields is set.

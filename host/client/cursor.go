@@ -73,7 +73,7 @@ func (c *cursor) next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// read reads from the cursor's offset in the file with rotation number age. here reports whether that is the cursor's file.
+// read reads at the cursor's offset in the file with rotation number age. here reports whether the file is the one that the cursor is in.
 func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err error) {
 	data, size, err := c.sandbox.Read(ctx, c.numbered(age), c.offset-int64(len(c.last)))
 	if age > 0 && leader.IsStatus(err, http.StatusNotFound) {

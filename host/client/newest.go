@@ -11,9 +11,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// FindNewestTask is like FindTask, but accepts a ref that names several tasks of one principal. It returns the newest
-// running task, or else the newest starting task, or else the newest ended task. among is the number of candidates,
-// which include ended tasks only if all of the tasks have ended.
+// FindNewestTask is like FindTask, but accepts a ref that matches several tasks of one principal. It returns the newest
+// running task, or else the newest starting task, or else the newest ended task. among is the number of tasks that it
+// chose from. Ended tasks count only if all of the tasks have ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {
@@ -76,8 +76,8 @@ func (c *Client) findNewest(ctx context.Context, ref, owner string, rank func(*m
 	}), s, len(found), nil
 }
 
-// namesakes reports whether all tasks have the name ref and the same principal. Tenants can copy each other's task
-// names, so an unknown principal counts as a different tenant.
+// namesakes reports whether all of the tasks are named ref and belong to the same principal. Tenants can copy each
+// other's task names, so an unknown principal counts as a different tenant.
 func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bool {
 	first := tasks[0].GetFrameworkId().GetValue()
 	_, firstKnown := principals[first]

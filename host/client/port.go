@@ -38,7 +38,7 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts are the ranges to pick a free port from, best first. The order spares ports that tasks may ask for by number.
+// unnumberedPorts are the ranges to pick a free port from, best first. The order avoids ports that tasks may ask for by number.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },

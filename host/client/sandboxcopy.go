@@ -17,7 +17,7 @@ import (
 // sandboxMount is where a task with an image sees its sandbox, unless its agent has another sandbox_directory.
 const sandboxMount = "/mnt/mesos/sandbox"
 
-// listed is a file in the agent's listing of a folder. Mode is as in drwxr-xr-x.
+// listed is a file in the agent's listing of a folder. Mode is in ls format, such as drwxr-xr-x.
 type listed struct{ Path, Mode string }
 
 func (l listed) is(kind string) bool { return strings.HasPrefix(l.Mode, kind) }

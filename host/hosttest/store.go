@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
-// What the daemons store.
+// Aliases that let tests access the state that the daemons store.
 //
 //nolint:revive // the originals have the comments
 type (
@@ -22,12 +22,12 @@ type (
 	RaftPlan         = raftstore.Plan
 )
 
-// What the daemons store.
+// Aliases that let tests access the state that the daemons store.
 const (
 	RaftJoining = raftstore.Joining
 )
 
-// What the daemons store.
+// Aliases that let tests access the state that the daemons store.
 var (
 	OpenAgentDB        = durable.Open
 	ReadRecords        = record.Read

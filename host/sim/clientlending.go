@@ -138,7 +138,7 @@ func cpusAndMemory(cpus resource.Scalar) resource.Resources {
 	return sum(resource.Resources{}, resource.Resource{Name: "cpus", Scalar: cpus}, memory)
 }
 
-// playPart answers some offers of one agent as the client's part demands. It returns false if the caller should answer at random.
+// playPart answers one agent's offers according to the client's part in the scenario. It returns false if the answer should be random.
 func (s *client) playPart(group []*mesos.Offer) bool {
 	if s.part == noPart {
 		return false

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A contest checks requests without any guarantee. A rival launches a small service on everything that it's offered, so
-// the former owner only gets what the allocator keeps for its request.
+// A contest tests resource requests in a cluster without guarantees. A rival launches a small service on every offer,
+// so the former owner only gets what the allocator saves for its request.
 
 // contestTimeout is how long a request may starve, or hold room that it can't use.
 const contestTimeout = 3 * time.Minute
@@ -37,8 +37,8 @@ func (w *world) contest() {
 	}
 }
 
-// checkNoStarving requests room for a task of twice the rival's size, which is within the fair share. The rival's tasks
-// end one at a time, so enough room never becomes free by chance.
+// checkNoStarving requests room for a task that's twice as large as the rival's tasks, but still within the fair share.
+// The rival's tasks end one at a time, so enough room never becomes free by chance.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
 		return // reservations have taken the room
@@ -62,8 +62,8 @@ func (w *world) checkNoStarving(requester, rival *client) {
 	w.cover.hit("check", "request doesn't starve")
 }
 
-// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit. So it may keep no
-// more than its fair share, which is at most half, and after a while the rival must get some of that share, too.
+// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit, so the allocator
+// may save no more than the requester's fair share (at most half). After a while, the rival must get some of that share too.
 func (w *world) checkNoHoarding(requester, rival *client) {
 	services := rival.services()
 	room := pieceCPUs * resource.Scalar(len(services))

@@ -24,7 +24,7 @@ const (
 
 var borrowerRoles = [][]string{{"*"}, {"a"}, {"a/x", "*"}}
 
-// lendingFaults are the additional faults of runs that lend.
+// lendingFaults are the extra faults for simulation runs with lending.
 var lendingFaults = []fault{
 	{"lending terms changed by an operator", (*world).changeTerms},
 	{"allocator or master lost while taking back", (*world).interruptTakeBack},

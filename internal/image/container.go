@@ -93,7 +93,7 @@ func (s *Store) newView(container, destination string, i *Image) (folder string,
 // usedName is the file in a view's folder that names the view's image. It needs no fsync, because no container survives a reboot.
 const usedName = "image.json"
 
-// Hold keeps images from being evicted until a container is removed. It's for containers whose views have no usedName file.
+// Hold keeps images from being evicted until a container is removed. It's for containers whose views don't name their image in a file.
 func (s *Store) Hold(container string, images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -80,7 +80,7 @@ func (j Job) registries() []string {
 	return []string{endpoint.Canonical(registry)}
 }
 
-// At returns the job as it applies to one registry: without the task's credentials, if they are a team's login for another registry.
+// At returns the job to use for one registry. It drops the task's credentials if they're a team's login for a different registry.
 func (j Job) At(registry string) Job {
 	var file map[string]json.RawMessage
 	var only string
@@ -103,8 +103,8 @@ type helperConfig struct {
 // ecrHost matches Amazon's registries. It matches the region strictly, because anybody can name an S3 bucket under amazonaws.com.
 var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
 
-// helperFor returns the name of a registry's helper, or "". Some helpers give the machine's token for any host, and
-// tasks choose their registries. So it skips credsStore unless the configuration names the registry.
+// helperFor returns the name of a registry's credential helper, or "". Some helpers return the machine's token for any
+// host, and tasks choose their registries. So helperFor uses credsStore only for registries that the configuration names.
 func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
 	for of, own := range c.Helpers {
 		if endpoint.Canonical(of) == registry {

@@ -43,8 +43,8 @@ func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Tran
 type schedulers struct {
 	// usual is created lazily, so that tasks without uploads don't spend time and memory on reading the machine's certificates.
 	usual func() *http.Transport
-	// proven is the fallback for a scheduler that the task's network can't reach, such as one on loopback. It uses the
-	// machine's network, so it trusts only certificates from the cluster's CA. It may be nil.
+	// proven is the fallback transport for a scheduler that the task's network can't reach, such as a scheduler on
+	// loopback. It uses the machine's network, so it trusts only certificates from the cluster's CA. It may be nil.
 	proven *http.Transport
 }
 

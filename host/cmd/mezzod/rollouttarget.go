@@ -28,7 +28,7 @@ type target struct {
 	agent   *daemonPlugins
 	// before is the plugin's status before the rollout. since is the baseline for health checks.
 	before, since plugin.Status
-	// version is the version that the agent last reported. perhaps is a version that it may have now, because a call got no answer.
+	// version is the version that the agent last reported. perhaps is the version from an unanswered call, which it may be running now.
 	version, perhaps string
 	unhealthy        bool
 }
@@ -116,8 +116,8 @@ func (t *target) wayBack() string {
 	return ""
 }
 
-// newTrouble says what has gone wrong with a plugin between since and now, or returns "". before is its status with the
-// old version. Counters reset when the agent restarts, so they can decrease.
+// newTrouble describes what went wrong with a plugin between the since and now statuses, or returns "". before is its
+// status with the old version. Counters reset when the agent restarts, so they can decrease.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
 	case now.State != plugin.Ready && now.Error != "":

@@ -87,7 +87,7 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	if err != nil {
 		return files, nil, err
 	}
-	// One plugin can have several blocks, so its name may match the end of the source address instead of the block's name.
+	// Several blocks can use the same plugin, so also accept a plugin whose name matches the last element of the source address.
 	last := path.Base(filepath.ToSlash(s.Address))
 	if !slices.Contains(st.Kinds, s.Kind) || !slices.Contains([]string{s.Kind + "-" + s.Name, s.Kind + "-" + last, last}, s.Kind+"-"+st.Name) {
 		return files, nil, fmt.Errorf("it's another plugin: %q, of the kinds %q; the block's name or the last part of its source must be that name", st.Name, st.Kinds)

@@ -31,7 +31,7 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 		return quick.Matches(secret), nil
 	}
 	admit.From(ctx).Pause()
-	// With this order, a client waits for at most one check per other address, and one per other name at its own address.
+	// This order means that a client waits for at most one check from each other address, and one for each other name at its own address.
 	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
 		done, err := c.lines.Take(ctx, line, 1)
 		if err != nil {

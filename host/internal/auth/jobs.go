@@ -91,9 +91,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns the reasons why authorizer-opa 0.1.0 denies a principal all reads or all changes, if it does. That
-// version refuses actions that it doesn't know, so ban asks about two unrelated actions. A reason that appears in both
-// decisions must be about the principal.
+// ban returns the reason that authorizer-opa 0.1.0 denies a principal all reads or all changes, if it does. That
+// version rejects actions that it doesn't know, so ban asks about two unrelated actions that it does know. A reason
+// that appears in both decisions must apply to the principal itself.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask

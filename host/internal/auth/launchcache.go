@@ -8,9 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so they're the only changes whose decisions the host caches.
-// It caches only while the authorizer is up, and has listed the fields that a decision depends on. An authorizer that
-// logs its decisions lists none.
+// Launches are the only changes that come by the thousand, so the host caches their decisions but no other changes'. It caches only while
+// the authorizer is up and has listed the fields that a decision depends on. An authorizer that logs its decisions lists no fields.
 
 // launchKey is a cache key: a hash of a launch's principal and of the fields that the decision depends on.
 type launchKey [sha256.Size]byte

@@ -21,8 +21,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// secretInterval is the shortest time between two changes of a user's own secret. Each change rewrites the logins, so without a
-// pause, a user could make every administrator's write fail with a conflict, including the write that removes that user.
+// secretInterval is the minimum time between two changes of a user's own secret. Each change rewrites the logins document. Without
+// a limit, a user could make every administrator's write fail with a conflict, including the write that removes that user.
 const secretInterval = time.Second
 
 // ErrNotSharedUser means that a request doesn't have the name and the secret of a user in the shared logins.

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// defaultCertsDir isn't Docker's folder, whose client certificates would give every task access to their registries.
-// Windows has no default, because any user can create folders in ProgramData.
+// defaultCertsDir returns the default certs_dir. It isn't Docker's folder, whose client certificates would give every
+// task access to their registries. Windows has no default, because any user can create folders in ProgramData.
 func defaultCertsDir() string {
 	if runtime.GOOS == "windows" {
 		return ""

@@ -53,16 +53,16 @@ type Master struct {
 	// AgentListen is the host:port for agents on other machines. It needs a `tls` block, or `insecure`. By default, agents connect to a
 	// Unix socket that only root and the master's user can use.
 	AgentListen string
-	// AgentAdvertise is the host:port that agents should connect to, such as that of a NAT. By default, it's agent_listen, with the host
-	// of `advertise` if that is on all addresses.
+	// AgentAdvertise is the host:port that agents should connect to, such as a NAT's address. By default, it's
+	// agent_listen. If agent_listen has a wildcard address, the host comes from `advertise`.
 	AgentAdvertise string
-	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if that is on all addresses,
-	// as in 0.0.0.0:5050.
+	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if `listen`
+	// has a wildcard address, as in 0.0.0.0:5050.
 	Advertise string
 	// RaftListen is the host:port for other masters. Without it, this master is the only one. See docs/masters.md.
 	RaftListen string
-	// RaftAdvertise is the host:port that other masters should connect to. By default, it's raft_listen, with the host of `advertise` if
-	// that is on all addresses.
+	// RaftAdvertise is the host:port that other masters should connect to. By default, it's raft_listen. If raft_listen
+	// has a wildcard address, the host comes from `advertise`.
 	RaftAdvertise string
 	// RaftKeyFile is the file with the key that all masters share. It's required with raft_listen.
 	RaftKeyFile string
@@ -145,9 +145,9 @@ type Master struct {
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
 	MaxAgentPingTimeouts int
-	// AgentReregisterTimeout is how long agents may stay away during an outage: when over half of them haven't come back to a new leader,
-	// or when over half, and at least three, are missing. Otherwise, an agent is unreachable once it has missed its pings. If you set
-	// this timeout, even to its default, it applies to every agent that is disconnected or hasn't come back to a new leader.
+	// AgentReregisterTimeout is how long agents may stay away during an outage. An outage is when over half of the agents haven't come back
+	// to a new leader, or when over half (and at least three) are missing. Otherwise, an agent is unreachable once it has missed its pings.
+	// If you set this timeout, even to its default, it applies to every agent that is disconnected or hasn't come back to a new leader.
 	AgentReregisterTimeout time.Duration
 	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
 	ExplicitReregisterTimeout bool
@@ -189,9 +189,9 @@ type Master struct {
 type Agent struct {
 	// Listen is the host:port of the HTTP API.
 	Listen string
-	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if that is on all addresses,
-	// as in 0.0.0.0:5051. If it's a loopback address and the master's isn't, the agent advertises the address from which it reaches the
-	// master, so that other machines can reach its tasks.
+	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if `listen`
+	// has a wildcard address, as in 0.0.0.0:5051. If it's a loopback address and the master's isn't, the agent
+	// advertises the address from which it reaches the master, so that other machines can reach its tasks.
 	Advertise string
 	// Masters are the host:port addresses of the masters' HTTP APIs. By default, the agent uses the master in the same configuration.
 	Masters []string

@@ -39,7 +39,7 @@ func (p *Plugin) registry(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnosti
 	return diags
 }
 
-// checkSource reports the missing settings of a block with a source, and the settings that need a source or conflict with one.
+// checkSource reports settings that are missing or not allowed, depending on whether the plugin block has a source.
 func (p *Plugin) checkSource() (diags hcl.Diagnostics) {
 	source, has := p.config.places["source"]
 	unwanted, why := []string{"version", "trusted_keys", "registry"}, "%s is only for plugins with a source."

@@ -152,8 +152,7 @@ func (a *agentDaemon) sendDecorated(conn string, msg *linkv1.ToMaster) {
 
 const fullPause = time.Second
 
-// runsPort writes to the run store. If even the spare folder is full, it blocks: the agent must not do anything that
-// isn't saved.
+// runsPort writes to the run store. It blocks if even the spare folder is full, because the agent must not act on unsaved state.
 type runsPort struct {
 	daemon *agentDaemon
 	ctx    context.Context //nolint:containedctx // ends with the agent

@@ -16,7 +16,7 @@ import (
 )
 
 // An address on the cluster network gives access to a team's containers, so an agent can't get or keep one just by asking. Only the
-// leader knows what it has authorized and launched, so this file passes that on to the network's plugin. See docs/design/network.md.
+// leader knows which tasks it has launched, so this file passes that information to the network's plugin. See docs/design/network.md.
 const (
 	// clusterNetwork is the name of the network, and of its plugins.
 	clusterNetwork = "cluster"

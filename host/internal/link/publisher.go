@@ -115,7 +115,7 @@ func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position
 	return pieces, at
 }
 
-// since returns the update that brings at up to date, or nil if there are no changes, and the new position. Don't modify the update.
+// since returns the update from position at to the present (nil if nothing changed), and the new position. Don't modify the update.
 func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

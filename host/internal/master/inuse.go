@@ -27,8 +27,8 @@ func (m *Master) agentAdded(a *Agent) {
 	}
 }
 
-// reportUses tells the allocator about the uses that have changed in this step. It doesn't draw on the step's budget, which may be used
-// up: each of the changes has been counted already.
+// reportUses tells the allocator about the uses that have changed in this step. It isn't limited by the step's budget,
+// which may be used up, because each change has already been counted against it.
 func (m *Master) reportUses() {
 	for _, ref := range m.changedUses {
 		a := m.agents.tree.get(ref.agent)

@@ -18,8 +18,8 @@ func (a *Agent) Reconciled() bool { return a.ready }
 // Joining reports whether the master may not know all of the agent's tasks yet.
 func (a *Agent) Joining() bool { return a.joining }
 
-// Entitles reports whether the task gives its agent rights, such as identity tokens. A master must have launched it; see proof.go. An
-// agent can pretend that a task hasn't ended, so a killed task loses those rights even if the agent never confirms the kill.
+// Entitles reports whether the task gives its agent rights, such as identity tokens. Only a task that a master launched does; see proof.go.
+// An agent could pretend that a task is still running, so a killed task stops counting even if the agent never confirms the kill.
 func (t *Task) Entitles(now time.Time) bool {
 	return isLive(t.State) && isLive(t.UpdateState) && (t.proven || !t.reported) && (t.killDue == 0 || now.Unix() <= t.killDue)
 }

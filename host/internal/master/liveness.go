@@ -76,8 +76,8 @@ func (m *Master) awaitAgent(id string) {
 	m.setTimer(TimerReregister, id, m.timeToReregister(id))
 }
 
-// timeToReregister returns how long an agent may stay away from now on, unless there is an outage. With an empty ID,
-// it's the timeout for agents that a new leader hasn't heard from.
+// timeToReregister returns how much longer an agent may stay disconnected, unless there is an outage. With an empty ID,
+// it returns the timeout for agents that a new leader hasn't heard from.
 func (m *Master) timeToReregister(id string) time.Duration {
 	if m.cfg.PingsWhileDisconnected {
 		return min(m.cfg.ReregisterTimeout, m.pingTimeLeft(id))
@@ -103,8 +103,8 @@ func (m *Master) isOutage() bool {
 	return m.cfg.PingsWhileDisconnected && len(m.missingSince) >= leastOutage && 2*len(m.missingSince) > m.agents.len()
 }
 
-// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over. Time that was added because of an outage
-// isn't taken back, because agents don't all return at once.
+// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over. An extension for an outage
+// stays in effect after the outage ends, because agents don't all return at once.
 func (m *Master) reregisterTimer(id string) {
 	m.inTurn(id, func() {
 		if !m.isDue(TimerID{TimerReregister, id}) {

@@ -6,7 +6,7 @@ import (
 )
 
 // rows is a collection of objects, sorted by key. The tree stores only slot numbers, so it changes only when an object is added or
-// removed. Most changes replace an object, which after a snapshot copies three small blocks instead of a path in the tree.
+// removed. Most changes replace an object. After a snapshot, that copies just three small blocks instead of a path in the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]

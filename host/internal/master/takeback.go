@@ -123,7 +123,7 @@ func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	})
 }
 
-// lender names the master as the killer of tasks that are taken back. Agents put this text into a task's last status.
+// lender is the killer's name for tasks that the master takes back. Agents put this text into a task's last status.
 const lender = "the master, to take back borrowed resources"
 
 // killIfOverdue kills a borrowing task if its deadline has passed. The task gets its grace period, but no more than in a drain.

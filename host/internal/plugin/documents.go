@@ -15,7 +15,7 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// documentFeed passes the shared documents to one process of a plugin, and carries out its writes. It's nil if the process gets none.
+// documentFeed sends the shared documents to one plugin process, and performs its writes. It's nil if the process doesn't use documents.
 type documentFeed struct {
 	options Options
 	process *instance
@@ -68,7 +68,7 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents filters out the documents that must stay on the masters. An agent's copy has them only if a master shares that copy.
+// forAgents filters out the documents that must stay on the masters. They're only present if the agent shares its copy with a master.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {

@@ -27,9 +27,8 @@ func (k *keptProgram) release() {
 	}
 }
 
-// outdated reports whether starting s would use another program or configuration. The configuration can depend on
-// files. Operators keep a plugin from running by removing its program and killing it, so a removed program counts as
-// outdated only after a refused reload.
+// outdated reports whether starting s would use a different program or configuration. The configuration can depend on files. A removed
+// program counts as outdated only after a refused reload, because operators disable a plugin by removing its program and killing it.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {

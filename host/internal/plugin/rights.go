@@ -24,7 +24,7 @@ func (h *Host) SetAgentID(id string) {
 // SendEntriesTo makes the agent's plugins write to w instead of Options.Documents. Use it if a master shares Options.Documents.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
-// sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.
+// sharing holds a daemon's rights to the shared documents, and notifies waiters when the rights or the set of readers change.
 type sharing struct {
 	mu      sync.Mutex
 	rights  document.Rights

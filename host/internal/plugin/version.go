@@ -18,7 +18,7 @@ type Reason string
 const (
 	// Rollout records the current version as the previous one.
 	Rollout Reason = "rollout"
-	// Rollback also remembers which version was abandoned, so that a second rollback finishes the first instead of going further back.
+	// Rollback also records the abandoned version, so that a second rollback finishes the first instead of going further back.
 	Rollback Reason = "rollback"
 	// Undo takes back the last change as if it had never happened.
 	Undo Reason = "undo"

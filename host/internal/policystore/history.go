@@ -60,8 +60,8 @@ type State struct {
 	versions map[document.Key]uint64
 }
 
-// Changes returns the changes that put files in force, record the push, and forget the oldest pushes. They conflict
-// with any push made after s was loaded. Changes fills in the push's number and revision.
+// Changes returns the document changes that activate files, record the push, and drop the oldest pushes from the
+// history. They conflict with any push made after s was loaded. Changes fills in the push's number and revision.
 func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
 	data, err := files.Encode()
 	if err != nil {

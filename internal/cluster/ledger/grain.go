@@ -2,7 +2,7 @@ package ledger
 
 import "time"
 
-// Usage is kept by the hour for today and hourlyDays more days, and by the day for this month and dailyMonths more months.
+// Usage is kept per hour for today and the previous hourlyDays days, and per day for this month and the previous dailyMonths months.
 const hourlyDays, dailyMonths = 2, 3
 
 const day = 24 * time.Hour

@@ -16,7 +16,7 @@ type Query struct {
 
 // Report is the answer to a Query.
 type Report[K Key[K]] struct {
-	// Since and Until are the time that the report covers. Periods aren't split, so it can be longer than what was asked for.
+	// Since and Until are the time range that the report covers. Periods aren't split, so it can be wider than the requested range.
 	Since, Until time.Time
 	// Periods are sorted, and lie within that time. Callers must not modify their hours.
 	Periods []Period[K]

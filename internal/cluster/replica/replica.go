@@ -109,8 +109,8 @@ func compareKeys(a, b document.Key) int {
 	return strings.Compare(a.String(), b.String())
 }
 
-// Watch calls each with all documents that match, and then with their changes, until ctx ends or each fails. A slow reader skips
-// versions, so nothing piles up for it.
+// Watch calls the each function with all matching documents, and then with their changes, until ctx ends or the
+// function fails. A slow reader skips versions, so nothing piles up for it.
 func (r *Replica) Watch(ctx context.Context, match func(document.Key) bool, each func(document.Update) error) error {
 	for mark := Mark(0); ; {
 		u, next, changed := r.Since(mark, match)

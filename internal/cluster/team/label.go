@@ -1,7 +1,7 @@
 package team
 
-// The labels with which the job scheduler tells the masters whose task it launches, for the claims of identity tokens.
-// Any framework can set them, so the masters check which framework did.
+// The job scheduler sets these labels to tell the masters who owns a task, for the claims in identity tokens. Any
+// framework can set them, so the masters check which framework did.
 const (
 	TeamLabel = "mezzo.team"
 	JobLabel  = "mezzo.job"

@@ -9,7 +9,7 @@ import (
 // Scheduler is the principal with which a job scheduler reads the teams and the list of schedulers.
 const Scheduler = "mezzo-jobs"
 
-// SchedulerClaim is the claim by which policies know that a job scheduler has signed in as a team. Its value is "true".
+// SchedulerClaim is the claim that tells policies that a job scheduler has signed in as a team. Its value is "true".
 const SchedulerClaim = "mezzo.scheduler"
 
 // Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key is one of those that

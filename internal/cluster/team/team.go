@@ -103,8 +103,8 @@ func First(admin string) Document {
 	return Document{Admins: []string{admin}, Teams: map[string]Team{Default: New(Default, admin)}}
 }
 
-// New returns a team with a new ID and the default rights. A team's name has no underscores, so no team's prefix for volumes begins
-// with another's.
+// New returns a team with a new ID and the default rights. Team names can't contain underscores, so one team's volume
+// prefix can never be a prefix of another team's.
 func New(name string, members ...string) Team {
 	return Team{
 		ID: rand.Text(), Members: members, Role: name, DNS: true,

@@ -29,8 +29,8 @@ const (
 	// arguments are the folder with the data of the agent's plugins, the port of the old servers, and the host:port of each new server.
 	MoveResolvers = "move-resolvers"
 
-	// ReplaceFiles is the command of a session that replaces files. Its arguments are the names of signals with spaces between, and then
-	// the path and the content of each file.
+	// ReplaceFiles is the command of a session that replaces files. The first argument is a space-separated list of
+	// signal names. The rest are the path and the content of each file.
 	ReplaceFiles = initproto.ReplaceFiles
 	// Replaced is the output of ReplaceFiles if all went well.
 	Replaced = initproto.Replaced

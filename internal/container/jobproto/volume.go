@@ -7,10 +7,10 @@ const (
 	// VolumeExists is the value of VolumeLabel for a volume that must exist, whatever its ID is.
 	VolumeExists = "exists"
 
-	// ImageVolumesLabel, on a task, asks which of its image's VOLUME paths have no mount. If there are any, the status
-	// TASK_RUNNING has a label with the same key, and the paths as a JSON list.
+	// ImageVolumesLabel is a task label that asks which of the image's VOLUME paths have no mount. If there are any,
+	// the TASK_RUNNING status has a label with the same key, whose value is a JSON list of the paths.
 	ImageVolumesLabel = "mezzo.image_volumes"
-	// RefuseImageVolumes is the value of ImageVolumesLabel for a task that must not start with such paths on an agent with the driver
-	// "local". The task fails instead, and its last status has the list.
+	// RefuseImageVolumes is a value for ImageVolumesLabel. If the image has such paths and the agent has the "local"
+	// driver, the task fails instead of starting, and its last status lists the paths.
 	RefuseImageVolumes = "refuse"
 )

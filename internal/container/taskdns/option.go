@@ -19,17 +19,17 @@ const (
 	Lasting
 	// Follow asks for the Roster of each job in the answer, to be sent in the additional section.
 	Follow
-	// Watch asks for a job's whole Roster. Its value is the Tag of the resolver's current roster, the team and the job,
-	// separated by spaces. The reply comes when the tag differs. After Hold, it comes without a record.
+	// Watch is a long poll for a job's whole Roster. Its value is the Tag of the resolver's current roster, the team
+	// and the job, separated by spaces. The scheduler replies when the tag changes, or after Hold with an empty reply.
 	Watch
 )
 
-// RemoteTTL marks a record in the reply to an Asker that has the address of a container on another machine, in a network that may not span
-// machines. Only the resolver can tell whether its own machine uses that address for something else. Unlike a list in an option, this mark
-// takes no room, and survives truncation.
+// RemoteTTL marks a record, in a reply to Asker, whose address belongs to a remote container on a network that may not
+// span machines. Only the resolver can tell whether its own machine uses that address for something else. Unlike an
+// EDNS option, the TTL takes no extra space, and survives truncation.
 const RemoteTTL = 0
 
-// Add adds the option to a message, if that uses EDNS.
+// Add adds the option to a message, if the message uses EDNS.
 func (o Option) Add(m *dns.Msg, value string) {
 	if options := m.IsEdns0(); options != nil {
 		options.Option = append(options.Option, &dns.EDNS0_LOCAL{Code: uint16(o), Data: []byte(value)})

@@ -24,7 +24,7 @@ const (
 	Registry = "registry"
 	// Jobs is a backup of the job scheduler's store.
 	Jobs = "jobs.json"
-	// Uploads begins the name of each upload, and TEAM/DIGEST follows. The part is empty if the schedulers had lost the upload.
+	// Uploads is the name prefix of each upload's part, followed by TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
 	Uploads = "uploads/"
 )
 

@@ -13,8 +13,8 @@ import (
 // All teams share the images that an agent has pulled. So an isolated pull gets only the access of a task without a
 // team: the cluster network refuses its connections to a forwarded port, unless the port is exposed to all teams.
 
-// isShared reports whether the operator has named a host with its port, which offers the host to all teams. A range of
-// addresses doesn't count, because it may contain the agents.
+// isShared reports whether the operator has listed this exact host and port, which makes the host available to all
+// teams. An address range doesn't count, because it may include the agents.
 func (s Settings) isShared(registry, host string) bool {
 	named := slices.Concat(s.Shared, s.Insecure)
 	for of, stores := range s.Redirects {

@@ -11,8 +11,8 @@ import (
 // How many bytes and files are written between two checks of the disk.
 const bytesPerLook, filesPerLook = 1 << 20, 64
 
-// enough is the free space that a large disk needs. A small disk needs 9%, and every disk needs 7% of its inodes.
-// That's a little more than isolator-disk keeps free, so that a download never causes another task to be killed.
+// enough is how many bytes must stay free on a large disk. A small disk needs 9% free, and every disk needs 7% of its
+// inodes free. That's a little more than isolator-disk keeps free, so that a download never gets another task killed.
 const enough = 5 << 30
 
 var errFull = errors.New("the machine's disk is nearly full, and this download has already taken more than is still free")
@@ -30,8 +30,8 @@ type Guard struct {
 // New returns a guard for the disk of a folder, which must stay open.
 func New(folder *os.File) *Guard { return &Guard{folder: folder} }
 
-// Take counts bytes and files. It returns an error if the disk is nearly full, and the download has taken more than is left. So a
-// small download still works on a disk that is full of something else.
+// Take counts bytes and files. It returns an error if the disk is nearly full and the download has used more space than
+// remains free. So a small download still works on a disk that something else has filled.
 func (g *Guard) Take(bytes, files int) error {
 	if g == nil {
 		return nil

@@ -151,8 +151,8 @@ func (v *view) makeCovers(folder string) error {
 	return nil
 }
 
-// findKept returns the mounts that bring covered paths back, and makes their mount points. A link can lead into /tmp or out of it, so each
-// path is needed both as it's written and without links.
+// findKept returns the mounts that make covered paths visible again, and creates their mount points. A symlink can lead
+// into or out of /tmp, so each path is mounted both as written and as resolved.
 func (v *view) findKept(paths []string) (kept []bind, _ error) {
 	for _, path := range paths {
 		source, err := v.open(path)

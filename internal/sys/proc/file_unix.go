@@ -30,7 +30,7 @@ func SocketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "start socket"), os.NewFile(uintptr(pair[1]), "start socket"), nil
 }
 
-// OpenUnpolled is os.OpenFile for files that never block a reader. It saves the five system calls with which Go checks for that.
+// OpenUnpolled is os.OpenFile for files whose reads never block. It skips the five system calls that Go uses to try to poll a file.
 func OpenUnpolled(path string, flags int, mode uint32) (*os.File, error) {
 	for {
 		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, mode)
@@ -78,8 +78,8 @@ func withSocket(path string, use func(int, syscall.Sockaddr) error) (*os.File, e
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// SocketPath returns a path that leads to a socket in a folder, and is short enough if the system permits that. Other processes of this user
-// can use it, too, until done is called.
+// SocketPath returns a path to a socket in a folder, shortened if necessary and possible. The path is valid, also for
+// this user's other processes, until done is called.
 func SocketPath(folder, name string) (path string, done func(), err error) {
 	const longest = 100
 	if path := filepath.Join(folder, name); len(path) <= longest {

@@ -160,7 +160,7 @@ func (c *comparer) agrees(ctx context.Context, who [sha256.Size]byte, a *asker, 
 	return d.Allowed == *e.Result.Allowed
 }
 
-// compareFilter has no objects to test, so it can tell whether a list grows or shrinks only if a filter passes all objects or none.
+// compareFilter compares list filters. It has no objects to test, so it can only see a change if a filter passes all objects or none.
 func (c *comparer) compareFilter(ctx context.Context, e *decisionlog.Entry, n needs) (change, reason string) {
 	switch {
 	case n.clock:

@@ -12,15 +12,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Older policies, written before the job scheduler used them, allow none of its actions. So policies opt in with a
-// marker rule. Without the marker, the object's membership field takes the place of `allow`.
+// Policies that predate the job scheduler's actions allow none of them, so policies opt in with a marker rule. Without
+// the marker, the object's membership field is used instead of `allow`.
 
 const (
 	marker     = "governs_jobs"
 	markerRule = "`" + marker + " := true`"
 )
 
-// jobRules returns to what extent the policies govern jobs. The marker must be a constant, because it's a property of the revision.
+// jobRules returns how far the policies govern jobs. The marker must be a constant, because it applies to the whole revision.
 func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
 	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
 		return authorizer.JobsGoverned
@@ -54,9 +54,9 @@ func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action a
 	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
 }
 
-// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". Such a
-// rule matches any action that its author didn't know, but lets the subject launch or see its own task. If these rules
-// counted, an upgrade would lock teams out of their jobs.
+// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". It
+// recognizes such a rule because it denies a made-up action, but lets the subject launch or see its own task. If these
+// rules counted, an upgrade would lock teams out of their jobs.
 func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
 	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
 	if action.Access("") == authorizer.Read {

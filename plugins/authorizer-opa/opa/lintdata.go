@@ -94,13 +94,13 @@ func (d *dataChecker) report(code string, path ast.Ref, format string, args ...a
 	d.findings = append(d.findings, warning(code, at, "%s %s", ast.DefaultRootRef.Concat(path), fmt.Sprintf(format, args...)))
 }
 
-// dataFile is a file with data. Its content starts at the root of all data, and its terms have lines if it's JSON.
+// dataFile is a parsed data file. Its content is rooted at the top of the data tree. If it's JSON, its terms have line numbers.
 type dataFile struct {
 	name    string
 	content *ast.Term
 }
 
-// dataFiles parses the data again, because OPA's loader doesn't keep lines. It leaves out files that it can't read.
+// dataFiles parses the data files again, because OPA's loader doesn't keep line numbers. It skips files that it can't read.
 func dataFiles(roots []string) []dataFile {
 	files := []dataFile{}
 	for _, root := range roots {

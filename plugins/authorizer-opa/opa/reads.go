@@ -17,7 +17,7 @@ type needs struct {
 	// clock is set if the rules read the time. outside names any other nondeterministic function that they call.
 	clock   bool
 	outside string
-	// conflicts is set if an object might give a rule two values. That fails a decision, but a predicate doesn't show it.
+	// conflicts is set if an object might give a rule two values. That would fail a decision, but a predicate wouldn't detect it.
 	conflicts bool
 }
 

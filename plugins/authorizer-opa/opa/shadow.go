@@ -101,7 +101,7 @@ func (s *shadow) close() {
 	}
 }
 
-// load has the process read the files, and starts it if necessary. The watcher polls, so a dead process is soon replaced.
+// load tells the shadow process to read the files, starting it if necessary. The watcher polls, so a dead process is soon replaced.
 func (s *shadow) load(ctx context.Context) {
 	if s.process == nil {
 		var err error

@@ -8,7 +8,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/ast"
 )
 
-// shippedTests is the package of the shipped policies' tests. NAME.rego counts as shipped if NAME_test.rego is in it.
+// shippedTests is the package of the shipped policies' tests. NAME.rego counts as shipped if NAME_test.rego is in this package.
 const shippedTests = "data.mezzo.shipped_test"
 
 // testRuns returns the modules for each test run. If a site's files add to the shipped rules, the shipped tests run separately,

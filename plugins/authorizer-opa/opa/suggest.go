@@ -45,8 +45,8 @@ func meant(wrong string, known []string) string {
 	return suggest(best)
 }
 
-// nearMiss returns the known name that name is probably a misspelling of, or "". It's stricter than meant, because it's for places where
-// other names are valid, too: tpus isn't a mistake for cpus.
+// nearMiss returns the known name that the given name probably misspells, or "". It's stricter than the meant function,
+// because it's used where other names are valid too: tpus isn't a typo for cpus.
 func nearMiss(name string, known []string) string {
 	if name == "" || slices.Contains(known, name) {
 		return ""

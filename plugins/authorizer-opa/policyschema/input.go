@@ -8,8 +8,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Input returns the schema of a policy's input. Its object has the fields of all kinds, because that's what OPA's type checker can use.
-// OPA ignores oneOf, which tells validators the kind and the fields for each action.
+// Input returns the schema of a policy's input. Its object has the fields of all kinds, because OPA's type checker
+// ignores oneOf. Other validators use the oneOf cases to find each action's kind and fields.
 func Input() *Schema {
 	action, kind := text("what the subject wants to do"), text("the kind of the object; it depends on the action")
 	var kinds []authorizer.Kind

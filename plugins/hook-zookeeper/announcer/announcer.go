@@ -191,8 +191,8 @@ func (s *session) announce(c call) error {
 	return nil
 }
 
-// outlasts reports whether the master was still the leader long after it read a record with a higher epoch. A deposed
-// leader wouldn't be, so the record must come from an earlier cluster.
+// outlasts reports whether the master is still the leader long after it read a record with a higher epoch. A deposed
+// leader would have stepped down by then, so the record must come from an earlier cluster.
 func (s *session) outlasts(r record, c call) bool {
 	if r != s.later {
 		s.later, s.seen = r, time.Now()

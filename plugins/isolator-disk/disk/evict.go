@@ -21,14 +21,13 @@ const (
 	glance = 100 * time.Millisecond
 	// freeingTime is how long the agent may take to delete a sandbox when the disk is nearly full.
 	freeingTime = 2 * time.Minute
-	// settleTime is how long the evictor waits after a container has ended, so that the space of its image can come back.
+	// settleTime is how long the evictor waits after a container has ended, so that its image's disk space can be freed.
 	settleTime = time.Second
 	// worthwhile is how far a task must exceed its request to be evicted. The threshold is lower on a small disk.
 	worthwhile = 16 << 20
 )
 
-// supply is the free amount of a disk's space or inodes, and the amount to keep free. An inode counts as leastFileSize,
-// as in a request.
+// supply is how much of a disk's space or inodes is free, and how much to keep free. As in requests, an inode counts as leastFileSize.
 type supply struct {
 	kind       supplyKind
 	free, kept uint64
@@ -59,8 +58,8 @@ func (s supply) text(amount uint64) string {
 	return fmt.Sprintf("%d MB", amount>>20)
 }
 
-// evictor ends containers when their disk is nearly full, as Kubernetes does under node pressure. By default, the agent deletes what
-// ended tasks have left when a tenth of the disk is free, which is before the evictor begins.
+// evictor kills containers when their disk is nearly full, as Kubernetes does under node pressure. By default, the
+// agent acts first: it deletes the sandboxes of ended tasks when free space drops to 10%.
 type evictor struct {
 	*Isolator
 	meters [2]*meter // by supplyKind. They don't wait for the regular measurements, and have the normal priority.
@@ -89,7 +88,7 @@ func (e *evictor) run(ctx context.Context) {
 // step ends one container if that's necessary, and waits until it's gone.
 func (e *evictor) step(ctx context.Context) {
 	folder := e.refresh()
-	// A disk may always be short of one supply, without any task to blame. That must not hide a shortage of the other supply.
+	// Check each supply separately. One may be permanently low with no task to blame, and that must not hide a shortage of the other.
 	for _, s := range e.supplies(folder) {
 		if !s.short() || time.Now().Before(e.retryAt[s.kind]) && s.free+s.least()/2 > e.spared[s.kind] {
 			continue
@@ -137,7 +136,7 @@ func (e *evictor) supplies(folder string) [2]supply {
 }
 
 // choose returns the user that is furthest above its request. As a last resort, it returns the largest user, because
-// the agent may have promised more space than the system, images and volumes leave.
+// the agent may have promised more space than is left after the system, images and volumes.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
@@ -150,8 +149,8 @@ func choose(s supply, users []*user) *user {
 	return nil
 }
 
-// largest returns the user with the largest amount. It returns nil if the amount is too small to matter, or if something else fills the
-// disk: the users' amounts must add up to half of the free space. So a task that keeps writing is always chosen in time.
+// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil if the amounts add
+// up to less than half of the free space, since something else is filling the disk. A task that keeps writing reaches that mark in time.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

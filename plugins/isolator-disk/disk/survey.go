@@ -118,7 +118,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	}
 }
 
-// keptRemains returns the sandboxes of a container's ended children that had no request, and that the agent hasn't deleted in time.
+// keptRemains returns the overdue sandboxes of a container's ended children that had no disk request. The agent should have deleted them.
 func (e *evictor) keptRemains(c *container) (folders []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

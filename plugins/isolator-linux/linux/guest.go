@@ -25,9 +25,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A guest is a nested container that has no mezzo-init process; the root container's mezzo-init, its host, starts it.
-// See initproto.Host. Only a child of the host can be in the root's pid namespace and still leave an exit status.
-// Guests also save starting a Go program for each task of a group.
+// A guest is a nested container without its own mezzo-init. The root container's mezzo-init (the host) starts it; see
+// initproto.Host. Only a child of the host can be in the root's PID namespace and still leave an exit status. Guests
+// also avoid the cost of starting a Go program for each task in a group.
 
 type guest struct {
 	system  *system
@@ -79,8 +79,8 @@ const maxForked = 64 << 10
 // closesRanges reports whether the kernel has close_range, which came with Linux 5.9.
 var closesRanges = sync.OnceValue(func() bool { return unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil })
 
-// isSimple reports whether a host can set a guest up. It can't mount /proc for another pid namespace. Volumes and hooks could keep it
-// waiting, and nobody could kill the waiting thread without ending the host's other guests.
+// isSimple reports whether a guest is simple enough for its host to set up. A host can't mount /proc for another PID namespace.
+// Volumes and hooks could block the host, and the blocked thread couldn't be killed without ending the host's other guests.
 func isSimple(l *initclient.Launch) bool {
 	p := l.Plan
 	return l.Heritage.Hosts && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !hasNamespace(l, isolator.CgroupNamespace)

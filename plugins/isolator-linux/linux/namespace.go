@@ -149,11 +149,11 @@ func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.Na
 // namespaceFiles are the namespaces whose names in /proc differ from their OCI names.
 var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
 
-// namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command, whose first thread
-// may have exited.
+// namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command,
+// whose first thread may have exited, so another thread may be used.
 //
-// It never chooses another thread of mezzo-init, because those can be outside of the container. A guest runs mezzo-init until its
-// command has started, and can lose its first thread a moment before the others if it's killed.
+// It never uses mezzo-init's other threads, because they can be outside the container. That matters for guests too: a
+// guest runs mezzo-init until its command starts, and if it's killed, its first thread can exit just before the others.
 func namespaceFolder(r *initclient.Container) string {
 	if r.Guest {
 		thread := kernel.ProcFolder(r.Pid)
@@ -202,8 +202,8 @@ func keepUsers(session *initclient.Container) string {
 	return ""
 }
 
-// checkOwner returns an error for a namespace that a task has made in a user namespace of its own. Its mounts could mislead setuid
-// programs.
+// checkOwner returns an error if a task created the namespace inside its own user namespace, where its mounts could
+// mislead setuid programs.
 func checkOwner(namespace *os.File) error {
 	owner, err := unix.IoctlRetInt(int(namespace.Fd()), unix.NS_GET_USERNS)
 	if errors.Is(err, unix.EPERM) { // it's above ours

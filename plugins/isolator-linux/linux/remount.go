@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// ChangeMount mounts a volume in a running container, or unmounts it; see isolator.Mounter. mezzo-init may no longer have the rights for that.
+// ChangeMount mounts or unmounts a volume in a running container; see isolator.Mounter. It can't ask mezzo-init, which may lack the rights.
 func (i *Isolator) ChangeMount(_ context.Context, r isolator.ChangeMountRequest) error {
 	c, err := i.Find(r.Container.ID)
 	if err != nil {

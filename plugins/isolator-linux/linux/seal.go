@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 )
 
-// Store puts a program on a read-only file system. Seals wouldn't keep root in an image from making it unusable with chmod.
+// Store puts a program on a read-only file system. With only memfd seals, root in an image could still break the program with chmod.
 func (*system) Store(program []byte) (int, error) {
 	return openOnOwnMount(initclient.InitName, unix.O_RDONLY, func(top int) error {
 		fd, err := unix.Openat(top, initclient.InitName, unix.O_WRONLY|unix.O_CREAT|unix.O_CLOEXEC, 0o600)

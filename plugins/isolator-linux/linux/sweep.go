@@ -22,8 +22,8 @@ import (
 // are gone before their turn comes.
 var scanning sync.Mutex
 
-// longestSweepPause is long because another executor can keep hundreds of containers from ending. Sweeps don't help then, and each one takes
-// CPU time that nobody is charged for.
+// longestSweepPause is the maximum time between sweeps. It's long because another executor can keep hundreds of
+// containers from ending. Sweeps don't help then, and each sweep uses CPU time that nobody is charged for.
 const longestSweepPause = 5 * time.Minute
 
 // Sweep keeps killing the other processes of a killed container until its first one ends.
@@ -52,7 +52,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	for _, child := range s.runtime.Children(c) {
 		child.Kill()
 	}
-	// A container that can trace could take over the process that enters it. It has no sessions or checks, for the same reason.
+	// Don't enter a container that can use ptrace, since it could take over our process. That's also why it has no sessions or checks.
 	if c.Heritage.Sandbox != "" && !c.Heritage.Traces {
 		if err := s.emptyNamespace(first); err != nil && !proc.IsGone(err) {
 			s.runtime.Log.Warn("could not kill the remaining processes of a container", "container", c.ID, "error", err)

@@ -113,8 +113,8 @@ func (c *copier) do(f func()) {
 	<-done
 }
 
-// run copies until mezzo-init exits, as the user who owns the file descriptor owned. The copy loop allocates nothing,
-// because the garbage collector is off.
+// run copies until mezzo-init exits. It runs as the owner of the file behind the owned descriptor. The copy loop
+// allocates nothing, because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()

@@ -71,8 +71,8 @@ func coverDescriptors(plan *initproto.Plan) (tree, error) {
 	return folder, nil
 }
 
-// isProcCovered reports whether part of /proc is already covered by a mount. If not, the container may need to mount
-// another /proc in a user namespace, which any covering mount would prevent.
+// isProcCovered reports whether a mount already covers part of /proc. If not, don't add such a mount: it would keep the
+// container from mounting its own /proc in a user namespace.
 func isProcCovered() bool {
 	var s unix.Stat_t
 	return unix.Stat("/proc/locks", &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFCHR

@@ -43,7 +43,7 @@ func (g *grace) cut() {
 	g.late, g.killed = true, nil
 }
 
-// commandEnded returns a function that waits for the other processes, or nil if no time is left. For look, see stopping.Stop.Await.
+// commandEnded returns a function that waits for the other processes, or nil outside a grace period. For look, see stopping.Stop.Await.
 func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *server) stop(body []byte) error {
 // reporter is a callback for a child's exit.
 type reporter func(pid int, status syscall.WaitStatus)
 
-// await waits for the command, and during a grace period also for the other processes, whose exits it reports to other.
+// await waits for the command. During a grace period, it also waits for the other processes, and reports their exits to other.
 func (s *server) await(status *os.File, other reporter) syscall.WaitStatus {
 	ended := reapAll(s.command.pid, other, s.plan.Visit)
 	wait := s.command.grace.commandEnded(func() ([]int, bool) {

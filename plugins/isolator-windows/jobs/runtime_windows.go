@@ -53,8 +53,8 @@ type Runtime struct {
 	containers map[string]*container // includes sessions
 }
 
-// record is the data in a container's handle. Agents used to start containers themselves. record keeps the field names
-// of their checkpoints, so that such a checkpoint is a valid handle.
+// record is the data in a container's handle. Its field names match the checkpoints of older agents, which started
+// containers themselves, so such a checkpoint is also a valid handle.
 type record struct {
 	Pid   int    `json:"pid,omitempty"` // of mezzo-init
 	Start uint64 `json:"start,omitempty"`

@@ -89,7 +89,7 @@ func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uint
 	return errors.Join(move(windows.CurrentProcess(), view, &data[0], uintptr(len(data)), nil), windows.UnmapViewOfFile(view))
 }
 
-// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file with a link to somebody else's file.
+// openOutput opens stdout or stderr in a sandbox. It doesn't follow links out of the sandbox, which a task may have planted.
 func openOutput(sandbox, name string) (*os.File, error) {
 	folder, err := os.OpenRoot(sandbox)
 	if err != nil {

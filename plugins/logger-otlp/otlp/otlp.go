@@ -101,8 +101,8 @@ var errTooLarge = errors.New("the request is too large")
 
 // send returns nil if the lines were accepted or must not be retried.
 //
-// The protocol also forbids a retry after a status such as 401, 404 or 500, but send returns an error for those. They're about the
-// settings or the receiver, not the lines, and an expired token would otherwise lose all output until somebody notices.
+// OTLP also forbids retrying after a status such as 401, 404 or 500, but send returns an error anyway. Those statuses point
+// to the settings or the receiver, not the lines. Otherwise, an expired token would lose all output until somebody notices.
 func (l *Logger) send(ctx context.Context, b batch) error {
 	if len(b.lines) == 0 {
 		return nil

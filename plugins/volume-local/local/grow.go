@@ -90,8 +90,8 @@ func resizeOnline(ctx context.Context, image string) error {
 	return err
 }
 
-// resizeOffline grows a file system that isn't mounted. Interrupting that could damage it, so the programs outlive both
-// the call and the plugin. They inherit a file lock, which the next attempt waits for.
+// resizeOffline grows a file system that isn't mounted. An interruption could damage it, so the resize programs keep
+// running even if the call or the plugin ends. They inherit a file lock, which the next attempt waits for.
 func resizeOffline(ctx context.Context, image string) error {
 	file, err := os.Open(image)
 	if err != nil {

@@ -33,7 +33,7 @@ type Finding struct {
 	Check  string `json:"check"`
 	State  State  `json:"state"`
 	Detail string `json:"detail"`
-	// Fix is a shell command for root. If no command can fix the problem, Fix shows the cause, and Detail says what to do.
+	// Fix is a shell command for root. If no command can fix the problem, Fix is one that shows the cause, and Detail says what to do.
 	Fix string `json:"fix,omitempty"`
 }
 

@@ -30,7 +30,7 @@ type trial struct {
 	hostname string
 }
 
-// Run does nothing unless the file has an agent with containers and the caller is root. The package's Run function reports why.
+// Run runs the trial. It does nothing unless the caller is root and the file has an agent with containers; doctor.Run reports why.
 func (o Trial) Run(ctx context.Context) []Finding {
 	s, err := config.Load(o.File)
 	if err != nil || s.Agent == nil || s.Agent.Launcher == "posix" || os.Geteuid() != 0 {

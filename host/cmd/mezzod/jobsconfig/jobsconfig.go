@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Is reports whether a file is meant for the job scheduler. Only the scheduler accepts JSON, team blocks, or a top-level data_dir.
+// Is reports whether a file is a job scheduler configuration. Only those can be JSON, or have team blocks or a top-level data_dir.
 func Is(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return false
@@ -46,7 +46,7 @@ type Report struct {
 	Unusable []string           `json:"unusable"`
 }
 
-// Err returns an error that lists the files which the configuration names, but which are unusable on this machine.
+// Err returns an error that lists the configuration's files that are unusable on this machine, or nil if there are none.
 func (r Report) Err() error {
 	if len(r.Unusable) == 0 {
 		return nil

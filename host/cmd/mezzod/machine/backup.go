@@ -77,7 +77,7 @@ func removeUnlocked(path string) {
 	}
 }
 
-// write saves the jobs before the registry, so that the registry knows each agent and framework that the jobs name.
+// write saves the jobs before the registry, so that the saved registry includes every agent and framework that the jobs refer to.
 func (s *Saved) write(ctx context.Context, c *client.Client, w io.Writer) error {
 	jobs, err := openJobs(ctx, c)
 	if err != nil {

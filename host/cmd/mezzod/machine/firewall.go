@@ -18,7 +18,7 @@ func (m *Machine) adviseOnFirewalls(ctx context.Context, r *record) {
 	}
 }
 
-// firewallNeeds leaves out the agent's port, because other machines reach the agent through its connection to the master.
+// firewallNeeds returns the ports that must be open. The agent's port isn't needed, because clients reach the agent through the master.
 func (r *record) firewallNeeds(ctx context.Context) network.Needs {
 	numbers := func(ports ...port) (all []int) {
 		for _, p := range ports {

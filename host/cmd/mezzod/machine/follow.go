@@ -90,8 +90,8 @@ func (m *Machine) hasLeader(ctx context.Context, master string) bool {
 	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
 
-// checkAbandoned returns an error if the machine's old masters still work. Those masters have the changes since the
-// backup, and the restored scheduler would end the instances that it doesn't know.
+// checkAbandoned returns an error if the machine's old masters are still working. They have changes that are newer than
+// the backup, and the restored scheduler would kill any instances that it doesn't know.
 func (m *Machine) checkAbandoned(ctx context.Context, r *record, restored []string) error {
 	former := slices.DeleteFunc(m.knownMasters(r), func(address string) bool { return slices.Contains(restored, address) })
 	problems := make([]error, len(former))

@@ -85,8 +85,8 @@ func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) er
 	return cmp.Or(err, checkSamePorts(r, cluster.Masters))
 }
 
-// checkSamePorts returns an error if a new master's ports differ from the other masters'. The masters wouldn't mind,
-// but a job scheduler tells tasks to send DNS queries to all schedulers on one port number, its own.
+// checkSamePorts returns an error if a new master's ports differ from the other masters' ports. The masters wouldn't
+// mind, but each job scheduler assumes that all schedulers serve DNS on the same port as it does.
 func checkSamePorts(r *record, masters []string) error {
 	var theirs string
 	for _, address := range masters {

@@ -157,7 +157,7 @@ func (m *Machine) planAgentNetwork(ctx context.Context, r *record) error {
 	return checkTunnelPort(r)
 }
 
-// checkTunnelPort is only for new machines, because WireGuard keeps its port, on all addresses, while the agent is down.
+// checkTunnelPort checks that WireGuard's port is free. Use it only on new machines: WireGuard holds the port while the agent is down.
 func checkTunnelPort(r *record) error {
 	number := strconv.Itoa(r.Port + int(tunnelPort))
 	packets, err := net.ListenPacket("udp", ":"+number)
@@ -170,7 +170,7 @@ func checkTunnelPort(r *record) error {
 	return packets.Close()
 }
 
-// awaitNetwork fails until the first master has published the range. A machine that joined before that would be left without the network.
+// awaitNetwork returns an error until the first master has published the range. A machine that joined earlier would get no network.
 func awaitNetwork(ctx context.Context, c *client.Client, r *record) error {
 	if r.Origin != byInit || !r.hasNetwork() {
 		return nil

@@ -33,8 +33,8 @@ func isShipped(d daemon, text []byte) bool {
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// checkUnused returns an error if a machine without a record has an operator's files, or work that would be
-// interrupted. It accepts only the shipped files, and the data of the idle daemons that those files run on loopback.
+// checkUnused returns an error if a machine without a record has an operator's files, or work that setup would
+// interrupt. It accepts only the shipped configuration files, and data from idle daemons that ran with those files.
 func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	var own []string
 	for _, d := range allDaemons() {

@@ -178,8 +178,8 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 		}
 		return bootstrap.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
 	}
-	// The registry forgets a gone agent's certificate, so revoke it first. But an agent that may be running must first
-	// hear that it's gone, so that it ends its tasks.
+	// Revoke the certificate first, because the registry forgets it once the agent is gone. But if the agent may be
+	// running, mark it gone first, so that it finds out and ends its tasks.
 	steps := []func() error{revoke, markGone}
 	if a.Address != "" {
 		slices.Reverse(steps)
@@ -194,10 +194,10 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 
 func leavePath(raft string) string { return "/masters/leave?master=" + url.QueryEscape(raft) }
 
-// planMasterRemoval explains what the loss of the master with a Raft address does to the quorum. The leader refuses to
-// remove the last master, or a master that the majority needs.
+// planMasterRemoval explains how removing the master at a Raft address affects the quorum. The leader refuses to remove
+// the last master, or a master that's needed for a majority.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
-	// A leader that has just lost its majority would still approve. Policies may hide the list, but then the leader decides alone.
+	// Check the quorum here, since a leader that just lost its majority would still approve. If policies hide the list, skip this check.
 	var all []raftstore.Member
 	if c.GetJSON(ctx, nil, "/masters", &all) == nil {
 		if summary, works := raftstore.Quorum(all); !works {

@@ -59,7 +59,7 @@ func (m *Machine) saveLogin(r *record, name, secret string) error {
 	})
 }
 
-// signInAs runs `mezzo login` as another user. If root wrote into that user's home, it would follow any link there.
+// signInAs runs `mezzo login` as another user. Root mustn't write to that user's home itself, because it would follow any symlink there.
 func (m *Machine) signInAs(ctx context.Context, account string, r *record, name, secret string) error {
 	who, err := user.Lookup(account)
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 
 // Source names the files that a cluster is restored from.
 type Source struct {
-	// File is from `mezzo cluster backup`. If JobsFile is set, the two are from `mezzo registry backup` and `mezzo job scheduler backup`.
+	// File is a `mezzo cluster backup`. If JobsFile is set, File is a `mezzo registry backup`, and JobsFile a `mezzo job scheduler backup`.
 	File, JobsFile string
 	// KeyFile is a copy of the cluster's key.
 	KeyFile string

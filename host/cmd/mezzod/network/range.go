@@ -103,8 +103,7 @@ func (rs Routes) Check(p netip.Prefix) error {
 	return nil
 }
 
-// FreeRange returns a range that overlaps none of the routes. Default routes don't count, and neither do the halves into which VPNs
-// split them.
+// FreeRange returns a range that overlaps none of the routes. It ignores default routes, including the two /1 routes that VPNs use instead.
 func (rs Routes) FreeRange() (netip.Prefix, error) {
 	for text := range strings.FieldsSeq(candidates) {
 		p := netip.MustParsePrefix(text)

@@ -70,8 +70,8 @@ func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.D
 	return c.checkTeamsWithoutPolicies(ctx, teams)
 }
 
-// checkTeamsWithoutPolicies checks for a lockout if the policies are in a folder or a bundle, which only the daemons
-// can read. It assumes the shipped rules, and refuses only a change that takes away rights which the shared teams give.
+// checkTeamsWithoutPolicies checks for a lockout when the policies are in a folder or a bundle, which only the daemons can read.
+// It assumes the shipped rules, and refuses a change only if the current teams give the caller access and the new teams don't.
 func (c *policyCluster) checkTeamsWithoutPolicies(ctx context.Context, next []byte) error {
 	now, err := c.documents.Get(ctx, replica.Teams)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package policy has the commands below `mezzo policy`, and the checks with which `mezzo team` asks the policies about a change.
+// Package policy implements the `mezzo policy` commands, and the policy checks that `mezzo team` runs before a change.
 //
 // Only mezzod imports it.
 package policy
@@ -45,8 +45,8 @@ policies of an existing configuration. In a cluster with shared policies, push a
 	return cmd
 }
 
-// use starts the authorizer, and calls f with its tools and the absolute paths. After a second, it prints doing as a
-// progress message.
+// use starts the authorizer, and calls f with its tools and the absolute paths. If that takes over a second, it prints
+// the doing argument as a progress message.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}

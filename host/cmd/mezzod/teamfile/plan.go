@@ -159,7 +159,7 @@ func (p *Plan) removeTeam(name string) error {
 	return nil
 }
 
-// setQuotas sets the file's quotas. It removes the quota of a role that no team uses any more, which would keep resources idle.
+// setQuotas sets the file's quotas. It removes the quotas of roles that no team uses anymore, because they would keep resources idle.
 func (p *Plan) setQuotas(f *File, c Cluster) {
 	if c.Quotas == nil {
 		return

@@ -17,8 +17,8 @@ func In(c admit.Class) func(*http.Request) admit.Class {
 	return func(*http.Request) admit.Class { return c }
 }
 
-// ByType is the Route.Class of calls whose class depends on their type. The handler must call Enter once it has decoded the call. Until
-// then, a short call counts as an acknowledgement, so that it doesn't wait behind the principal's changes.
+// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter once it has decoded the
+// call. Until then, a short call is assumed to be an acknowledgement, so that it doesn't wait behind the principal's changes.
 func ByType(r *http.Request) admit.Class {
 	if r.ContentLength <= shortBody && r.ContentLength >= 0 || isRecords(r) {
 		return admit.Agents

@@ -24,7 +24,7 @@ type longResponse struct {
 	written int
 	largest int // size of the largest piece
 	held    int
-	// borrowed is the number of pieces that the response holds. own is how many of them are charged to its ticket.
+	// borrowed is the number of buffers (pieces) that the response holds. own is how many of them are charged to its ticket.
 	borrowed, own int
 }
 
@@ -71,8 +71,8 @@ func (l *longResponse) hold(bytes int) error {
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created charges for the buffers that held a piece of this size, because buffers never shrink. A large object is
-// decoded and encoded as a whole, which takes several times its size.
+// created charges for the buffers that a piece of this size needed. Buffers never shrink, so only a new maximum costs
+// more. A large object is decoded and encoded all at once, which takes several times its size.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil

@@ -38,9 +38,8 @@ type Route struct {
 	Exact bool
 	// Body says whether the body of a request may be a stream.
 	Body Body
-	// Class returns the class of a request at the gate; see In and ByType. If it's nil, requests with GET or HEAD are
-	// reads, and so are all requests if Methods is empty. Other requests are changes. Requests to a route without a
-	// Realm are always in the Strangers class.
+	// Class returns a request's class at the gate; see In and ByType. If Class is nil, a request is a read if it uses GET or HEAD,
+	// or if Methods is empty. Otherwise, it's a change. Requests to a route without a Realm are always in the Strangers class.
 	Class func(*http.Request) admit.Class
 	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind the principal's others.
 	Apart string

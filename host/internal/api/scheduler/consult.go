@@ -24,7 +24,7 @@ import (
 // reuseTime is how long a client may cache an answer about a read. It's short, because clients aren't told of new policies.
 const reuseTime = 2 * time.Second
 
-// Consult serves remoteauth.AuthorizePath: it says what the policies allow the caller. Nothing happens, so there is no audit record.
+// Consult serves remoteauth.AuthorizePath: it says what the policies allow the caller. It changes nothing, so it isn't audited.
 func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	var q remoteauth.EncodedQuestion
 	done, err := endpoint.ReadJSON(r, remoteauth.MaxQuestion, &q)

@@ -27,7 +27,7 @@ type Launch struct {
 	Task      string `json:"task_id,omitempty"`
 	// Entries are in the decision log's format, with every result set to allowed.
 	Entries []json.RawMessage `json:"entries,omitempty"`
-	// Ways lists, for each trust level, the indexes of the entries that must be allowed. A launch needs one such level.
+	// Ways lists, for each trust level, the indexes of the entries that must be allowed. A launch is allowed if any one level is.
 	Ways [][]int `json:"ways,omitempty"`
 }
 

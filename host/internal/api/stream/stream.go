@@ -62,8 +62,8 @@ func Open(ctx context.Context) *Stream {
 // which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
-// SendLosable is like Send, for events that may get lost. While the client is behind, such events may fill only half of
-// the ledger. Beyond that, they are dropped, so whoever causes them can't end the stream.
+// SendLosable is like Send, for events that may be dropped. While the client is behind, such events may fill only half
+// of the ledger. Beyond that, they're dropped, so that a flood of them can't get the stream shed.
 func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
 // SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// keepIndex is how long the index follows the master after the last page was closed. The index's history covers the same time.
+// keepIndex is how long the index is kept up to date after the last page was closed. It's also the length of the index's history.
 const keepIndex = time.Hour
 
 // demand runs the index only while a page is open, because the index costs time and memory for every task.

@@ -65,8 +65,8 @@ func New(c Config) *Issuer {
 // name returns the "iss" claim. It's empty if there are no keys and Issuer isn't set.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
-// Maintain makes and rotates the keys until ctx ends. Call it while this master is the leader. Older releases can't open a
-// registry that has documents. So a cluster without documents gets keys only with its first token, or by a command.
+// Maintain creates and rotates the keys until ctx ends. Call it while this master is the leader. Older releases can't open a
+// registry that has documents, so in a cluster without documents, keys are only created for the first token, or by a command.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
 		if shares = shares || len(i.Documents.All()) > 0; !shares {

@@ -97,7 +97,7 @@ func (r *keyring) drop(ids []string) error {
 
 // maintain rotates the keys if that's due, removes keys whose tokens have expired, and adds missing keys.
 func (r *keyring) maintain(s Settings, now time.Time) {
-	// Count from the Next key's age. It may have replaced a dropped key, and must still be published for a whole lifetime.
+	// Rotate based on the Next key's age. If it replaced a dropped key, it must still be published for a whole lifetime before it signs.
 	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {
 		r.retire(now)
 	}

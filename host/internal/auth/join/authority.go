@@ -84,8 +84,8 @@ func Open(c Config) (*Authority, error) {
 	return a, nil
 }
 
-// derive returns the same bytes on every master, because Ed25519 signatures aren't random. TLS sessions can be resumed only with masters
-// that have the same CAs.
+// derive derives a key and its certificate from a secret. Ed25519 signatures are deterministic, so every master gets
+// the same bytes. That matters because TLS sessions can only be resumed with masters that have the same CAs.
 func derive(secret string) (key, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "mezzo join v1", 2*ed25519.SeedSize)
 	if err != nil {

@@ -40,8 +40,8 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitElection waits until it's clear whether this master is the leader, and reports whether it is. Agents notice that
-// a leader is gone before the other masters do, so only contact with a leader after the call began counts.
+// awaitElection waits until it's clear whether this master is the leader, and reports whether it is. Agents notice a dead leader
+// before the other masters do, so this master trusts another leader only if it has heard from that leader since the call began.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// keep holds the file open, which costs nothing. Linux lets nobody write to a running program, so an upgrade has to
-// replace the file, and the file descriptor still refers to the old file.
+// keep preserves the program by holding its file open. Linux doesn't allow writes to a running program, so an upgrade
+// has to replace the file, and the file descriptor still refers to the old version.
 func (b *Binary) keep(string) (path string, release func(), err error) {
 	const descriptor = "/proc/self/fd/%d"
 	f, err := os.Open(fmt.Sprintf(descriptor, b.file.Fd()))

@@ -43,7 +43,7 @@ const (
 
 // Member describes a scheduler.
 type Member struct {
-	// Address is the scheduler's Raft address, or the URL of its API if it has none.
+	// Address is the scheduler's Raft address. For a scheduler without a Raft address, it's the API's URL.
 	Address string `json:"address"`
 	// Role is leader, follower, joining or unavailable.
 	Role    string `json:"role"`
@@ -62,7 +62,7 @@ type About struct {
 	// SharedTeams is set if it follows the shared teams. Teams is then their revision, once it has them.
 	SharedTeams bool   `json:"shared_teams,omitempty"`
 	Teams       string `json:"teams,omitempty"`
-	// TeamBlocks is a revision of the team blocks, admins and monitors in its configuration. It's empty if that has none.
+	// TeamBlocks is a revision of the team blocks, admins and monitors in the scheduler's configuration. It's empty if there are none.
 	TeamBlocks string `json:"team_blocks,omitempty"`
 	// Unencrypted is set if it stores secrets in plain text.
 	Unencrypted bool `json:"unencrypted,omitempty"`

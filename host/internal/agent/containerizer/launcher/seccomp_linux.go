@@ -26,9 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that select a seccomp profile's rules. Normally that's the bounding set.
-// If a non-root user just inherits that set from the agent, it's reduced. Otherwise, the CAP_SYS_ADMIN in the set would
-// make Docker's profile allow user namespaces, which any user can create without that capability.
+// profileCapabilities returns the capabilities that select a seccomp profile's rules, normally the bounding set. A non-root user who
+// only inherits that set from the agent gets a smaller set. The agent's set includes CAP_SYS_ADMIN, so Docker's profile would allow
+// user namespaces, and a user doesn't need the capability to create one.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0

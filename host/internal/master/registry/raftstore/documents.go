@@ -29,8 +29,8 @@ const (
 	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
 	// keep an operator from changing logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey is the key of a value stored beside the Raft log: the document version that the registry must reach before it
-	// updates the replica. So the replica never goes back in time while a master replays its log, or copies the leader's log.
+	// leastVersionKey is the key, next to the Raft log, of the document version that the registry must reach before it updates
+	// the replica. It keeps the replica from going back in time while a master replays its own log or copies the leader's.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
