@@ -11,9 +11,9 @@ import (
 // Place is an agent that may get members of a gang.
 type Place[T any] struct {
 	Agent T
-	// Room is how many members fit.
+	// Room is the number of gang members that fit on the agent.
 	Room int
-	// Group is the same for agents that can have members of one gang, such as those in a rack.
+	// Group names a set of agents, such as a rack. All members of a gang must run in the same group.
 	Group string
 }
 
@@ -37,7 +37,7 @@ func Arrange[T any](places []Place[T], n int) (groups [][]Place[T]) {
 	return groups
 }
 
-// pack puts the largest places first, up to the one that completes the gang. That one is the smallest that does.
+// pack sorts places from largest to smallest. As the last place that the gang needs, it picks the smallest one that is big enough.
 func pack[T any](places []Place[T], n int) []Place[T] {
 	slices.SortStableFunc(places, func(a, b Place[T]) int { return b.Room - a.Room })
 	for at := range places {
@@ -60,11 +60,11 @@ func pack[T any](places []Place[T], n int) []Place[T] {
 // Period is the shortest time for which a Hold keeps offers, and the shortest pause afterward. Each lasts up to twice as long.
 const Period = 2 * time.Second
 
-// maxDoublings is how often the pause doubles while holds fail. The more gangs compete, the longer each must stay away.
+// maxDoublings limits how many times the pause doubles after failed holds. Longer pauses help when many gangs compete.
 const maxDoublings = 3
 
-// Hold decides when to keep offers. Two gangs that kept half of the cluster each would wait forever, and frameworks don't know of each
-// other. So each gives its offers back after a random time, and keeps none for a while. The zero value is ready to use.
+// Hold decides when a gang keeps its offers. Two gangs that each kept half of the cluster would deadlock, and frameworks can't see each
+// other. So a gang releases its offers after a random time, and then pauses before it keeps any again. The zero value is ready to use.
 type Hold struct {
 	// Began is when the current hold began. It's zero if there is none.
 	Began time.Time
@@ -86,7 +86,7 @@ func (h *Hold) Keeps(now time.Time, chance float64) bool {
 	return !h.Began.IsZero()
 }
 
-// Stop ends a hold that is no longer needed. A pause goes on.
+// Stop ends a hold that is no longer needed. It doesn't end a pause.
 func (h *Hold) Stop() {
 	if !h.Began.IsZero() {
 		*h = Hold{}

@@ -15,7 +15,7 @@ import (
 const (
 	// maxEntries keeps a REQUEST call within the master's limits.
 	maxEntries = 256
-	// askTimeout limits questions to the master, because offers wait meanwhile.
+	// askTimeout limits queries to the master, because no offers are handled while a query runs.
 	askTimeout = 2 * time.Second
 )
 
@@ -32,7 +32,7 @@ func (r *runner) request(ctx context.Context) {
 	}
 }
 
-// anywhere returns an entry for each rank, or for several if there are too many.
+// anywhere returns request entries that name no agent: one per rank, or one per batch of ranks if there are more than maxEntries.
 func (j Job) anywhere() (entries []*mesos.Request) {
 	each := (j.Ranks + maxEntries - 1) / maxEntries
 	for left := j.Ranks; left > 0; left -= each {
@@ -41,8 +41,8 @@ func (j Job) anywhere() (entries []*mesos.Request) {
 	return entries
 }
 
-// onAgents returns an entry for each of the agents on which the most ranks fit already. It returns none if the job can't fit, or needs
-// too many agents.
+// onAgents returns one request entry per agent, choosing the agents that already have room for the most ranks. It
+// returns no entries if the job can't fit, or needs more than maxEntries agents.
 func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	type choice struct {
 		entries []*mesos.Request
@@ -67,8 +67,8 @@ func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	return best
 }
 
-// exceedsShare reports whether the allocator keeps room for the job, but may not keep all that it needs. The job then has to hold
-// ordinary offers for the rest. The allocator limits for how long.
+// exceedsShare reports whether the allocator is setting resources aside for the job, but the job needs more than its
+// role's fair share. The job must then hold ordinary offers for the rest, for as long as the allocator allows.
 func (r *runner) exceedsShare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

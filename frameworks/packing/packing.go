@@ -1,6 +1,6 @@
-// Package packing measures how much of a machine's free GPU capacity is of no use to the work that a cluster gets. A scheduler that puts
-// each task where this fragmentation grows least keeps the most capacity usable. That is Fragmentation Gradient Descent, or FGD (Weng and
-// others, USENIX ATC 2023). The package imports nothing of ours.
+// Package packing measures GPU fragmentation: the free GPU capacity on a machine that the cluster's workload can't use.
+// A scheduler keeps the most capacity usable by placing each task where fragmentation grows least. This is
+// Fragmentation Gradient Descent, or FGD (Weng et al., USENIX ATC 2023). The package imports no other Mezzo package.
 package packing
 
 import (
@@ -13,7 +13,7 @@ import (
 const (
 	// WholeGPU is one GPU, in the unit of Size.
 	WholeGPU = 1000
-	// maxKinds limits the sizes in a Workload, because measuring a machine looks at each of them. The rarest sizes are left out.
+	// maxKinds limits the number of task sizes in a Workload, because scoring a machine loops over them. The rarest sizes are dropped.
 	maxKinds = 64
 
 	// A scheduler doesn't see other teams' work, nor sizes that haven't come yet. So two more kinds of task always count, with these
@@ -24,18 +24,18 @@ const (
 	proportionalWeight = 0.01
 )
 
-// Size is an amount of resources, each in thousandths. A task with GPUs below WholeGPU needs a part of one GPU.
+// Size is an amount of resources, each in thousandths. If GPUs is less than WholeGPU, the task needs a fraction of one GPU.
 type Size struct{ CPUs, Mem, GPUs int64 }
 
-// Machine is what a machine has, and what is free there.
+// Machine describes a machine's total and free resources.
 type Machine struct {
 	// Free.GPUs counts only the GPUs that nobody uses.
 	Total, Free Size
-	// Shared has the free part of each GPU that is partly in use.
+	// Shared lists the free fraction of each GPU that is partly in use.
 	Shared []int64
 }
 
-// Workload is the mix of tasks with GPUs that a cluster gets. The zero Workload knows no tasks.
+// Workload is the mix of GPU tasks that a cluster runs. The zero Workload is empty.
 type Workload struct{ kinds []kind }
 
 type kind struct {
@@ -82,8 +82,8 @@ func (w Workload) fragmentation(m Machine) (sum float64) {
 	return sum + proportionalWeight*max(0, float64(free)-m.servedGPUs())
 }
 
-// fragmentsFor returns how much of the free capacity a task can't use: all of it if the task doesn't fit, and otherwise what is left on
-// the GPUs that have too little for it.
+// fragmentsFor returns the free GPU capacity that a task can't use. That is all of it if the task doesn't fit on the
+// machine. Otherwise, it's the sum of the free GPU fractions that are too small for the task.
 func (m *Machine) fragmentsFor(task Size, free int64) int64 {
 	if task.CPUs > m.Free.CPUs || task.Mem > m.Free.Mem || task.GPUs > max(m.Free.GPUs, WholeGPU) {
 		return free
@@ -91,7 +91,7 @@ func (m *Machine) fragmentsFor(task Size, free int64) int64 {
 	return m.sharedBelow(task.GPUs)
 }
 
-// sharedBelow adds up the free parts that are smaller than a limit.
+// sharedBelow adds up the free GPU fractions that are smaller than limit.
 func (m *Machine) sharedBelow(limit int64) (sum int64) {
 	for _, part := range m.Shared {
 		if part < limit {
@@ -101,14 +101,14 @@ func (m *Machine) sharedBelow(limit int64) (sum int64) {
 	return sum
 }
 
-// servedGPUs returns the GPU capacity that the free CPUs and memory are enough for, at the machine's own ratio of CPUs and memory to GPUs.
+// servedGPUs returns how much GPU capacity the free CPUs and memory can support, at the machine's own ratio of those resources to GPUs.
 func (m *Machine) servedGPUs() float64 {
 	cpus := float64(m.Free.CPUs) / float64(max(1, m.Total.CPUs))
 	mem := float64(m.Free.Mem) / float64(max(1, m.Total.Mem))
 	return min(cpus, mem) * float64(m.Total.GPUs)
 }
 
-// with returns the machine after it got a task. A part goes to the fullest shared GPU that has room, or else to a free GPU.
+// with returns the machine with a task added. A fractional task goes to the fullest shared GPU that has room, or else to a free GPU.
 func (m *Machine) with(task Size) Machine {
 	next := *m
 	next.Free.CPUs -= task.CPUs

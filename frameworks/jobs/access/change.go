@@ -16,21 +16,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// maxAttempts is how many times a change is decided while other requests keep changing its jobs first.
+// maxAttempts limits how many times commit starts over because other requests have changed the same jobs.
 const maxAttempts = 20
 
-// Change is a submission, with what only Marathon's API knows about it.
+// Change is a submission plus details that only the Marathon API provides.
 type Change struct {
 	job.Submission
 
 	// Scaled names the jobs in which only the number of instances changes. Their update settings are derived from that number.
 	Scaled []string
-	// Unchanged names the jobs that the request has described as they are.
+	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string
 }
 
-// commit is the only way to change a team's jobs. It decides about the steps of a request, records them, and calls apply if all are allowed.
-// If one of their jobs gets another version before the change is made, it starts over.
+// commit is the only way to change a team's jobs. It authorizes and audits the steps of a request, and calls apply if
+// all are allowed. If one of the jobs gets a new version in the meantime, commit starts over.
 func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []step, apply func(context.Context) (T, error)) (none T, _ error) {
 	recorded := map[string]bool{}
 	for range maxAttempts {
@@ -52,7 +52,7 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 				recorded[key] = true
 				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
 			}
-			// Without policies, only the job's name counts, except for a head.
+			// Without policies, the decision depends only on the job's name, unless the caller is a head job.
 			if s.job != "" && (verdicts[n].revision != "" || t.caller.HeadOf != nil) {
 				basis.Add(s.job, state.Job(s.job))
 			}
@@ -64,7 +64,7 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 	return none, fmt.Errorf("%w: other requests keep changing the same jobs; try again", job.ErrConflict)
 }
 
-// grantsOf returns the rights that some allowed steps give to jobs.
+// grantsOf returns the rights that jobs gain from steps that have been allowed.
 func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (g scheduler.Grants, err error) {
 	if g.Claims, err = claimGrants(ctx, t, state, steps, verdicts); err != nil {
 		return g, err
@@ -73,7 +73,7 @@ func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verd
 	return g, err
 }
 
-// allow returns the verdicts about some steps if all are allowed. Otherwise, it refuses the first that isn't.
+// allow returns the steps' verdicts if all steps are allowed. Otherwise, it returns an error for the first denied step.
 func (t *Team) allow(ctx context.Context, state *job.State, steps []step) ([]verdict, error) {
 	if len(steps) == 0 {
 		_, err := t.List(ctx)
@@ -89,7 +89,7 @@ func (t *Team) allow(ctx context.Context, state *job.State, steps []step) ([]ver
 	return verdicts, nil
 }
 
-// decideSteps asks one question for each action.
+// decideSteps returns a verdict for each step. It batches the steps into one policy query per action.
 func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error) {
 	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}
 	for n, s := range steps {
@@ -105,7 +105,7 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 			return nil, err
 		}
 		for n, v := range verdicts {
-			if place := places[action][n]; n == 0 || places[action][n-1] != place || all[place].allowed { // a step's first denial counts
+			if place := places[action][n]; n == 0 || places[action][n-1] != place || all[place].allowed { // keep a step's first denial
 				all[place] = v
 			}
 		}
@@ -148,7 +148,7 @@ func (t *Team) isVisible(ctx context.Context, j *job.Job) (bool, error) {
 	return err == nil && seen[0].allowed, err
 }
 
-// Check returns the error that Submit would have because of the policies. The jobs must be normalized.
+// Check returns the authorization error that Submit would return. The jobs must be normalized.
 func (t *Team) Check(ctx context.Context, ch Change) error {
 	state := t.state()
 	steps := t.stepsOf(state, ch)
@@ -172,7 +172,7 @@ func (t *Team) checkUnchanged(ctx context.Context, state *job.State, names []str
 	return err
 }
 
-// Submit starts, updates and stops jobs, and changes secrets. The receipt has only the jobs that the caller may view.
+// Submit starts, updates and stops jobs, and changes secrets. The receipt lists only the jobs that the caller may view.
 func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	ch.Author = t.caller.Principal
 	if err := t.prepare(ctx, &ch); err != nil {
@@ -221,7 +221,7 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	return nil
 }
 
-// censor removes the jobs that the caller may not view from a receipt. Clients would wait for them, and conclude that they were removed.
+// censor removes hidden jobs from a receipt. Otherwise, the client would wait for those jobs and conclude that they were deleted.
 func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
 	var names []string
 	var objects []object
@@ -249,7 +249,7 @@ func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
 	return r
 }
 
-// Rollback deploys an earlier version of a job. expect is as in a job.Submission.
+// Rollback deploys an earlier version of a job. expect works like job.Submission.Expect.
 func (t *Team) Rollback(ctx context.Context, name string, back job.Rollback, expect map[string]int) (job.Receipt, error) {
 	back.Author = t.caller.Principal
 	r, err := commit(ctx, t, func(state *job.State) []step { return t.rollbackSteps(state, name, back) }, func(ctx context.Context) (job.Receipt, error) {
@@ -263,7 +263,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	if j := state.Job(name); j != nil {
 		earlier = back.Target(j)
 	}
-	if earlier == nil { // the core will say so
+	if earlier == nil { // the core reports the missing version
 		return []step{t.onStored(state, opRollBack, name)}
 	}
 	s := t.onVersion(state, opRollBack, earlier)
@@ -271,7 +271,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	steps := append([]step{s}, t.grants(state, []step{s})...)
 	if back.OldSecrets {
 		for _, secret := range secretsOf(&earlier.Spec.Task) {
-			if !strings.HasPrefix(secret, pluginSecret) { // the scheduler has no old values of those
+			if !strings.HasPrefix(secret, pluginSecret) { // the scheduler doesn't store plugin secrets
 				steps = append(steps, t.onSecret(opRestoreSecret, secret))
 			}
 		}
@@ -279,7 +279,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	return steps
 }
 
-// only describes a request with one operation on a stored job.
+// only returns a describe function for commit, for a request that performs a single operation on a stored job.
 func (t *Team) only(op operation, name, detail string) func(*job.State) []step {
 	return func(state *job.State) []step {
 		s := t.onStored(state, op, name)
@@ -315,7 +315,7 @@ func (t *Team) ResetDelay(ctx context.Context, name string) error {
 	return err
 }
 
-// AbandonDeployment stores the notes with which Marathon's API unlocks the jobs of a deployment. It's a change of each of them.
+// AbandonDeployment stores the notes that unlock a Marathon deployment's jobs. It's authorized as a change to each of those jobs.
 func (t *Team) AbandonDeployment(ctx context.Context, id string, notes map[string]string) error {
 	describe := func(state *job.State) (steps []step) {
 		for _, j := range state.Jobs() {

@@ -14,13 +14,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// The policies see an image that comes without a job as a job of the same name.
+// For an image that is pushed without a job, the policies see a job with the image's name.
 var (
 	opTagImage    = operation{authorizer.RunJob, "upload", "TAG_IMAGE", "push"}
 	opRemoveImage = operation{authorizer.StopJob, "purge", "REMOVE_IMAGE", "remove"}
 )
 
-// ListImages returns the tags that the caller may view, and the room for the team's images.
+// ListImages returns the tags that the caller may view, and the team's image quota and usage.
 func ListImages(ctx context.Context, t *Team) (job.Images, error) {
 	if _, err := t.List(ctx); err != nil {
 		return job.Images{}, err

@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Refusals returns why the caller may not stop, restart, scale, promote or roll back a job, by the name of the change. It leaves out the
-// changes that are allowed. Nothing is attempted, so there are no audit records.
+// Refusals maps each action on a job (stop, restart, scale, promote, rollback) to the reason why the caller may not
+// perform it. Allowed actions are left out. Nothing is attempted, so there are no audit records.
 func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, error) {
 	j, state, err := t.Job(ctx, name)
 	if err != nil {
@@ -33,12 +33,12 @@ func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, er
 	return refusals, nil
 }
 
-// Usage measures the running instances of a job that Job has returned, with its state.
+// Usage measures a job's running instances. Pass it the job and the state that Team.Job returned.
 func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
 	return t.team.Usage(ctx, state, j)
 }
 
-// LastDay returns what Prometheus knows about the last day of a job that the caller may view.
+// LastDay returns a job's Prometheus metrics for the past day, if the caller may view the job.
 func LastDay(ctx context.Context, t *Team, name string) (job.Day, error) {
 	j, _, err := t.Job(ctx, name)
 	if err != nil {

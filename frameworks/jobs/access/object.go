@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// object is what a decision is about. sdk/authorizer documents its fields.
+// object is the object of an authorization decision. sdk/authorizer documents its fields.
 type object interface {
 	authorizer.FieldSource
-	// standing returns the caller's standing in the object's team.
+	// standing returns the caller's roles in the object's team.
 	standing() Standing
 }
 
@@ -21,7 +21,7 @@ func fieldsOf(o object) map[string]any {
 	return fields
 }
 
-// plainObject has only a few fields.
+// plainObject is an object with a small, fixed set of fields.
 type plainObject struct {
 	authorizer.FieldSource
 
@@ -30,7 +30,7 @@ type plainObject struct {
 
 func (o plainObject) standing() Standing { return o.of }
 
-// groupType is the type of a group of Marathon's apps, which policies see as a job whose name ends with a slash.
+// groupType is the type of a Marathon app group. Policies see a group as a job whose name ends with a slash.
 const groupType = "group"
 
 // named returns the object for a secret. Without a name, the object stands for all of the team's secrets or jobs.
@@ -45,24 +45,24 @@ func (t *Team) unstored(operation, name string) object {
 	return t.plain(fields)
 }
 
-// plain returns an object of the team with some more fields.
+// plain returns an object with the given fields, plus the team's name and the caller's membership.
 func (t *Team) plain(fields map[string]any) object {
 	fields["team"], fields["membership"] = t.team.Name, t.standing.Membership
 	return plainObject{authorizer.FieldsOf(present(fields)), t.standing}
 }
 
-// jobObject is a job. Most filters need only its name, so it makes its fields on demand.
+// jobObject is the object for a job. Most filters need only the name, so the other fields are computed on demand.
 type jobObject struct {
 	team    *Team
 	version *job.Version
 	count   int
-	// operation says what a change does, where its action has several meanings.
+	// operation tells apart the kinds of change that share one action.
 	operation string
 
 	tasks map[string]any // from describeTasks
 }
 
-// stored returns a job as it is.
+// stored returns the object for a job in its current state.
 func (t *Team) stored(j *job.Job) *jobObject {
 	o := t.proposed(j.Current())
 	if s := j.Spec(); s.Autoscale != nil || s.Type == job.System {
@@ -71,7 +71,7 @@ func (t *Team) stored(j *job.Job) *jobObject {
 	return o
 }
 
-// proposed returns a job as it would be with a version.
+// proposed returns the object for a job as it would be if v were deployed.
 func (t *Team) proposed(v *job.Version) *jobObject {
 	o := &jobObject{team: t, version: v}
 	if v.Spec.Count != nil {
@@ -134,8 +134,8 @@ func (o *jobObject) Each(yield func(string, authorizer.Value) bool) {
 	}
 }
 
-// commandsOf returns all that a job's task runs: its own command, and those of its checks and its containers. The arguments are those of
-// index 0. domain is that of the team's names.
+// commandsOf returns every command that a job's task runs, including those of its checks and containers. Variables in
+// the arguments are expanded as for the instance with index 0. domain is the team's DNS domain.
 func commandsOf(s job.Spec, domain string) []string {
 	t := s.Task
 	args := job.FillReferences(t.Args, s.MemberVariables(0, domain))
@@ -160,7 +160,7 @@ func commandsOf(s job.Spec, domain string) []string {
 	return slices.DeleteFunc(all, func(command string) bool { return command == "" })
 }
 
-// pluginSecret begins the names of secrets that come from an agent's secret plugin.
+// pluginSecret is the name prefix of secrets that come from an agent's secret plugin.
 const pluginSecret = "plugin:"
 
 // secretsOf returns the names of the secrets that a task uses.
@@ -177,12 +177,12 @@ func secretsOf(t *job.Task) (names []string) {
 	return distinct(names)
 }
 
-// distinct returns the sorted names that aren't empty, each once.
+// distinct returns the names sorted, without duplicates or empty strings.
 func distinct(names []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool { return name == "" })
 }
 
-// optional returns no value for an empty one, because the input leaves those out.
+// optional converts a value for the policy input, which omits empty values.
 func optional(value any) authorizer.Value {
 	if isEmpty(value) {
 		return authorizer.Value{}

@@ -10,9 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// IsPreview reports whether a job belongs into a preview copy of the group original. That's so if its group is a preview already, or if its
-// group is new and the original isn't. Whoever may view the job gets the true answer, even without the right to view the original: a wrong
-// one would give the copy the original's data.
+// IsPreview reports whether a job is part of a preview copy of the group named original. That is true if the job's group
+// is already a preview, or if the job's group is new and the original exists. A wrong answer would give the copy the
+// original's data, so a caller who may view the job gets the true answer even without the right to view the original.
 func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
 	view, err := t.List(ctx)
 	if err != nil {
@@ -30,7 +30,7 @@ func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error
 	return isPreview || !hasGroup(state, group) && hasGroup(state, original), nil
 }
 
-// hasGroup reports whether a group has jobs, or volumes that its purged jobs have left.
+// hasGroup reports whether a group has jobs, or volumes left over from purged jobs.
 func hasGroup(state *job.State, group string) bool {
 	for key := range state.Homes {
 		if strings.HasPrefix(key, group+"/") {
@@ -40,7 +40,7 @@ func hasGroup(state *job.State, group string) bool {
 	return slices.ContainsFunc(state.Jobs(), func(j *job.Job) bool { return path.Dir(j.Name) == group })
 }
 
-// previewMakers returns who has made each group that is a preview.
+// previewMakers maps each preview group to the principal who created it.
 func previewMakers(state *job.State) map[string]string {
 	makers := map[string]string{}
 	for _, j := range state.Jobs() {
@@ -51,7 +51,7 @@ func previewMakers(state *job.State) map[string]string {
 	return makers
 }
 
-// markPreviews sets Spec.PreviewBy. A job that joins a preview gets the same maker, who can then still remove the whole preview.
+// markPreviews sets Spec.PreviewBy. A job added to a preview inherits the preview's creator, so the creator can still remove every job.
 func markPreviews(t *Team, jobs []job.Spec) {
 	state := t.state()
 	var makers map[string]string

@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// opUpload is decided like running the job that has the upload, so the rules about labels, images and names apply to it.
+// opUpload is authorized like running the job that uses the upload, so the rules about labels, images and names apply.
 var opUpload = operation{authorizer.RunJob, "upload", "UPLOAD", "upload files for"}
 
-// UploadLimits returns the room for the team's uploads.
+// UploadLimits returns the team's upload limits and usage.
 func (t *Team) UploadLimits(ctx context.Context) (job.UploadLimits, error) {
 	if _, err := t.List(ctx); err != nil {
 		return job.UploadLimits{}, err
@@ -26,13 +26,13 @@ func (t *Team) UploadLimits(ctx context.Context) (job.UploadLimits, error) {
 	return t.team.Uploads.Limits(t.Name()), nil
 }
 
-// Upload stores an upload on a majority of the schedulers. If content is nil, this scheduler must already have the
-// upload. If it doesn't, Upload only checks that the upload would be accepted.
+// Upload stores an upload on a majority of the schedulers. If content is nil, Upload replicates this scheduler's copy.
+// If there is no such copy either, Upload only checks that the upload would be accepted.
 func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer, content io.Reader) (r job.UploadReceipt, _ error) {
 	if err := t.allowUpload(ctx, digest, offer, content != nil); err != nil {
 		return r, err
 	}
-	if t.state().UploadKey() == "" { // the leader is about to make one
+	if t.state().UploadKey() == "" { // the leader is about to create the key
 		return r, store.ErrNotLeader
 	}
 	uploads, name := t.team.Uploads, t.Name()
@@ -59,7 +59,7 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 	return job.UploadReceipt{Stored: err == nil}, err
 }
 
-// allowUpload checks an offer, and asks the policies. An offer that is allowed gets no audit record until it's sent.
+// allowUpload validates and authorizes an upload offer. An allowed offer is audited only when its content is sent.
 func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadOffer, sent bool) error {
 	if !job.ValidDigest(digest) || offer.Size <= 0 {
 		return errBadOffer
@@ -79,7 +79,7 @@ func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadO
 
 var errBadOffer = fmt.Errorf("%w: an upload needs its size, and a job that has its digest or its image", job.ErrInvalid)
 
-// onOffer returns the step that sends an upload.
+// onOffer returns the step to authorize for an upload offer.
 func onOffer(ctx context.Context, t *Team, state *job.State, digest string, offer job.UploadOffer) (step, error) {
 	if offer.Image != "" && offer.Job.Name == "" {
 		image, err := parseTag(t, offer.Image)

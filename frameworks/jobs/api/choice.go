@@ -17,8 +17,8 @@ func teamIn(r *http.Request) string {
 	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
 }
 
-// chooseTeam returns the team that a request names, or else its sender's only team. It doesn't guess among several: the wrong
-// team's members could read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
+// chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams: whoever
+// manages a team's group can add the sender to it, and that team's members could then read the sender's jobs and secrets.
 func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	roster, name := s.Roster(), teamIn(r)
 	found := roster.candidates(who, name, isWatch(r))
@@ -35,7 +35,7 @@ func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	case len(found) == 0 && s.lacksTeams():
 		return nil, errNoTeams
 	case len(found) == 1:
-		// The error has the earlier team's ID, which is none of an outsider's business.
+		// CheckOwner's error reveals the ID of the previous team with this name, so outsiders must not see it.
 		if err := found[0].CheckOwner(); err == nil || roster.standing(who, found[0], false).InTeam() {
 			return found[0], err
 		}
@@ -67,8 +67,8 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 	return nil
 }
 
-// seenWhole returns the teams in which the policies let somebody view jobs of any name. The result doesn't depend on
-// the teams' actual jobs, so no team can attract other people's requests.
+// seenWhole returns the teams in which the policies let the caller view any job, whatever its name. The result doesn't
+// depend on the teams' actual jobs, so a team can't create jobs to attract other people's requests.
 func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
 	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Server) guards(who access.Caller, roster *Roster) []*access.Team {
 	return all
 }
 
-// notAMember returns the refusal for an outsider. name is that of the team that the request has chosen, if any.
+// notAMember returns the error message for a non-member. name is the team that the request named, if any.
 func (s *Server) notAMember(who access.Caller, name string) string {
 	which := "any team"
 	if name != "" {
@@ -108,7 +108,7 @@ func (s *Server) notAMember(who access.Caller, name string) string {
 	return fmt.Sprintf("%s isn't a member of %s%s", who.Name(), which, where)
 }
 
-// payer returns the gate's principal for a request. Only members and load balancers use their team's share, so that others can't use it up.
+// payer returns the principal that admission control charges. To protect a team's share, only members and load balancers draw on it.
 func payer(who access.Caller, s access.Standing, t *Team) string {
 	if s.Membership != "" {
 		return t.Name
@@ -116,5 +116,5 @@ func payer(who access.Caller, s access.Standing, t *Team) string {
 	return guest(who)
 }
 
-// guest returns the gate's principal for somebody who isn't a member.
+// guest returns the principal that admission control charges for a non-member's request.
 func guest(who access.Caller) string { return "(guest) " + who.Principal }

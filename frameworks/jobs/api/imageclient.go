@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Images returns the team's tags, and the room for its images.
+// Images returns the team's tags, and its image quota and usage.
 func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
 	err := c.Get(ctx, imagesPath, &list)
 	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
@@ -24,7 +24,7 @@ func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
 	return list, err
 }
 
-// TagImage keeps an image that has been pushed until RemoveImage. name is NAME or NAME:TAG.
+// TagImage tags a pushed image, which keeps the image stored until RemoveImage is called. name is NAME or NAME:TAG.
 func (c *Client) TagImage(ctx context.Context, name, digest string) error {
 	return c.Post(ctx, imagesPath, job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
 }
@@ -39,9 +39,9 @@ type Push struct {
 	// Name is the image's name without the host and the team.
 	Name  string
 	Image v1.Image
-	// Job is a job that has the image, for the policies. If it's nil, they are asked about Name.
+	// Job is a job that uses the image. The policies authorize the push against Job, or against Name if Job is nil.
 	Job *job.Spec
-	// Progress, if set, gets how many bytes have been sent, and how many the team lacked. It's called on another goroutine.
+	// Progress, if set, receives the number of bytes sent so far and the total to send. It's called on another goroutine.
 	Progress func(sent, total int64)
 }
 
@@ -52,8 +52,8 @@ type blob struct {
 	open   opener
 }
 
-// PushImage sends the parts of an image that the team lacks, and returns their size once a majority of the schedulers has all parts.
-// The image is deleted after a while, unless a job or a tag has it by then.
+// PushImage sends the image's missing blobs, and returns their size once a majority of the schedulers has the whole
+// image. The image is deleted after a while unless a job or a tag refers to it.
 func (c *Client) PushImage(ctx context.Context, p Push) (sent int64, _ error) {
 	blobs, err := blobsOf(p.Image)
 	if err != nil {
@@ -89,8 +89,8 @@ func (p Push) report(sent, total int64) {
 	}
 }
 
-// offerBlobs returns the blobs that must be sent, and their size. Each offer asks for the room of those before it, too. So an image that
-// doesn't fit is refused before anything is sent, and its last layers don't push out its first.
+// offerBlobs returns the blobs that must be sent, and their total size. Each offer includes the size of the blobs before it.
+// That way, an image that doesn't fit is refused before anything is sent, and its last layers don't evict its first layers.
 func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []blob) (lacking []blob, size int64, _ error) {
 	for _, b := range blobs {
 		offer.Size = size + b.size
@@ -105,7 +105,7 @@ func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []
 	return lacking, size, nil
 }
 
-// blobsOf returns each part of an image once.
+// blobsOf returns an image's layers, config and manifest, without duplicates.
 func blobsOf(image v1.Image) (blobs []blob, _ error) {
 	layers, err := image.Layers()
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// serveMetrics never passes a request on to the leader: each scheduler answers for itself. Admins and monitors get all metrics. Members get
-// those of their teams, and none of the shared ones, which name other teams.
+// serveMetrics serves this scheduler's own metrics, and never forwards to the leader. Admins and monitors get all
+// metrics. Members get only their own teams' metrics, because the scheduler-wide metrics name other teams.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 	who, err := s.authenticate(r)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Server) scrapeAll(roster *Roster) handler {
 	}
 }
 
-// measurable returns the teams whose metrics somebody may read, with only the jobs that they may view.
+// measurable returns the teams whose metrics the caller may read. Each team includes only the jobs that the caller may view.
 func (s *Server) measurable(ctx context.Context, who access.Caller, roster *Roster) (teams []metrics.Team, _ error) {
 	guards := s.guards(who, roster)
 	shown, err := s.policies.ShowsMetrics(ctx, who, guards)

@@ -15,20 +15,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
-// static has the application that shows the pages in internal/server/webui. They poll the API. test/web tests them.
+// static holds the web app, which uses internal/server/webui to show its pages and polls the API for data. Its tests are in test/web.
 //
 //go:embed static
 var static embed.FS
 
 const oidcPath = "/auth/oidc/"
 
-// isEntrance reports whether other sites may send a browser to a request's address. The page has no data, and the master checks the steps
-// of a single sign-on.
+// isEntrance reports whether other sites may link or redirect to a request's URL. That is safe for the start page,
+// which contains no data, and for the single sign-on routes, which the master validates.
 func isEntrance(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/" || strings.HasPrefix(r.URL.EscapedPath(), oidcPath))
 }
 
-// pages returns the routes of the pages. They have no data, and no actions of their own.
+// pages returns the web UI's routes. They serve no cluster data and change nothing; the UI calls the API for that.
 func (s *Server) pages() map[string]http.Handler {
 	client := webui.New(static)
 	return map[string]http.Handler{
@@ -50,8 +50,8 @@ func (s *Server) pages() map[string]http.Handler {
 	}
 }
 
-// pageAtMaster returns the address of the jobs' pages at the leading master, where people need only one session. It returns "" if the
-// master doesn't show them, or doesn't answer. Behind a reverse proxy, the browser may not be able to reach the master's own address.
+// pageAtMaster returns the URL of the job pages on the leading master, where users only have to sign in once. It returns "" if the
+// master doesn't serve those pages or doesn't answer, or if the browser came through a reverse proxy and so may not reach the master.
 func (s *Server) pageAtMaster(r *http.Request) string {
 	if s.IsListed == nil || !s.IsListed() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("X-Forwarded-Proto") != "" {
 		return ""
@@ -68,7 +68,7 @@ func (s *Server) pageAtMaster(r *http.Request) string {
 	return master.String()
 }
 
-// viewer says what a client can use.
+// viewer tells a client who it's signed in as, and which master and teams it can use.
 type viewer struct {
 	Principal string `json:"principal"`
 	// Master is the URL at which the scheduler reaches a master.
@@ -81,7 +81,7 @@ type listedTeam struct {
 	Framework string `json:"framework"`
 	// Own is set if the client is the team's principal.
 	Own bool `json:"own,omitempty"`
-	// Joined is set if the client is one of the team's people, and not an admin.
+	// Joined is set if the client belongs to the team and isn't an admin.
 	Joined bool `json:"joined,omitempty"`
 }
 
@@ -96,7 +96,7 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that somebody belongs to or may view. If only some of its jobs are visible, a team must be the chosen one.
+// usable returns the teams that the caller belongs to or may view. A partly visible team is listed only if it's chosen or the only team.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)
@@ -121,7 +121,7 @@ func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) (
 	return teams, nil
 }
 
-// Demand is what a job in the queue asks for. The resources are those of each instance.
+// Demand is what a queued job asks for. The resources are per instance.
 type Demand struct {
 	Priority    int       `json:"priority,omitempty"`
 	Gang        bool      `json:"gang,omitempty"`

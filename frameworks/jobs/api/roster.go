@@ -14,11 +14,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Team is a team, and who belongs to it. The policies decide what each of them may do.
+// Team is a team and its membership lists. The policies decide what each listed principal may do.
 type Team struct {
 	*scheduler.Team
 
-	// These have principals, and groups as "group:NAME". The team's own principal is a member, too.
+	// These lists hold principals, and groups written as "group:NAME". The team's own principal is also a member.
 	Members, Viewers, Balancers []string
 	// Deployers maps each deployer to the patterns of the jobs that it may deploy.
 	Deployers map[string][]string
@@ -32,7 +32,7 @@ func (t *Team) admits(who access.Caller) bool {
 	return who.Principal == t.Principal || who.In(t.Members)
 }
 
-// standing returns somebody's standing according to the team's own lists. Being a balancer counts only in a request for endpoints.
+// standing returns the caller's roles according to the team's own lists. The balancer role counts only in a request for endpoints.
 func (t *Team) standing(who access.Caller, endpoints bool) access.Standing {
 	s := access.Standing{Viewer: who.In(t.Viewers)}
 	for deployer, patterns := range t.Deployers {
@@ -60,7 +60,7 @@ type Roster struct {
 
 var errNoTeams = fmt.Errorf("%w: it hasn't received the teams from the masters yet; if this lasts, see its log", job.ErrUnavailable)
 
-// SetRoster replaces the roster, also while the API is serving. It takes new Teams, which callers must not modify afterward.
+// SetRoster replaces the roster, and is safe to call while serving. The Teams must be new values, which callers must not modify afterward.
 func (s *Server) SetRoster(r *Roster) {
 	for _, t := range r.Teams {
 		t.addRoutes()
@@ -77,12 +77,12 @@ func (s *Server) Roster() *Roster {
 	return &Roster{}
 }
 
-// lacksTeams reports whether the scheduler has no teams only because it's still waiting for the shared ones.
+// lacksTeams reports whether the scheduler has no teams because it's still waiting for the masters to send them.
 func (s *Server) lacksTeams() bool {
 	return len(s.Roster().Teams) == 0 && s.AwaitsTeams != nil && s.AwaitsTeams()
 }
 
-// lists reports whether the roster names somebody.
+// lists reports whether the caller has any role in the roster.
 func (r *Roster) lists(who access.Caller) bool {
 	return who.In(r.Admins) || r.isMonitor(who) || slices.ContainsFunc(r.Teams, func(t *Team) bool {
 		return t.standing(who, false).InTeam() || who.In(t.Balancers)
@@ -93,7 +93,7 @@ func (r *Roster) isMonitor(who access.Caller) bool {
 	return who.In(r.Monitors) || who.Principal == team.Metrics && who.Claims[team.MetricsClaim] == "true"
 }
 
-// standing is like Team.standing, but also knows the admins.
+// standing is like Team.standing, but also recognizes admins.
 func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Standing {
 	if who.In(r.Admins) {
 		return access.Standing{Membership: authorizer.MembershipAdmin}
@@ -114,7 +114,7 @@ func (r *Roster) membership(who access.Caller, part string) string {
 	return ""
 }
 
-// checkStanding returns an error if somebody has lost the standing that they had in a team of an earlier roster.
+// checkStanding returns an error if the caller has lost any of the roles that they had in a team under an earlier roster.
 func (r *Roster) checkStanding(who access.Caller, earlier *Team, had access.Standing) error {
 	at := slices.IndexFunc(r.Teams, func(t *Team) bool { return t.Name == earlier.Name })
 	switch {

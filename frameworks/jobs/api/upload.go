@@ -23,13 +23,13 @@ const (
 	imagesPath  = "/v1/images"
 	// uploadStall is how long an upload may go without progress. Its total time is unlimited.
 	uploadStall = time.Minute
-	// maxOffer has room for the largest job.
+	// maxOffer is the size limit of an upload offer. It's big enough for the largest job.
 	maxOffer = 256 << 10
-	// copyMemory is about what it takes to decrypt an upload and pass it on.
+	// copyMemory estimates the memory needed to decrypt and stream an upload.
 	copyMemory = 128 << 10
 )
 
-// isUpload reports whether a request has an upload or the archive of a volume, which are never read into memory.
+// isUpload reports whether a request's body is an upload or a volume archive. Such bodies are streamed, never read into memory.
 func isUpload(r *http.Request) bool {
 	return r.Method == http.MethodPut && (strings.HasPrefix(r.URL.Path, uploadsPath) || r.URL.Path == importPath)
 }
@@ -67,7 +67,7 @@ func offerUpload(t *access.Team, r *http.Request) (any, error) {
 	return t.Upload(r.Context(), r.PathValue("digest"), offer, nil)
 }
 
-// receiveUpload reads an offer in one line of JSON, and the archive after it.
+// receiveUpload reads a body that consists of a one-line JSON offer followed by the archive.
 func receiveUpload(w http.ResponseWriter, r *http.Request) error {
 	body := bufio.NewReaderSize(r.Body, maxOffer)
 	line, err := body.ReadSlice('\n')
@@ -99,7 +99,7 @@ func setTag(t *access.Team, r *http.Request) (any, error) {
 	return access.SetTag(r.Context(), t, tag)
 }
 
-// servePull answers agents as a registry does. They have a token for one image instead of a login.
+// servePull serves images to agents over the registry protocol. Agents authenticate with a token for one image, not with a login.
 func (s *Server) servePull(w http.ResponseWriter, r *http.Request) error {
 	pull, err := s.Uploads.AuthenticatePull(r)
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *Server) servePull(w http.ResponseWriter, r *http.Request) error {
 	return s.serveCopy(w, r, pull.Team, func(w http.ResponseWriter, r *http.Request) error { return s.Uploads.ServePull(w, r, pull) })
 }
 
-// serveUpload answers agents and other schedulers. They have a token for one upload instead of a login.
+// serveUpload serves agents and other schedulers. They authenticate with a token for one upload, not with a login.
 func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Uploads.Authenticate(r); err != nil {
 		return err

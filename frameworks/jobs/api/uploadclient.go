@@ -14,10 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxSends is how many times an upload is sent if it keeps breaking off.
+// maxSends is the maximum number of attempts to send an upload.
 const maxSends = 3
 
-// UploadLimits returns the room for the team's uploads.
+// UploadLimits returns the team's upload limits and usage.
 func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ error) {
 	err := c.Get(ctx, "/v1/uploads", &limits)
 	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
@@ -43,12 +43,12 @@ func (c *Client) offer(ctx context.Context, digest string, offer job.UploadOffer
 	}
 }
 
-// opener returns a content from its start.
+// opener returns a new reader that starts at the beginning of the content.
 type opener func() (io.ReadCloser, error)
 
 func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffer, open opener, progress func(int64)) (sent bool, _ error) {
 	for attempt := 1; ; attempt++ {
-		// The offer also finds a scheduler that works.
+		// Sending the offer also moves the client on to a working scheduler.
 		if stored, err := c.offer(ctx, digest, offer); err != nil || stored {
 			return attempt > 1, err
 		}
@@ -76,7 +76,7 @@ func (c *Client) sendUpload(ctx context.Context, digest string, offer job.Upload
 	defer cancel(nil)
 	watch := time.AfterFunc(uploadStall, func() { cancel(fmt.Errorf("no progress for %v", uploadStall)) })
 	defer watch.Stop()
-	line, _ := json.Marshal(offer) // it has just been sent
+	line, _ := json.Marshal(offer) // can't fail: the same offer was just sent
 	body := io.MultiReader(bytes.NewReader(append(line, '\n')), &countingReader{from: content, report: func(n int64) {
 		watch.Reset(uploadStall)
 		progress(n)

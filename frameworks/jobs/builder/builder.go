@@ -1,5 +1,5 @@
-// Package builder runs the Docker, Podman or Buildah of the user's machine, and reads the images that they make. Only the command line
-// uses it. Of the scheduler, it imports only package job.
+// Package builder runs Docker, Podman or Buildah on the user's machine, and reads the images that they build. Only the
+// CLI uses it. The only scheduler package that it imports is job.
 package builder
 
 import (
@@ -46,7 +46,7 @@ type Builder struct {
 	scratch string
 }
 
-// Find returns the builder that Variable names, or else the first one that is installed. What it prints goes to output.
+// Find returns the builder that Variable names, or else the first installed builder. The builder's messages go to output.
 func Find(output io.Writer) (*Builder, error) {
 	program, err := findProgram()
 	if err != nil {
@@ -95,7 +95,7 @@ func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (
 	}
 	args := []string{"build", "--iidfile", idFile, "--tag", tag}
 	if b.kind == podman || b.kind == buildah {
-		// Without layers, nothing is cached, and any change resends everything. Only Docker's format has HEALTHCHECK.
+		// Without --layers, nothing is cached and any change resends the whole image. Only Docker's format supports HEALTHCHECK.
 		args = append(args, "--layers", "--format", "docker")
 	}
 	if err := b.run(ctx, dir, append(args, arguments(build)...)); err != nil {
@@ -110,7 +110,7 @@ func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (
 
 var remoteContext = regexp.MustCompile(`^(\w+://|git@)`)
 
-// arguments returns a build in the form that all builders understand.
+// arguments converts a build to command-line arguments that all builders understand.
 func arguments(build job.Build) (args []string) {
 	if build.Dockerfile != "" && !filepath.IsAbs(build.Dockerfile) && !remoteContext.MatchString(build.Context) {
 		build.Dockerfile = filepath.Join(build.Context, build.Dockerfile)
@@ -150,10 +150,10 @@ func (b *Builder) Open(ctx context.Context, name string) (*Image, error) {
 	return image, nil
 }
 
-// Image is an image that a builder has saved. Its layers stay on disk, and are compressed while they're read, always in the same way.
+// Image is an image that a builder has saved. Its layers stay on disk, and are compressed deterministically as they're read.
 type Image struct {
 	v1.Image
-	// ID is the digest of the manifest, and Platform is such as "linux/amd64".
+	// ID is the manifest's digest. Platform is a string such as "linux/amd64".
 	ID, Platform string
 }
 

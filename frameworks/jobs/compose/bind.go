@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// claimFolders records what the service writes to. A service that only reads such a path must see the changes, so it can't get a copy.
+// claimFolders records the bind mounts that the service writes to. Their readers must see the writes, so they can't get a copy.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
 		switch info, err := os.Stat(v.Source); {
@@ -28,8 +28,8 @@ func (s *service) claimFolders() {
 	}
 }
 
-// storageFor decides where a mounted file is. Most such files are settings that merely lack :ro, so they must not tie replicas to one
-// machine, or make a route lose requests during updates. Call it before the service is translated.
+// storageFor chooses a volume or a read-only copy for a mounted file. Most such files are settings that merely lack :ro, so it
+// avoids a volume that would tie replicas to one machine or drop requests during updates. Call it before the service is translated.
 func (s *service) storageFor(target string) Storage {
 	if storage, chosen := s.storage[Mount{s.spec.Name, target}]; chosen {
 		return storage
@@ -51,7 +51,7 @@ func within(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// shortName returns a path on the user's machine in a form that stays the same when the project moves.
+// shortName returns a name for a local path that stays the same if the project's folder moves.
 func (t *translator) shortName(source, written string) string {
 	if relative, err := filepath.Rel(t.model.WorkingDir, source); err == nil && within(t.model.WorkingDir, source) {
 		return strings.TrimSuffix("./"+filepath.ToSlash(relative), "/.")
@@ -111,7 +111,7 @@ func (s *service) hostPath(v *types.ServiceVolumeConfig, name string, k key) {
 	}
 }
 
-// folderVolume replaces a folder that is written to, or that Docker would create, by a named volume.
+// folderVolume uses a named volume in place of a folder that is written to, or that Docker would create.
 func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key) {
 	volume := s.addVolumeFor(v, name)
 	switch entries, err := os.ReadDir(v.Source); {
@@ -119,7 +119,7 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 		s.inform(k, "%s doesn't exist, so it becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case err != nil:
 		s.refuse(k, "%v; the folder's files go into a volume, so you must be able to read them", err)
-	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // several writers need the upload for its owner
+	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // several writers need an upload to set the owner
 		s.inform(k, "the empty folder %s becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case v.ReadOnly:
 		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)
@@ -131,7 +131,7 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 	}
 }
 
-// fileVolume keeps a file that is written to in a named volume. Readers need the upload, too, because it says which file to mount.
+// fileVolume stores a writable file in a named volume. Services that only read it also need the upload, which says which file to mount.
 func (s *service) fileVolume(v *types.ServiceVolumeConfig, name string, k key) {
 	volume := s.addVolumeFor(v, name)
 	s.seed(v)
@@ -149,7 +149,7 @@ func (s *service) addVolumeFor(v *types.ServiceVolumeConfig, name string) job.Vo
 	return volume
 }
 
-// hasVolumeFor reports whether the service already mounts a path's volume, which it can do only once.
+// hasVolumeFor reports whether the service already mounts the volume for a path. A service can mount each volume only once.
 func (s *service) hasVolumeFor(name string) bool {
 	return s.task.HasVolume(func(v job.Volume) bool { return v.Name == s.volumeName(name) })
 }
@@ -161,8 +161,8 @@ func (s *service) seed(v *types.ServiceVolumeConfig) {
 	u.Sync, u.Owner = true, s.ownerOf(v.Source)
 }
 
-// ownerOf returns who gets a path's files if a service that runs as root fills its volume. Root can write to any file, so a writer with
-// another user comes first. Otherwise, it's the owner on this machine, as under Docker.
+// ownerOf returns the owner for a path's files when a root service fills its volume. Root can write to any file, so a
+// non-root writer gets the files if there is one. Otherwise, the files keep their local owner, as under Docker.
 func (t *translator) ownerOf(source string) job.Owner {
 	for _, writer := range t.writers[source] {
 		uid, gid, _ := strings.Cut(t.model.Services[writer.name].User, ":")
@@ -176,7 +176,7 @@ func (t *translator) ownerOf(source string) job.Owner {
 	return ""
 }
 
-// checkOverlap warns if another service writes to a folder above or below this one, which is another volume.
+// checkOverlap warns if another service writes to a parent or subfolder of source, because that folder becomes a separate volume.
 func (s *service) checkOverlap(source, name string, k key) {
 	for _, folder := range sortedKeys(s.writers) {
 		n := slices.IndexFunc(s.writers[folder], func(writer *service) bool { return writer != s })

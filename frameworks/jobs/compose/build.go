@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// build translates the key build. A service that only names the image that another one builds gets the same build.
+// build translates the `build` key. A service that only names an image that another service builds gets that service's build.
 func (s *service) build() {
 	owner := s.model.Services[s.name]
 	for _, name := range sortedKeys(s.model.Services) {
@@ -31,7 +31,7 @@ func (s *service) build() {
 	if name := take(&c.Dockerfile); name != "Dockerfile" { // Podman's default can also be Containerfile
 		b.Dockerfile = name
 	}
-	if platforms := take(&c.Platforms); len(platforms) == 1 { // of several, only that of the agents is needed
+	if platforms := take(&c.Platforms); len(platforms) == 1 { // with several, build only the agents' platform
 		b.Platform = cmp.Or(b.Platform, platforms[0])
 	}
 	b.Options = slices.Concat(buildOptions(&c), s.buildInputs(&c, k))
@@ -68,7 +68,7 @@ func buildOptions(c *types.BuildConfig) (options []string) {
 	return options
 }
 
-// buildInputs returns the options for what a build reads besides its context. Its secrets stay on the user's machine.
+// buildInputs returns the options for a build's secrets, SSH agents and extra contexts. The secrets stay on the user's machine.
 func (t *translator) buildInputs(c *types.BuildConfig, k key) (options []string) {
 	for _, reference := range take(&c.Secrets) {
 		t.used[key{"secrets", reference.Source}.String()] = true
@@ -94,7 +94,7 @@ func (t *translator) buildInputs(c *types.BuildConfig, k key) (options []string)
 	return options
 }
 
-// relative returns an absolute path as seen from the project's folder. It doesn't change URLs.
+// relative makes an absolute path relative to the project's folder. It doesn't change URLs.
 func (t *translator) relative(path string) string {
 	if relative, err := filepath.Rel(t.model.WorkingDir, path); err == nil {
 		return filepath.ToSlash(relative)

@@ -1,8 +1,8 @@
-// Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and talks to no cluster.
-// Of the scheduler, it imports only package job.
+// Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and never
+// contacts a cluster. The only scheduler package that it imports is job.
 //
-// No key is dropped silently, because the translation takes each value that it uses out of compose-go's model. Whatever is left in the
-// model afterwards gets a warning.
+// No key is dropped silently: the translation removes each value that it uses from compose-go's model, and then warns
+// about whatever is left.
 package compose
 
 import (
@@ -16,9 +16,9 @@ import (
 
 // Options say which project to load. They match the options of `docker compose`.
 type Options struct {
-	// Files are merged in order. A single file with a standard name, such as compose.yaml, is followed by its override file.
+	// Files are merged in order. If the only file has a standard name, such as compose.yaml, its override file is merged too.
 	Files []string
-	// Stdin is the content of the file "-", whose folder is the current one.
+	// Stdin is the content of the file "-". That file's paths are relative to the current folder.
 	Stdin []byte
 	// Profiles are the profiles to enable. By default, they come from COMPOSE_PROFILES.
 	Profiles []string
@@ -30,19 +30,19 @@ type Options struct {
 	EnvFiles []string
 	// Env has the variables for interpolation, as from os.Environ.
 	Env []string
-	// FixedMemory is for teams whose policies allow no memory limit above the request. Each service then gets all that it can use.
+	// FixedMemory makes each service reserve its whole memory limit. It's for teams whose policies forbid a limit above the request.
 	FixedMemory bool
-	// Storage says where some mounted files must be, because of what the cluster runs or allows.
+	// Storage overrides where mounted files are stored, to match the deployed jobs or the cluster's policies.
 	Storage map[Mount]Storage
 }
 
 // Mount is a path in a job's container.
 type Mount struct{ Job, Path string }
 
-// Storage is where a service has a mounted file that can be written to.
+// Storage says how a writable mounted file is stored.
 type Storage string
 
-// The places for such a file.
+// The ways to store a writable mounted file.
 const (
 	InVolume Storage = "volume" // writes last, but the service is tied to one machine
 	InCopy   Storage = "copy"   // each instance has a read-only copy
@@ -50,15 +50,15 @@ const (
 
 // Project is a translated Compose project.
 type Project struct {
-	// Name is the group of the jobs.
+	// Name is the project's name, which is also the group of its jobs.
 	Name string
 	// Dir is the absolute path of the project's folder.
 	Dir string
-	// Jobs has a job NAME/SERVICE for each service. Each comes after those that it depends on. They're valid, but not normalized.
+	// Jobs has one job per service, named NAME/SERVICE, in dependency order. The jobs are valid, but not normalized.
 	Jobs []job.Spec
-	// Inactive has the names that the jobs of the other services would have, if their profiles were enabled.
+	// Inactive lists the job names of the services whose profiles aren't enabled.
 	Inactive []string
-	// Replaced has the volumes and host paths that don't depend on the project's name, and for which a preview has empty volumes.
+	// Replaced lists the volumes and host paths that a preview would share with its original. The preview gets empty volumes instead.
 	Replaced []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret
@@ -66,7 +66,7 @@ type Project struct {
 	Notes []Note
 }
 
-// Secret is a secret of the team that the jobs use.
+// Secret is a team secret that the jobs use.
 type Secret struct {
 	Name  string
 	Value []byte
@@ -89,7 +89,7 @@ type Note struct {
 	Line int // 0 if it's unknown
 	Text string
 
-	// topic is the same for all notes about one kind of difference. subject is the name of the service, volume or variable.
+	// topic is shared by all notes of the same kind, so they can be condensed. subject names the service, volume or variable.
 	topic, subject string
 }
 
@@ -101,13 +101,13 @@ func (n Note) String() string {
 	return fmt.Sprintf("%s:%d: %s: %s", n.File, n.Line, n.Kind, n.Text)
 }
 
-// IsFile reports whether a file's name is that of a YAML file, which a Compose file is.
+// IsFile reports whether a path has a YAML extension, and so could be a Compose file.
 func IsFile(path string) bool {
 	extension := strings.ToLower(filepath.Ext(path))
 	return extension == ".yaml" || extension == ".yml"
 }
 
-// Load reads a project and translates it. The error lists everything that can't work, each with its line and what to do instead.
+// Load reads a project and translates it. The error lists every unsupported setting, each with its line and what to do instead.
 func Load(ctx context.Context, options Options) (*Project, error) {
 	files, err := readSources(options.Files, options.Stdin)
 	if err != nil {

@@ -12,26 +12,26 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// extensionKey is the key of a service that has what Compose can't say. Docker ignores keys that start with x-.
+// extensionKey is the service key for settings that Compose can't express. Docker ignores keys that start with "x-".
 const extensionKey = "x-mezzo"
 
-// extension has the blocks of a job file that a service can have below extensionKey.
+// extension holds the job file blocks that are allowed under extensionKey.
 type extension struct {
 	Routes    []job.Route    `hcl:"route,block"`
 	Update    *job.Update    `hcl:"update,block"`
 	Autoscale *job.Autoscale `hcl:"autoscale,block"`
 	Cron      *job.Cron      `hcl:"cron,block"`
-	// Backup is for each local volume that the service writes to, unless that is anonymous.
+	// Backup applies to each local volume that the service writes to, except anonymous volumes.
 	Backup *job.Backup `hcl:"backup,block"`
 }
 
-// decodeExtension returns the service's extension on top of some defaults.
+// decodeExtension decodes the service's x-mezzo settings, using x for the defaults.
 func (s *service) decodeExtension(x extension) extension {
 	settings := s.config.Extensions[extensionKey]
 	if settings == nil {
 		return x
 	}
-	// In JSON, HCL's decoder takes the blocks as it takes those of a job file.
+	// Convert the settings to JSON, so that the HCL decoder can read them like the blocks of a job file.
 	text, _ := json.MarshalIndent(settings, "", "\t") // compose-go has done the same to check the file
 	file, problems := hcljson.Parse(text, extensionKey)
 	if !problems.HasErrors() {
@@ -44,13 +44,13 @@ func (s *service) decodeExtension(x extension) extension {
 	return x
 }
 
-// keyAt returns the key of a line in JSON that is indented with tabs.
+// keyAt returns the key at a line number in tab-indented JSON.
 func keyAt(text string, line int) (k key) {
 	for _, l := range strings.Split(text, "\n")[:line] {
 		content := strings.TrimLeft(l, "\t")
 		name, _, isEntry := strings.Cut(content, `": `)
 		switch depth := len(l) - len(content); {
-		case depth == 0 || strings.ContainsAny(content[:1], "}]"): // the end of a value has that value's key
+		case depth == 0 || strings.ContainsAny(content[:1], "}]"): // a closing bracket belongs to the value that it closes
 			k = k[:depth]
 		case isEntry:
 			k = k[:depth-1].with(name[1:])
@@ -70,7 +70,7 @@ func (s *service) extendType() {
 	}
 }
 
-// extend applies the other blocks. They go on top of what the service's other keys have become.
+// extend applies the remaining x-mezzo blocks, which override the translation of the service's other keys.
 func (s *service) extend() {
 	x := s.decodeExtension(extension{Update: s.spec.Update})
 	s.spec.Update = x.Update
@@ -89,7 +89,7 @@ func (s *service) route(routes []job.Route) {
 	if slices.ContainsFunc(routes, func(r job.Route) bool { return r.PortIn(t) == "" }) && len(t.Ports) == 0 {
 		s.refuse(k, "a route needs the port that the service listens on, as in `port: 8080`")
 	}
-	// Without a check, a new instance would get requests before it listens. jobfile.Complete adds one for a port that isn't published.
+	// Without a ready check, a new instance would get requests before it listens. jobfile.Complete covers unpublished ports.
 	if n := t.PortIndex(routes[0].Port); n >= 0 {
 		t.Ready = cmp.Or(t.Ready, &job.Check{Port: t.Ports[n].Name})
 	}

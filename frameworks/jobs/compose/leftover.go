@@ -17,7 +17,7 @@ func take[T any](field *T) T {
 
 func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }
 
-// Reasons why several keys have no effect.
+// Reasons that several keys share.
 const (
 	oneNetwork   = `all services are on the network "cluster", which chooses their addresses`
 	agentsDNS    = "the agent's network configuration sets up DNS"
@@ -27,7 +27,7 @@ const (
 	noHooks      = "put the command into the entrypoint, or into a service of its own"
 )
 
-// reasons say why a key has no effect, or what to do instead, by the key's last part.
+// reasons maps the last part of a key to why the key has no effect, or what to do instead.
 var reasons = map[string]string{
 	"attach": inSandbox, "logging": inSandbox, "log_driver": inSandbox, "log_opt": inSandbox,
 	"blkio_config": agentsKernel, "cgroup_parent": agentsKernel, "mem_swappiness": agentsKernel, "oom_kill_disable": agentsKernel,
@@ -52,13 +52,13 @@ var reasons = map[string]string{
 	"sysctls":         "the CNI plugin tuning sets them in the agent's network configuration",
 }
 
-// sections are the keys that the translation uses in part. Warnings name their subkeys instead of the whole key.
+// sections are the keys that are only partly translated. Warnings name their unused subkeys instead of the whole key.
 var sections = []string{
 	"bind", "configs", "depends_on", "deploy", "devices", "gpus", "healthcheck", "limits", "networks", "placement", "ports", "preferences",
 	"reservations", "resources", "restart_policy", "secrets", "tmpfs", "update_config", "volume", "volumes",
 }
 
-// warnOfLeftovers warns about each key of a struct of compose-go that the translation hasn't taken.
+// warnOfLeftovers warns about each field of a compose-go struct that the translation hasn't removed with take.
 func (r *report) warnOfLeftovers(k key, model any) { r.walk(k, reflect.ValueOf(model)) }
 
 func (r *report) walk(k key, v reflect.Value) {
@@ -105,7 +105,7 @@ func isUnset(v reflect.Value) bool {
 }
 
 func (r *report) noEffect(k key) {
-	// Notes with the same format are of one kind, so the format has the key's last part.
+	// Notes are condensed by their format string, so the key's last part goes into the format, not the arguments.
 	last := k[len(k)-1]
 	format := "%s" + strings.ReplaceAll(last, "%", "%%") + " has no effect"
 	if reason := reasons[last]; reason != "" {

@@ -55,7 +55,7 @@ func (s *service) dependencyOptions(other *service, d *types.ServiceDependency) 
 	}
 }
 
-// timeToUnhealthy returns when Docker gives up on a container whose check never passes.
+// timeToUnhealthy returns how long Docker waits before it marks a container unhealthy if its check never passes.
 func timeToUnhealthy(h *types.HealthCheckConfig) job.Duration {
 	const dockersInterval, dockersRetries = 30 * time.Second, 3
 	const longest = 24 * time.Hour
@@ -64,7 +64,7 @@ func timeToUnhealthy(h *types.HealthCheckConfig) job.Duration {
 	return job.Duration(time.Duration(min(seconds, longest.Seconds()) * float64(time.Second)).String())
 }
 
-// startAfter makes the service wait for another, unless the other already waits for it.
+// startAfter makes s wait for other, unless that would create a cycle.
 func (s *service) startAfter(other *service) {
 	if !slices.Contains(other.appendTo(nil), s) && !slices.Contains(s.waitsFor, other) && other.count() > 0 {
 		s.waitsFor, s.spec.AfterStart = append(s.waitsFor, other), append(s.spec.AfterStart, other.spec.Name)
@@ -94,10 +94,10 @@ func (s *service) count() int {
 	return *cmp.Or(s.spec.Count, new(1))
 }
 
-// maxRetries is the most that a job can have.
+// maxRetries is the highest retry limit that a job can have.
 const maxRetries = 100
 
-// restartPolicy returns the condition and the attempts of `restart`, or else of deploy.restart_policy, and which of them it was.
+// restartPolicy returns the condition and attempts from deploy.restart_policy, or else from `restart`, and the key that they came from.
 func (s *service) restartPolicy() (condition, attempts string, from key) {
 	p := s.config.Deploy.RestartPolicy
 	if p == nil {
@@ -149,7 +149,7 @@ func (s *service) restart() {
 	}
 }
 
-// retries returns nil for no limit, which is also what 0 means to Docker.
+// retries parses a retry limit. It returns nil, for no limit, if attempts is empty or 0, as Docker does.
 func (s *service) retries(attempts string, from key) *int {
 	n, err := strconv.Atoi(cmp.Or(attempts, "0"))
 	switch {
@@ -164,7 +164,7 @@ func (s *service) retries(attempts string, from key) *int {
 	return nil
 }
 
-// healthcheck makes a ready check, because Docker doesn't stop a container that is unhealthy.
+// healthcheck translates `healthcheck` into a ready check, not a health check, because Docker doesn't stop unhealthy containers.
 func (s *service) healthcheck() {
 	h := cmp.Or(s.config.HealthCheck, &types.HealthCheckConfig{})
 	switch {
@@ -181,7 +181,7 @@ func (s *service) healthcheck() {
 	default:
 		s.task.Ready, s.task.ImageHealthCheck = s.readyCheck(h), new(false)
 	}
-	// A slow start needs no setting of its own, as long as it fits into an update's deadline.
+	// Extend the update's deadline only if start_period would use more than half of it.
 	const usualDeadline = 10 * time.Minute
 	if start := duration(take(&h.StartPeriod)).Value(); start > usualDeadline/2 {
 		s.spec.Update = &job.Update{Deadline: job.Duration((start + usualDeadline).String())}
@@ -198,7 +198,7 @@ func (s *service) readyCheck(h *types.HealthCheckConfig) *job.Check {
 	if test[0] == "CMD-SHELL" {
 		check.Args, check.Command = nil, strings.Join(test[1:], " ")
 	}
-	// The first attempt comes at once, and usually fails. Even without a start_period, a long interval must not follow it.
+	// The first check runs immediately and usually fails, so retry soon even if there is no start_period.
 	check.StartInterval = duration(take(&h.StartInterval))
 	if check.StartInterval == "" && check.Interval.Value() > dockersStartInterval.Value() {
 		check.StartInterval = dockersStartInterval
@@ -213,7 +213,7 @@ func (s *service) update() {
 	}
 	c := s.config.Deploy.UpdateConfig
 	if c == nil {
-		// The old instance must give up its published port or its data first.
+		// Without update_config, stop the old instance first only if it has to release a published port or a writable volume.
 		publishes := slices.ContainsFunc(s.task.Ports, func(p job.Port) bool { return p.Prefer != 0 })
 		if !publishes && !s.task.HasVolume(func(v job.Volume) bool { return !v.ReadOnly }) {
 			return

@@ -23,7 +23,7 @@ import (
 // model is a project as compose-go has loaded it.
 type model struct {
 	*types.Project
-	// written has the same services, with their paths as they are in the files.
+	// written holds the same services, but with their paths unresolved, as written in the files.
 	written types.Services
 }
 
@@ -83,7 +83,7 @@ var (
 	unknownInError = regexp.MustCompile(`additional properties '([^']+)'`)
 )
 
-// explain adds a line and advice to an error of compose-go, which has keys only in its text.
+// explain adds a line number and advice to a compose-go error. The key has to be parsed out of the error's text.
 func (r *report) explain(err error) error {
 	var required *template.MissingRequiredError
 	if errors.As(err, &required) {
@@ -104,7 +104,7 @@ func (r *report) explain(err error) error {
 	if len(k) == 1 && !r.has(key{"services"}) {
 		err = fmt.Errorf(`%w; a Compose file has its services below the key "services"`, err)
 	}
-	// A variable without a value is the usual cause of an empty image, port or path.
+	// Include the notes so far, because an unset variable is the usual cause of an empty image, port or path.
 	all := []error{r.find(k).wrap(err)}
 	for _, n := range r.notes {
 		all = append(all, errors.New(n.String()))
@@ -115,7 +115,7 @@ func (r *report) explain(err error) error {
 // logMutex protects logrus's global logger, which is the only place where compose-go reports its warnings.
 var logMutex sync.Mutex
 
-// captureWarnings turns compose-go's warnings into notes, until the result is called.
+// captureWarnings turns compose-go's warnings into notes until stop is called.
 func captureWarnings(r *report) (stop func()) {
 	logMutex.Lock()
 	logger := logrus.StandardLogger()

@@ -4,5 +4,5 @@ package compose
 
 import "github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 
-// localOwner returns "", because only on Linux do Docker's containers see the owners of the machine's files.
+// localOwner returns "", because Docker containers see the host's file owners only on Linux.
 func localOwner(string) job.Owner { return "" }

@@ -7,18 +7,18 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// key is the path to a value, such as services, web, ports, 80. Merging files renumbers lists, so a list item is
-// identified by some of its text. The empty text stands for any item.
+// key is the path to a value, such as {"services", "web", "ports", "80"}. Merging files renumbers lists, so a list item
+// is identified by part of its text. An empty string matches any item.
 type key []string
 
 func (k key) with(more ...string) key { return slices.Concat(k, more) }
 
-// String returns the key with dots, as compose-go's errors have it.
+// String joins the key's parts with dots, as compose-go's errors do.
 func (k key) String() string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(k), func(part string) bool { return part == "" }), ".")
 }
 
-// position is where a key is written, or as much of the key as could be found.
+// position is the location of a key in a file, or of the longest prefix of the key that was found.
 type position struct {
 	file string
 	line int
@@ -33,7 +33,7 @@ func (p position) orDeeper(other position) position {
 	return p
 }
 
-// maxHops ends the search in files whose anchors or services refer to each other. compose-go refuses those.
+// maxHops keeps a search from looping on circular anchors or `extends`. compose-go rejects such files anyway.
 const maxHops = 16
 
 func (all *sources) find(k key) position {
@@ -96,7 +96,7 @@ func descend(n *yaml.Node, k key, reached position) position {
 	return best
 }
 
-// mentions reports whether a list item contains a text, other than as part of a longer name or number.
+// mentions reports whether a list item contains text as a whole word, and not as part of a longer name or number.
 func mentions(item *yaml.Node, text string) bool {
 	has := func(n *yaml.Node) bool {
 		words := strings.FieldsFunc(n.Value, func(r rune) bool { return strings.ContainsRune(":=/ ", r) })
@@ -105,7 +105,7 @@ func mentions(item *yaml.Node, text string) bool {
 	return text == "" || has(item) || slices.ContainsFunc(children(item), has)
 }
 
-// entry looks up a name in a mapping, and in those that it merges with <<.
+// entry looks up a name in a YAML mapping, and in the mappings merged into it with <<.
 func entry(mapping *yaml.Node, name string, hops int) (_, value *yaml.Node) {
 	if mapping == nil || mapping.Kind != yaml.MappingNode || hops == 0 {
 		return nil, nil

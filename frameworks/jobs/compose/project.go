@@ -17,7 +17,7 @@ type translator struct {
 	storage     map[Mount]Storage
 	result      *Project
 	services    map[string]*service
-	// writers has the services that can write to each folder of the user's machine.
+	// writers maps each bind-mounted path on the user's machine to the services that can write to it.
 	writers map[string][]*service
 	// used has the keys of the top-level volumes, secrets and configs that services use.
 	used map[string]bool
@@ -42,7 +42,7 @@ func newTranslator(m *model, options Options, r *report) *translator {
 
 var notInLabel = regexp.MustCompile(`[^a-z0-9-]+`)
 
-// label adapts a name to the rules for a part of a job's name.
+// label converts a name into a valid segment of a job name.
 func label(name string) string {
 	const longest = 63
 	name = strings.TrimLeft(notInLabel.ReplaceAllString(strings.ToLower(name), "-"), "-")
@@ -96,7 +96,7 @@ func (t *translator) checkNames() {
 	}
 }
 
-// inOrder returns the services by name, except that each comes after those that it waits for.
+// inOrder returns the services sorted by name, except that each service comes after its dependencies.
 func (t *translator) inOrder() (all []*service) {
 	for _, name := range sortedKeys(t.services) {
 		all = t.services[name].appendTo(all)
@@ -104,7 +104,7 @@ func (t *translator) inOrder() (all []*service) {
 	return all
 }
 
-// appendTo adds the service to a list, after everything that it waits for. compose-go has refused cycles.
+// appendTo appends the service to list, after its dependencies. compose-go has already rejected cycles.
 func (s *service) appendTo(list []*service) []*service {
 	if slices.Contains(list, s) {
 		return list

@@ -26,7 +26,7 @@ func (r *report) addAt(at position, n Note) {
 	}
 }
 
-// about adds a note that starts with what the key belongs to, such as `service "web"`.
+// about adds a note that is prefixed with the key's owner, such as `service "web"`.
 func (r *report) about(kind Kind, k key, format string, args ...any) {
 	n := Note{Kind: kind, Text: fmt.Sprintf(format, args...), topic: format}
 	if len(k) > 1 {
@@ -43,7 +43,7 @@ func (r *report) refused() bool {
 	return slices.ContainsFunc(r.notes, func(n Note) bool { return n.Kind == refusal })
 }
 
-// finish returns the notes in order, or an error that has all refusals.
+// finish returns the sorted notes, and an error that joins all refusals.
 func (r *report) finish() ([]Note, error) {
 	slices.SortStableFunc(r.notes, func(a, b Note) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line)) })
 	var refusals []error
@@ -55,7 +55,7 @@ func (r *report) finish() ([]Note, error) {
 	return r.notes, errors.Join(refusals...)
 }
 
-// Condense returns one note for each kind of difference. It's the first of its kind, and names the subjects of the others.
+// Condense keeps only the first note on each topic, and adds the subjects of the other notes to its text.
 func Condense(all []Note) (short []Note) {
 	others := map[string][]string{}
 	for _, n := range all {

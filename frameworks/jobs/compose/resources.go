@@ -13,20 +13,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// What a service gets if it names no resources. Memory is in MB.
+// The default resources of a service. Memory is in MB.
 const (
-	// defaultMemory is reserved. It's small, so that a project fits on a small machine.
+	// defaultMemory is the default reservation. It's small, so that a project fits on a small machine.
 	defaultMemory = 256
-	// defaultMemoryLimit is enough for a stock database, and for a JVM, whose heap is a quarter of it.
+	// defaultMemoryLimit is enough for a stock database, and for a JVM, which sizes its heap at a quarter of the limit.
 	defaultMemoryLimit = 2048
-	// defaultFixedMemory replaces both with Options.FixedMemory.
+	// defaultFixedMemory is both the reservation and the limit if Options.FixedMemory is set.
 	defaultFixedMemory = 1024
 	defaultCPUs        = 0.1
 )
 
 func megabytes(size types.UnitBytes) float64 { return math.Ceil(float64(max(size, 0)) / (1 << 20)) }
 
-// cpus rounds to the thousandths that the cluster counts, but never to 0, which means no limit.
+// cpus rounds n to thousandths of a CPU. It never rounds down to 0, because 0 means no limit.
 func cpus[T ~float32 | ~float64](n T) float64 {
 	if n <= 0 {
 		return 0
@@ -80,7 +80,7 @@ func (s *service) memory(r *types.Resources) {
 	}
 }
 
-// noteFixedMemory adds the same note for every service, so the project gets it once.
+// noteFixedMemory adds a note about Options.FixedMemory. The text names no service, so it appears only once per project.
 func (s *service) noteFixedMemory() {
 	s.inform(key{"services"}, "each service reserves its whole mem_limit, by default %d MB, because your team's limits don't include mem",
 		defaultFixedMemory)
@@ -99,7 +99,7 @@ func (s *service) gpus(r *types.Resources) {
 		}
 		capabilities = append(capabilities, s.requestGPUs(d, k)...)
 	}
-	if len(capabilities) > 0 { // as under Docker, they win over the service's own variable
+	if len(capabilities) > 0 { // as under Docker, they override the service's own variable
 		s.task.Env = job.Merge(s.task.Env, map[string]string{"NVIDIA_DRIVER_CAPABILITIES": strings.Join(capabilities, ",")})
 	}
 	if take(&c.Runtime) == "nvidia" && s.task.GPUs == 0 {
@@ -108,7 +108,7 @@ func (s *service) gpus(r *types.Resources) {
 	}
 }
 
-// requestGPUs returns the capabilities that choose parts of NVIDIA's driver.
+// requestGPUs adds a device request's GPUs to the task, and returns the NVIDIA driver capabilities that it asks for.
 func (s *service) requestGPUs(d *types.DeviceRequest, k key) (capabilities []string) {
 	d.Driver = ""
 	var unknown []string
@@ -164,7 +164,7 @@ func (s *service) constrain(c job.Constraint) {
 	}
 }
 
-// attribute returns the agents' attribute for a property of Swarm's nodes, or "" if there is none.
+// attribute returns the agent attribute that matches a Swarm node property, or "" if there is none.
 func attribute(property string) string {
 	for _, prefix := range []string{"node.labels.", "engine.labels."} {
 		if name, found := strings.CutPrefix(property, prefix); found {

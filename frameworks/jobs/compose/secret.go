@@ -69,7 +69,7 @@ func (s *service) configs() {
 		definition, k := types.FileObjectConfig(s.model.Configs[name]), key{"configs", name}
 		s.used[k.String()] = true
 		target := below("/", cmp.Or(take(&reference.Target), name))
-		// A job has little room for files, but only a file that is embedded in the job can have a custom mode.
+		// Upload large configs, because a job's size is limited. Embed small ones, because only embedded files can have a custom mode.
 		const largestInJob = 8 << 10
 		info, err := os.Stat(definition.File)
 		switch {

@@ -21,9 +21,9 @@ type service struct {
 	spec     job.Spec
 	task     *job.Task
 	waitsFor []*service
-	// fillers are the services that fill the volumes that this service only reads.
+	// fillers are the services that populate the volumes that this service mounts read-only.
 	fillers []*service
-	// copied has the targets of the mounted files that must not be in a volume.
+	// copied lists the container paths of mounted files that get a read-only copy instead of a volume.
 	copied []string
 }
 
@@ -56,10 +56,10 @@ func (s *service) translate() {
 	}
 }
 
-// finish checks the job, after other services have had their effect on it.
+// finish validates the job. Call it after all services are translated, because they can modify each other's jobs.
 func (s *service) finish() {
 	s.warnOfLeftovers(s.key(), s.config)
-	if k := s.key("mem_swappiness"); s.has(k) { // 0 isn't its default
+	if k := s.key("mem_swappiness"); s.has(k) { // warnOfLeftovers misses an explicit 0
 		s.noEffect(k)
 	}
 	if s.refused() {
@@ -127,11 +127,11 @@ func (s *service) environment() {
 			env[name] = *value
 		}
 	}
-	// Docker sets neither HOST nor PORT, and many applications listen on what those say.
+	// Like Docker, don't set HOST or PORT, because many applications take their listen address from those variables.
 	s.task.Env, s.task.NoAddressEnv = orNil(env), true
 }
 
-// rights translates what the container may do on its machine. Policies decide whether the team may ask for it.
+// rights translates the keys that give a container access to its host. The policies decide whether the team may use them.
 func (s *service) rights() {
 	c := &s.config
 	s.task.Privileged = take(&c.Privileged)
@@ -180,7 +180,7 @@ func (s *service) kernel() {
 
 const useSidecar = "to share namespaces between containers, run `mezzo job convert`, and make one a sidecar of the other"
 
-// parameter passes a key's values as options of `docker run`, if agents take them.
+// parameter adds a key's values as `docker run` options, and refuses the values that agents don't support.
 func (s *service) parameter(from, name string, values ...string) {
 	for _, value := range values {
 		if value == "" {

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// source is a Compose file, parsed a second time because compose-go forgets the lines.
+// source is a Compose file. We parse it a second time because compose-go doesn't keep line numbers.
 type source struct {
 	name      string
 	content   []byte
@@ -26,9 +26,9 @@ type source struct {
 
 // sources are the files of a project.
 type sources struct {
-	// merged are those that the user named, and the override file.
+	// merged are the files that the user named, and the override file.
 	merged []*source
-	// others are those that are included or extended.
+	// others are the files referenced by `include` or `extends`.
 	others []*source
 }
 
@@ -108,8 +108,8 @@ var (
 	spaceIndent = regexp.MustCompile(`(?m)^ +[^\s#]`)
 )
 
-// parseWithoutTabs handles a file that is invalid, perhaps because YAML forbids indenting with tabs. If other lines are indented with
-// spaces, the structure depends on the width of a tab, and a wrong guess could move a key to another service.
+// parseWithoutTabs parses an invalid file again with its tab indentation replaced by spaces. It gives up if other lines are
+// indented with spaces: the structure then depends on the tab width, and a wrong guess could move a key to another service.
 func (s *source) parseWithoutTabs(invalid error) error {
 	first := tabIndent.FindIndex(s.content)
 	if first == nil {
@@ -131,7 +131,7 @@ func (s *source) tabError() error {
 
 func (s *source) lineAt(offset int) int { return 1 + bytes.Count(s.content[:offset], []byte("\n")) }
 
-// readReferences reads the files that a file includes or extends. It leaves missing files to compose-go, which also interpolates names.
+// readReferences reads the files that a file includes or extends. It skips missing files, whose names may need compose-go's interpolation.
 func (all *sources) readReferences(from *source) error {
 	for _, name := range from.references() {
 		if all.named(name) != nil {
@@ -181,7 +181,7 @@ func (s *source) resolve(name string) string {
 	return filepath.Join(filepath.Dir(s.name), name)
 }
 
-// byPrecedence returns the files, starting with the one whose values win.
+// byPrecedence returns the files from highest to lowest precedence.
 func (all *sources) byPrecedence() []*source {
 	list := slices.Clone(all.merged)
 	slices.Reverse(list)

@@ -42,7 +42,7 @@ func (s *service) volumes() {
 	s.spec.KeepImageVolumes = s.isService() && s.task.Image != ""
 }
 
-// refuseRepeatedVolumes reports repeated volumes now, because the agent would refuse them at the launch.
+// refuseRepeatedVolumes refuses a volume that is mounted twice. Otherwise, the agent would reject the task at launch.
 func (s *service) refuseRepeatedVolumes() {
 	paths := map[string]string{}
 	for _, v := range s.task.Volumes {
@@ -76,7 +76,7 @@ func (s *service) namedVolume(v *types.ServiceVolumeConfig) {
 	if definition.Driver != job.LocalDriver {
 		volume.Driver = definition.Driver
 	}
-	// Docker's local driver passes such options to mount(8). Without them, the service would get an empty volume instead of its data.
+	// Docker's local driver would mount this device. Ours doesn't, so the service would get an empty volume instead of its data.
 	if volume.Local() && volume.Options["device"] != "" {
 		s.refuse(k.with("driver_opts"), "the driver local can't mount %s; mount it on the agents and use its absolute path, "+
 			"or name the driver of your network storage", volume.Options["device"])
@@ -102,7 +102,7 @@ func (s *service) anonymousVolume(v *types.ServiceVolumeConfig, k key) {
 
 func (s *service) isService() bool { return cmp.Or(s.spec.Type, job.Service) == job.Service }
 
-// lendsVolumes reports whether another service has this one's volumes, too.
+// lendsVolumes reports whether another service mounts this service's volumes with volumes_from.
 func (s *service) lendsVolumes() bool {
 	for _, other := range s.model.Services {
 		for _, from := range other.VolumesFrom {
@@ -114,13 +114,13 @@ func (s *service) lendsVolumes() bool {
 	return false
 }
 
-// volumeName names a volume for a path. The hash keeps ./a/b, ./a-b and a volume named a-b apart.
+// volumeName returns the volume name for a path. The hash keeps ./a/b, ./a-b and a volume named a-b from colliding.
 func (t *translator) volumeName(path string) string {
 	hash := sha256.Sum256([]byte(path))
 	return fmt.Sprintf("%s_%s-%x", t.model.Name, cmp.Or(label(path), "project"), hash[:3])
 }
 
-// volumesFrom copies the mounts of a service, which has been translated because this one depends on it.
+// volumesFrom copies another service's mounts. That service is a dependency, so it has already been translated.
 func (s *service) volumesFrom(from string) {
 	name, mode, _ := strings.Cut(from, ":")
 	other := s.services[name]

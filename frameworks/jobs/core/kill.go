@@ -11,7 +11,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// noteKill notes why an instance is killed, if the status of one of its tasks says so. The first reason counts.
+// noteKill records why an instance was killed, if a task status gives a reason. It keeps the first reason.
 func (c *Core) noteKill(s *mesos.TaskStatus) {
 	reason := killReason(s)
 	if reason == "" {

@@ -14,7 +14,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Update notes the status of a task. Tasks that aren't instances are killed.
+// Update applies a task's status update. It kills tasks that don't belong to a known instance.
 func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
@@ -31,7 +31,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	i, phase := c.cache.Instances[s.GetTaskId().GetValue()], phaseOf(s)
 	if i == nil {
 		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
-		if phase == job.Starting || phase == job.Running || phase == job.Killing { // only a kill ends its rights
+		if phase == job.Starting || phase == job.Running || phase == job.Killing { // an unknown task keeps its rights until it's killed
 			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: s.GetAgentId().GetValue()})
 		}
 		return
@@ -73,7 +73,7 @@ func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 	}, s.GetState())
 }
 
-// Trim removes what Update doesn't read from a status. An executor can put megabytes into each of these fields.
+// Trim removes the fields that Update doesn't read from a status. An executor can put megabytes into each of them.
 func Trim(s *mesos.TaskStatus) {
 	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
 	paths := imageVolumesIn(s)
@@ -117,11 +117,11 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 	return job.Lost
 }
 
-// killMargin is how long an agent may take to hear that it must end a task, and to clean up.
+// killMargin is how long an agent may take to receive a kill request and to clean up.
 const killMargin = 5 * time.Second
 
-// awaitKill delays replacing an instance with at_most_one if the master reports its end before its agent has confirmed it. That
-// happens in a teardown, or when an operator marks the agent as gone. The agent only begins to kill the task then.
+// awaitKill delays replacing an at_most_one instance if the master reports its end before the agent confirms it. That happens
+// in a teardown, or when an operator marks the agent as gone. At that point, the agent has only just started to kill the task.
 func (c *Core) awaitKill(i *job.Instance, s *mesos.TaskStatus) {
 	e := c.cache.Jobs[i.Job]
 	if e.Spec().AtMostOne && s.GetSource() == mesos.TaskStatus_SOURCE_MASTER && phaseOf(s) == job.Lost && !i.Started.IsZero() {
@@ -196,7 +196,7 @@ func passes(check *job.Check, result *mesos.CheckStatusInfo) bool {
 	}
 }
 
-// Probed notes the result of a check that the scheduler has made. A fatal problem ends the instance.
+// Probed records the result of a check that the scheduler ran. If fatal is set, it kills the instance.
 func (c *Core) Probed(id string, condition job.Condition, problem string, fatal bool) {
 	i := c.cache.Instances[id]
 	if i == nil || i.Phase != job.Running {
@@ -230,8 +230,8 @@ func messageOf(t *job.Task, s *mesos.TaskStatus) string {
 	return message
 }
 
-// explainChecks sets a running instance's message to why the agent's checks fail, and to nothing else. The agent
-// doesn't know which status codes pass the ready check, and older agents don't say why that check failed.
+// explainChecks makes a running instance's message say why its checks are failing, and clears that text once they pass. The agent's
+// own message isn't enough: the agent doesn't know which status codes pass the ready check, and older agents give no reason.
 func explainChecks(i *job.Instance, result *mesos.CheckStatusInfo) {
 	why, aboutCheck := strings.CutPrefix(i.Message, checkFailed)
 	switch {
@@ -245,7 +245,7 @@ func explainChecks(i *job.Instance, result *mesos.CheckStatusInfo) {
 	}
 }
 
-// describeResult describes the result of a check that has failed. It returns "" if there is none yet.
+// describeResult describes the result of a failed check. It returns "" if there is no result yet.
 func describeResult(s *mesos.CheckStatusInfo) string {
 	if s == nil {
 		return ""
@@ -275,7 +275,7 @@ func refusalIn(s *mesos.TaskStatus) string {
 	return ""
 }
 
-// noteStranger tracks a task that belongs to a job with volumes or at_most_one, but to no known instance, as after restoring a backup.
+// noteStranger tracks an unknown task of a job with exclusive volumes or at_most_one. Such tasks can appear after a backup is restored.
 func (c *Core) noteStranger(id string, running bool) {
 	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
 	if e == nil || !e.Spec().AtMostOne && !e.Spec().Task.HasVolume(job.Volume.Exclusive) {

@@ -26,38 +26,38 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// quotaShare lets a team fill one eighth of the machine's memory. With 4 GiB, that's enough for 200,000 instances with a port.
+// quotaShare limits a team's stored state to one eighth of the machine's memory. With 4 GiB, that fits 200,000 instances with a port.
 const quotaShare = 8
 
-// teams combines the teams of the configuration and of the shared document, for the API, the DNS servers and the leader.
+// teams merges the teams from the config file and from the shared document. The API, the DNS servers and the leader use the result.
 type teams struct {
 	config    *Config
 	documents *documents
 	server    *api.Server
 	log       *slog.Logger
-	// login has no credentials. secrets has those of the team blocks, by their names.
+	// login is the master client config, without credentials. secrets maps each team block's name to its secret.
 	login   leader.Config
 	secrets map[string]func() string
 	ca      []byte
 	public  discovery.Public
 	doors   *scheduler.Doors
-	// monitoring is nil without the cluster's key.
+	// monitoring is nil if the scheduler doesn't have the cluster key.
 	monitoring *scheduler.Monitoring
-	// tasks is nil if tasks can't ask for names. Set it before the first update.
+	// tasks is nil if the DNS server for tasks is off. Set it before the first update.
 	tasks *discovery.TaskDNS
 
 	mu sync.Mutex
-	// open has the teams by their names. The map is replaced, never modified.
+	// open maps names to teams. The map is replaced, never modified.
 	open map[string]*openTeam
 	// changed is closed when open is replaced.
 	changed chan struct{}
 }
 
-// wanted is a team as the configuration or the document has it.
+// wanted is a team's desired settings, from the config file or the shared document.
 type wanted struct {
 	Team
 
-	// id is empty for a team block.
+	// id is empty for a team that comes from a team block in the config file.
 	id string
 	// Only a shared team has viewers and deployers.
 	viewers   []string
@@ -69,7 +69,7 @@ func (w wanted) sameFramework(o wanted) bool {
 	return w.id == o.id && w.Role == o.Role && w.User == o.User && w.LocalUser == o.LocalUser && w.DNS == o.DNS
 }
 
-// openTeam is a team's framework, and what serves it.
+// openTeam is a team's framework, with its service directory and its Marathon API.
 type openTeam struct {
 	wanted    wanted
 	team      *scheduler.Team
@@ -103,7 +103,7 @@ func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Co
 	return t, nil
 }
 
-// follow updates the teams at each change of a document, until ctx ends.
+// follow updates the teams whenever a shared document changes, until ctx ends.
 func (t *teams) follow(ctx context.Context) error {
 	return t.documents.replica.Watch(ctx, func(document.Key) bool { return true }, func(document.Update) error {
 		if err := t.update(); err != nil {
@@ -113,8 +113,8 @@ func (t *teams) follow(ctx context.Context) error {
 	})
 }
 
-// update applies the current document. A team keeps its connection to the master, unless its role, user or dns has changed.
-// After an error, the teams are as before.
+// update applies the current document. A team keeps its connection to the master unless its role, user or dns setting
+// has changed. If update fails, the teams are unchanged.
 func (t *teams) update() error {
 	shared, err := t.documents.teams.Get()
 	if err != nil && t.open != nil {
@@ -142,8 +142,8 @@ func (t *teams) update() error {
 	return nil
 }
 
-// merge returns the team blocks and the shared teams. A shared team replaces the block of its name if both have the same principal.
-// Otherwise, the block stays, because a framework can't change its principal without losing its tasks.
+// merge combines the team blocks and the shared teams. A shared team replaces the block with the same name if both have
+// the same principal. Otherwise, the block wins, because a framework can't change its principal without losing its tasks.
 func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted) {
 	for _, block := range blocks {
 		all = append(all, wanted{Team: block})
@@ -166,7 +166,7 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 	return all
 }
 
-// wantedOf returns a shared team. For the scheduler, its owners are members.
+// wantedOf converts a shared team. The scheduler treats the team's owners as members.
 func wantedOf(name string, s team.Team) wanted {
 	w := wanted{id: cmp.Or(s.ID, name), viewers: slices.Clone(s.Viewers), deployers: s.Deployers, Team: Team{
 		Name: name, Principal: name, Role: s.Role, User: s.User, LocalUser: usualUser(s.Users), DNS: s.DNS,
@@ -178,8 +178,8 @@ func wantedOf(name string, s team.Team) wanted {
 	return w
 }
 
-// usualUser returns who runs a shared team's tasks that have neither an image nor a user. Unlike for a team block, the
-// scheduler doesn't ask the master, because the master's authorizer may learn of a changed team a moment later.
+// usualUser returns the user for a shared team's tasks that have neither an image nor a user. For a team block, the scheduler
+// asks the master. It doesn't here, because the master's authorizer may not have seen the latest change to the team yet.
 func usualUser(allowed []string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, team.Nobody) {
 		return team.Nobody
@@ -187,7 +187,7 @@ func usualUser(allowed []string) string {
 	return allowed[0]
 }
 
-// openTeam returns the open team if it still fits, or else a new one.
+// openTeam reuses the existing team if its framework settings are unchanged. Otherwise, it creates a new one.
 func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	if old := t.open[w.Name]; old != nil && old.wanted.sameFramework(w) {
 		return old, nil
@@ -287,7 +287,7 @@ func (t *teams) monitoringTeam() *scheduler.Team {
 	return nil
 }
 
-// lead runs the teams' frameworks until ctx ends. It starts and stops them as the teams change. Their tasks keep running.
+// lead runs the teams' frameworks until ctx ends, starting and stopping them as the teams change. A stopped framework's tasks keep running.
 func (t *teams) lead(ctx context.Context, commit store.Commit) {
 	var keeping sync.WaitGroup
 	defer keeping.Wait()
@@ -317,7 +317,7 @@ func (t *teams) lead(ctx context.Context, commit store.Commit) {
 	}
 }
 
-// start runs a team's framework. The returned function ends it, and waits for that.
+// start runs a team's framework. The returned function stops the framework and waits for it to exit.
 func start(ctx context.Context, t *scheduler.Team, commit store.Commit, teamsRevision func() string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var leading sync.WaitGroup

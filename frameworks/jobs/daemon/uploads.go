@@ -14,7 +14,7 @@ import (
 
 const (
 	defaultMaxUploadMiB = 100
-	// defaultUploadsPerTeam is more than a job has versions, so that no single job runs out of room.
+	// defaultUploadsPerTeam exceeds the number of versions that a job keeps, so a single job can't use up the quota.
 	defaultUploadsPerTeam = 40
 	defaultTeamImagesMiB  = 20 << 10
 )
@@ -35,7 +35,7 @@ func (c *Config) checkUploads() error {
 	return nil
 }
 
-// openUploads returns the uploads in data_dir. One that can't be read concerns only its jobs, so the scheduler starts anyway.
+// openUploads opens the uploads in data_dir. An unreadable upload affects only the jobs that use it, so it doesn't prevent startup.
 func (c *Config) openUploads(s *store.Store, trust *tls.Config, log *slog.Logger) *upload.Group {
 	one, team := c.uploadLimits()
 	folder := &upload.Folder{

@@ -2,7 +2,7 @@ package job
 
 import "cmp"
 
-// UnbuiltImage is the image of a task that has a Build, until the image is built. No registry can have its host.
+// UnbuiltImage is the placeholder image of a task whose Build hasn't run yet. Its host can't be a real registry.
 const UnbuiltImage = "not-built.invalid/image"
 
 // Build says how `mezzo job run` builds a task's image, with the Docker, Podman or Buildah of your machine.
@@ -17,7 +17,7 @@ type Build struct {
 	Args map[string]string `json:"args,omitempty" hcl:"args,optional"`
 	// Target is the stage to build. By default, it's the last one.
 	Target string `json:"target,omitempty" hcl:"target,optional"`
-	// Platform is such as "linux/arm64". By default, it's that of the agents.
+	// Platform is the platform to build for, such as "linux/arm64". By default, it's the agents' platform.
 	Platform string `json:"platform,omitempty" hcl:"platform,optional"`
 	// Options are further options of `docker build`, such as ["--pull", "--secret=id=npm,src=.npmrc"].
 	Options []string `json:"options,omitempty" hcl:"options,optional"`
@@ -31,7 +31,7 @@ func (s *Spec) normalizeBuilds(p *problems) {
 	}
 }
 
-// WithBuild returns those of the task and its containers that have a Build.
+// WithBuild returns the tasks that have a Build: t itself and its containers' tasks.
 func (t *Task) WithBuild() (all []*Task) {
 	if t.Build != nil {
 		all = append(all, t)

@@ -10,25 +10,25 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 )
 
-// ImageHost begins the names of the images that the schedulers keep. It's never looked up in DNS.
+// ImageHost is the registry host in the names of the images that the schedulers store. It's never looked up in DNS.
 const ImageHost = clusterimage.Host
 
 const (
-	// tagNote begins the name of the note that has a tag's digest. NAME:TAG follows. Earlier releases keep notes that they don't know.
+	// tagNote plus NAME:TAG is the name of the note that stores a tag's digest. Earlier releases preserve notes that they don't know.
 	tagNote = "image:"
-	// maxImageName limits the whole name of an image.
+	// maxImageName limits the length of an image's full name.
 	maxImageName = 512
 )
 
 var imageName = regexp.MustCompile(`^([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
 
-// ClusterImage names an image that the schedulers keep. Digest is that of its manifest, and wins over Tag.
+// ClusterImage names an image that the schedulers store. Digest is the manifest's digest, and takes precedence over Tag.
 type ClusterImage struct{ Team, Name, Tag, Digest string }
 
 // IsClusterImage reports whether the name of an image begins with ImageHost.
 func IsClusterImage(text string) bool { return clusterimage.Is(text) }
 
-// ParseClusterImage reads images.mezzo/TEAM/NAME[:TAG][@DIGEST]. Without either, the tag is latest.
+// ParseClusterImage parses images.mezzo/TEAM/NAME[:TAG][@DIGEST]. With neither a tag nor a digest, the tag is "latest".
 func ParseClusterImage(text string) (ClusterImage, error) {
 	team, name, _ := strings.Cut(strings.TrimPrefix(text, ImageHost+"/"), "/")
 	if !IsClusterImage(text) || len(text) > maxImageName || !imageName.MatchString(name) {
@@ -42,7 +42,7 @@ func ParseClusterImage(text string) (ClusterImage, error) {
 	return image, nil
 }
 
-// String returns the name that a task has.
+// String returns the image's full name, as it appears in a task.
 func (i ClusterImage) String() string {
 	text := ImageHost + "/" + i.Team + "/" + i.Name
 	if i.Tag != "" {
@@ -54,7 +54,7 @@ func (i ClusterImage) String() string {
 	return text
 }
 
-// TagNote returns the name of the note that has the digest of the image's tag.
+// TagNote returns the name of the note that stores the digest for the image's tag.
 func (i ClusterImage) TagNote() string { return tagNote + i.Name + ":" + i.Tag }
 
 // ClusterImages returns the fields of the task, its containers and their backups that name an image at ImageHost.
@@ -84,7 +84,7 @@ func (s *State) ImageTags() map[string]string {
 	return tags
 }
 
-// UsedImages returns the digests of the manifests that must be kept: those of the team's tags, and of the versions that its jobs need.
+// UsedImages returns the digests of the manifests that must be kept, because a tag or a needed job version refers to them.
 func (s *State) UsedImages() map[string]bool {
 	used := map[string]bool{}
 	for _, digest := range s.ImageTags() {
@@ -98,7 +98,7 @@ func (s *State) UsedImages() map[string]bool {
 	return used
 }
 
-// neededVersions returns the versions that run or may start, and those that a rollback without a number goes back to.
+// neededVersions returns the versions that are running or may start, and the versions that a default rollback would return to.
 func (s *State) neededVersions(j *Job) []*Version {
 	numbers := []int{j.Current().Number, j.Current().Number - 1, j.Current().Previous, j.Stable, j.LastRun().Version}
 	if stable := j.Version(j.Stable); stable != nil {
@@ -113,7 +113,7 @@ func (s *State) neededVersions(j *Job) []*Version {
 	})
 }
 
-// ImageHistory returns the digests of the manifests of all stored versions, starting with the oldest version. They can repeat.
+// ImageHistory returns the manifest digests of all stored versions, oldest version first. It may contain duplicates.
 func (s *State) ImageHistory() []string {
 	var versions []*Version
 	for _, j := range s.Jobs() {
@@ -134,13 +134,13 @@ func imageDigests(versions []*Version) (digests []string) {
 	return digests
 }
 
-// ImageTag is a name that keeps an image until it's removed.
+// ImageTag is a name for an image. The image is kept until the tag is removed.
 type ImageTag struct {
 	// Name is NAME:TAG, without the host and the team. In a request, the tag is latest by default.
 	Name string `json:"name"`
-	// Digest is that of the image's manifest. A request without it removes the tag.
+	// Digest is the digest of the image's manifest. A request without a digest removes the tag.
 	Digest string `json:"digest,omitempty"`
-	// Size is that of the image's compressed layers, in bytes, including those that other images share. Only lists have it.
+	// Size is the size of the image's compressed layers in bytes, including layers shared with other images. It's set only in lists.
 	Size int64 `json:"size,omitempty"`
 }
 
@@ -148,9 +148,9 @@ type ImageTag struct {
 type Images struct {
 	// Team is the team's name, which is a part of its images' names.
 	Team string `json:"team"`
-	// Tags is sorted by name. It doesn't have the images that only jobs use.
+	// Tags is sorted by name. Untagged images that jobs use aren't listed.
 	Tags []ImageTag `json:"tags"`
-	// Quota is how many bytes all of the team's images may take, and Used is how many they do.
+	// Quota is the limit on the total size of the team's images, and Used is their current size. Both are in bytes.
 	Quota int64 `json:"quota"`
 	Used  int64 `json:"used"`
 }

@@ -5,15 +5,15 @@ import "slices"
 // Dependency has the settings for one of the jobs in `after` or `after_start`.
 type Dependency struct {
 	Job string `json:"job" hcl:"job,label"`
-	// Restart replaces this service's instances after somebody has updated or restarted the other job. A crash of that job doesn't.
+	// Restart replaces this service's instances when the other job is updated or restarted, but not when that job crashes.
 	Restart bool `json:"restart,omitempty" hcl:"restart,optional"`
 	// Optional lets this job go on if the other job is stopped, has failed, or was rolled back.
 	Optional bool `json:"optional,omitempty" hcl:"optional,optional"`
-	// Timeout is how long an optional job may run without being ready. By default, this job waits until the other's update has failed.
+	// Timeout is how long to wait for an optional job that runs but isn't ready. By default, the wait ends when that job's update fails.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 }
 
-// DependencyOn returns the settings for a predecessor. Without a block, they're all unset.
+// DependencyOn returns the settings for the dependency on the named job. They're all unset if there is no dependency block for it.
 func (s *Spec) DependencyOn(name string) Dependency {
 	if n := slices.IndexFunc(s.Dependencies, func(d Dependency) bool { return d.Job == name }); n >= 0 {
 		return s.Dependencies[n]

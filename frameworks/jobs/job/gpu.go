@@ -8,11 +8,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 )
 
-// GPUPart is an instance's part of a GPU that the team's tasks share.
+// GPUPart is an instance's fraction of a GPU that the team's tasks share.
 type GPUPart struct {
-	// Holder is the ID of the task that holds the whole GPU. A holder has no record of its own: it runs while any instance names it.
+	// Holder is the ID of the task that holds the whole GPU. Holders aren't stored separately: one runs as long as an instance names it.
 	Holder string `json:"holder"`
-	// Fraction is the size of the part.
+	// Fraction is the instance's share of the GPU, between 0 and 1.
 	Fraction float64 `json:"fraction"`
 	// Borrowed is set if another role has lent the GPU, and can take it back.
 	Borrowed bool `json:"borrowed,omitempty"`
@@ -21,7 +21,7 @@ type GPUPart struct {
 // GPUAmount returns the number of GPUs, which is below 1 for a part of a GPU.
 func (r Request) GPUAmount() float64 { return float64(r.GPUs) + r.GPUFraction }
 
-// checkGPUs checks the settings that concern parts of a GPU.
+// checkGPUs validates the settings for fractional GPUs.
 func (s *Spec) checkGPUs(p *problems) {
 	t := &s.Task
 	checkGPULabels(p, t)
@@ -41,7 +41,7 @@ func (s *Spec) checkGPUs(p *problems) {
 		"a part of a GPU doesn't work with gang, roles, revocable or persistent volumes; use gpus = 1")
 }
 
-// checkGPULabels refuses the labels with which a task could use its team's shared GPUs without being counted.
+// checkGPULabels rejects the reserved labels that would let a task use its team's shared GPUs without being accounted for.
 func checkGPULabels(p *problems, t *Task) {
 	var reserved string
 	for key := range t.Labels {

@@ -12,7 +12,7 @@ const (
 	ImageHealthLabel = "image_health_check"
 )
 
-// ImageReady has settings that replace those of the image's HEALTHCHECK.
+// ImageReady overrides settings of the image's HEALTHCHECK.
 type ImageReady struct {
 	// Interval is the time between attempts. By default, it's the image's.
 	Interval Duration `json:"interval,omitempty" hcl:"interval,optional"`
@@ -32,7 +32,7 @@ func (t *Task) checkImageReady(p *problems) {
 // ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 
-// DropDefaults unsets image_user and image_health_check where they change nothing, so that spelling out a default replaces no instances.
+// DropDefaults unsets image_user and image_health_check if they equal their defaults, so spelling out a default replaces no instances.
 func (s *Spec) DropDefaults(imageDefaults bool) {
 	t := &s.Task
 	if t.ImageUser != nil && *t.ImageUser == imageDefaults {
@@ -43,14 +43,14 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 	}
 }
 
-// lacksCheck reports whether a job has no check that shows whether an instance works. The ready check that job files add only
-// connects, so it doesn't count. A batch job needs no check: it often reuses the image of a service, whose check it would fail.
+// lacksCheck reports whether a job needs a check that shows whether an instance works. The default ready check doesn't count,
+// because it only connects. It's false for a batch job, which often reuses a service's image and would fail that image's check.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
 	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")
 }
 
-// NamesUser reports whether the task says who runs it.
+// NamesUser reports whether the task specifies the user to run as.
 func (t *Task) NamesUser() bool {
 	return t.User != "" || slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") })
 }

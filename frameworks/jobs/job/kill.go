@@ -1,6 +1,6 @@
 package job
 
-// KillReason says why the cluster has ended an instance that its job still needed.
+// KillReason says why the cluster killed an instance that its job still needed.
 type KillReason string
 
 // The reasons.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// loginPrefix begins the names of the secrets that have a Login. No task can name such a secret, so nobody can read it back.
+// loginPrefix is the name prefix of the secrets that hold a Login. Tasks can't use such secrets, so nobody can read them back.
 const loginPrefix = "registry:"
 
 // Login is a team's credentials for one registry. It has the format of an entry in Docker's config.json.
@@ -19,7 +19,7 @@ type Login struct {
 // LoginSecret returns the name of the secret with the team's Login for a registry. Docker Hub is docker.io.
 func LoginSecret(registry string) string { return loginPrefix + registry }
 
-// CheckLogin returns an error if a secret is named like a Login, but isn't one. The empty value deletes a secret.
+// CheckLogin returns an error if a secret has a login's name, but its value isn't a Login. An empty value, for deletion, is allowed.
 func CheckLogin(name string, value []byte) error {
 	if !strings.HasPrefix(name, loginPrefix) || len(value) == 0 {
 		return nil

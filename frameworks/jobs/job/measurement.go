@@ -2,13 +2,13 @@ package job
 
 import "time"
 
-// Measurement is what a job's instances use now.
+// Measurement is the current resource usage of a job's instances.
 type Measurement struct {
 	// Running counts the running instances, including those that weren't measured.
 	Running int `json:"running"`
-	// Instances has up to 50 of them.
+	// Instances lists the usage of up to 50 running instances.
 	Instances []InstanceUsage `json:"instances"`
-	// Problem says why an instance is missing, if its agent has refused or hasn't answered.
+	// Problem says why an instance is missing from the list, if its agent refused the request or didn't answer.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -25,7 +25,7 @@ type InstanceUsage struct {
 	MemUsed *float64 `json:"mem_used,omitempty"`
 }
 
-// Day is the last 24 hours of a job.
+// Day holds a job's metrics for the last 24 hours.
 type Day struct {
 	// Monitored is false if monitoring isn't installed. The other fields are empty then.
 	Monitored bool `json:"monitored"`
@@ -34,12 +34,12 @@ type Day struct {
 	// End is the time of the last point, in Unix time. Step is the seconds between two points.
 	End  int64 `json:"end,omitempty"`
 	Step int   `json:"step,omitempty"`
-	// Series has cpus, mem in bytes, and gpus, each also with the suffix _requested. The series failures and kills_REASON count instances.
-	// Times without data have no point.
+	// Series has the keys cpus, mem (in bytes) and gpus, each also with the suffix _requested. The keys failures and
+	// kills_REASON count instances. Times without data have no point.
 	Series map[string][]Point `json:"series,omitempty"`
 }
 
-// Point describes the step that ends at some Unix time.
+// Point is a series' value for the step that ends at the Unix time At.
 type Point struct {
 	At    int64   `json:"at"`
 	Value float64 `json:"value"`

@@ -14,8 +14,8 @@ func (t *Task) PullsWithSecret() bool {
 	return slices.ContainsFunc(t.Secrets, func(s Secret) bool { return s.Pull })
 }
 
-// DockerArguments returns the Version.DockerArguments of a job's next version. j is nil for a new job. If the task is unchanged, it keeps
-// its command, so that a restart, a new secret or another count can't make it run something else.
+// DockerArguments returns the Version.DockerArguments of a job's next version. j is nil for a new job. An unchanged
+// task keeps its old value, so that a restart, a new secret or a new count can't change the command that it runs.
 func DockerArguments(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {
@@ -27,7 +27,7 @@ func DockerArguments(j *Job, next *Spec) bool {
 	return true
 }
 
-// checkProcess checks the settings that replace those of an image.
+// checkProcess validates the settings that override an image's settings.
 func (t *Task) checkProcess(p *problems) {
 	p.require(t.Hostname == "" || hostname.MatchString(t.Hostname), "hostname can have up to 63 letters, digits, dots and dashes, not %.70q", t.Hostname)
 	if t.WorkingDir != "" {

@@ -13,17 +13,17 @@ import (
 type Upload struct {
 	// Source is the folder or file, relative to the job file.
 	Source string `json:"source" hcl:"source,label"`
-	// Path is where the upload appears in the container, such as "/app". A relative path is a folder in the sandbox that gets the
-	// files. By default, they are in the sandbox itself, and the task starts there, whatever WORKDIR its image has.
+	// Path is where the upload appears in the container, such as "/app". A relative path is a folder in the sandbox. By
+	// default, the files go into the sandbox itself, and the task starts there regardless of its image's WORKDIR.
 	Path string `json:"path,omitempty" hcl:"path,optional"`
 	// ReadOnly keeps the task from changing the files at an absolute `path`. Otherwise, each instance can change its own copy.
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
-	// Sync is for an upload that fills a volume. `mezzo job run` then also sends later changes, which replace the instances. The volume
-	// gets the new files only if no task has changed anything in it.
+	// Sync applies to an upload that fills a volume. It makes `mezzo job run` send later changes too, which replaces
+	// the instances. The volume gets the new files only if no task has changed anything in it.
 	Sync bool `json:"sync,omitempty" hcl:"sync,optional"`
-	// Owner is the UID:GID that the files get in a volume, if the task that fills it runs as root. Otherwise, they belong to its user.
+	// Owner is the UID:GID of the files in a volume, if the task that fills the volume runs as root. Otherwise, the task's user owns them.
 	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Digest identifies the content, as in "sha256:9f86...". `mezzo job run` computes it. If you set it, the source isn't read, and the
 	// scheduler must have that content already.
@@ -37,7 +37,7 @@ var digest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 // ValidDigest reports whether s can be an Upload's Digest.
 func ValidDigest(s string) bool { return digest.MatchString(s) }
 
-// checkUploads accepts an upload without a digest, because commands normalize a job before they read its folders.
+// checkUploads validates a task's uploads. A digest is optional, because the CLI normalizes a job before it packs the folders.
 func (t *Task) checkUploads(p *problems) {
 	p.between("the number of uploads", len(t.Uploads), 0, maxBlocks)
 	runsNothing := t.Command+t.Image == "" && len(t.Args) == 0
@@ -94,13 +94,13 @@ func (t *Task) AllUploads() (all []*Upload) {
 	return all
 }
 
-// UploadKeyNote is the note that has the team's UploadKey.
+// UploadKeyNote is the name of the note that stores the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
-// UploadKey returns the key that signs the tokens for the team's uploads and heads, or "". It never leaves the schedulers.
+// UploadKey returns the key that signs the team's tokens for uploads and head jobs, or "". The key never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 
-// UsedUploads returns the digests that the stored versions of the team's jobs have.
+// UsedUploads returns the digests of the uploads that any stored version of the team's jobs uses.
 func (s *State) UsedUploads() map[string]bool {
 	used := map[string]bool{}
 	for _, j := range s.Jobs() {
@@ -115,7 +115,7 @@ func (s *State) UsedUploads() map[string]bool {
 
 // UploadOffer announces an upload before it's sent.
 type UploadOffer struct {
-	// Job is a job that has the upload or the image. The policies are asked about it. An image can come without one.
+	// Job is a job that uses the upload or the image. The policies authorize the offer against it. It's optional for an image.
 	Job Spec `json:"job,omitzero"`
 	// Image is set if the upload is the manifest, the config or a layer of an image. It's the image's name, without the host and the team.
 	Image string `json:"image,omitempty"`
@@ -127,13 +127,13 @@ type UploadOffer struct {
 type UploadReceipt struct {
 	// Stored is set if a majority of the schedulers has the upload. Otherwise, it must be sent.
 	Stored bool `json:"stored"`
-	// Copying is set in place of Stored while the schedulers copy a part of an image from each other. Offer it again to wait for that.
+	// Copying is set instead of Stored while the schedulers are still replicating an image's blob. Repeat the offer to keep waiting.
 	Copying bool `json:"copying,omitempty"`
 }
 
-// UploadLimits has the room for a team's uploads, in bytes.
+// UploadLimits holds a team's upload limits and usage, in bytes.
 type UploadLimits struct {
-	// MaxSize is the limit for one upload, and Quota that for all of them.
+	// MaxSize is the limit for one upload. Quota is the limit for all of the team's uploads together.
 	MaxSize int64 `json:"max_size"`
 	Quota   int64 `json:"quota"`
 	// Used is how much of the quota is taken.

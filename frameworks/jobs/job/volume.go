@@ -18,7 +18,7 @@ type Volume struct {
 	HostPath string `json:"host_path,omitempty" hcl:"host_path,optional"`
 	// Name is the name of a driver's volume.
 	Name string `json:"name,omitempty" hcl:"name,optional"`
-	// TeamPrefix puts the prefix that the team's volumes must have before `name`, so that the same file works for every team.
+	// TeamPrefix adds the team's required volume prefix to `name`, so that the same job file works for every team.
 	TeamPrefix bool `json:"team_prefix,omitempty" hcl:"team_prefix,optional"`
 	// Driver is the volume's driver. By default, it's "local", whose volumes are on the agents' disks.
 	Driver string `json:"driver,omitempty" hcl:"driver,optional"`
@@ -26,9 +26,9 @@ type Volume struct {
 	Options map[string]string `json:"options,omitempty" hcl:"options,optional"`
 	// ReadOnly mounts the volume read-only.
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
-	// Size is the driver's option of that name. A local volume needs a unit, as in "20GiB", and grows if you raise it.
+	// Size sets the driver's "size" option. For a local volume, it needs a unit, as in "20GiB", and raising it grows the volume.
 	Size string `json:"size,omitempty" hcl:"size,optional"`
-	// Shared lets several instances write to the volume at once, if all of them say so. That corrupts the files of most databases.
+	// Shared lets several instances write to the volume at once, if all of them set it. That corrupts the files of most databases.
 	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
 	// Anonymous gives each instance of a service a local volume of its own, as Docker does for a volume without a name. It's deleted
 	// with `mezzo job stop --purge`. If its machine is lost, the instance starts elsewhere with an empty one.
@@ -55,13 +55,13 @@ func (v Volume) Exclusive() bool { return v.Written() && !v.Shared }
 // HasVolume reports whether any of the task's volumes matches.
 func (t *Task) HasVolume(match func(Volume) bool) bool { return slices.ContainsFunc(t.Volumes, match) }
 
-// maxVolumeName is the most bytes that agents allow in a volume's name.
+// maxVolumeName is the longest volume name that agents accept, in bytes.
 const maxVolumeName = 1024
 
 // MaxVolumes is how many volumes a task can have.
 const MaxVolumes = maxBlocks
 
-// ImageVolumesLabel is the label with which an agent tells the paths of an image's VOLUME; see package jobproto.
+// ImageVolumesLabel is the status label in which an agent reports an image's VOLUME paths; see package jobproto.
 const ImageVolumesLabel = "mezzo.image_volumes"
 
 // KeepsImageVolumes reports whether the scheduler adds a volume for each VOLUME of the job's image.
@@ -85,7 +85,7 @@ func (s *Spec) checkAnonymous(p *problems) {
 	p.require(!s.KeepImageVolumes || s.Task.Image != "" && len(s.Task.Containers) == 0, "keep_image_volumes needs a single task with an image")
 }
 
-// localSize needs a unit, because the driver would count bytes where mem and disk count megabytes.
+// localSize requires a unit, because the driver would read a bare number as bytes, while mem and disk are in megabytes.
 var localSize = regexp.MustCompile(`^(?i)[0-9]{1,12} ?[KMGT](i?B)?$`)
 
 func (v Volume) check(p *problems) {
@@ -103,8 +103,8 @@ func (v Volume) check(p *problems) {
 	}
 }
 
-// Sharing says who can write to a job's volumes although they aren't declared shared. Until format 4 of the store, everybody could, so
-// older jobs may depend on it. Even in those jobs, an instance never shares a volume with the instance that it replaces.
+// Sharing says who may write to a job's volumes even though they aren't declared shared. Before store format 4, anyone could,
+// so older jobs may depend on that. Even in those jobs, an instance never shares a volume with the instance that it replaces.
 type Sharing struct {
 	// Peers lets the job's instances share with each other. Jobs lets them share with other jobs that also have Jobs set.
 	Peers bool `json:"peers,omitempty"`
@@ -119,7 +119,7 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing of the job's next version. A version with a count of 0 is skipped in favor of the one before it.
+// Shares returns the Sharing for the job's next version, which it inherits from the latest version. Old versions with count 0 are skipped.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -129,7 +129,7 @@ func (j *Job) Shares() Sharing {
 	return j.Current().Shares()
 }
 
-// Home is the agent that has an instance's local volume. Host and Port find it again if it gets another ID. Port is 0 if it's unknown.
+// Home is the agent that holds an instance's local volume. Host and Port identify the agent if its ID changes. Port is 0 if unknown.
 type Home struct {
 	Agent string `json:"agent,omitempty"`
 	Host  string `json:"host,omitempty"`
@@ -137,28 +137,28 @@ type Home struct {
 	// First identifies the first instance that was launched with the volume. It's cleared when a second instance is launched.
 	First string `json:"first,omitempty"`
 
-	// The rest is only for persistent volumes. Reservation is the ID of their reservation in Role, and Task that of its latest instance.
+	// These are only for persistent volumes. Reservation is the ID of their reservation in Role. Task is the ID of the latest instance.
 	Reservation string `json:"reservation,omitempty"`
 	Role        string `json:"role,omitempty"`
 	Task        string `json:"task,omitempty"`
-	// Used is set once an instance has run, so that there may be data.
+	// Used is set once an instance has run, which means that the volumes may hold data.
 	Used bool `json:"used,omitempty"`
 }
 
 // Home returns the instance's agent.
 func (i *Instance) Home() Home { return Home{Agent: i.Agent, Host: i.Host, Port: i.AgentPort} }
 
-// FileModeLabel begins the label that gives the agent the Mode of a file. The path follows.
+// FileModeLabel plus a file's path is the name of the label that tells the agent the file's Mode.
 const FileModeLabel = "file_mode:"
 
 // Mode is the permissions of a file in octal, such as "0644".
 type Mode string
 
-// ReadableMode is the default for a task's files. An entrypoint can drop root, and still read them.
+// ReadableMode is the default mode for a task's files, so that an entrypoint can still read them after it drops root.
 const ReadableMode Mode = "0444"
 
-// FileMode returns the default mode for files. For a job from format 3 of the store that hasn't opted in to its image's
-// user, it's empty, which means the agent's 0400. That's because programs refuse a private key that others can read.
+// FileMode returns the default mode for files. Programs refuse a private key that others can read, so jobs from store
+// format 3 keep the agent's default of 0400 unless they opt in to the image's user. For those jobs, FileMode returns "".
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode
@@ -188,7 +188,7 @@ func (o Owner) check(p *problems, t *Task, path string) {
 	p.require(o == "" || t.Image != "" && strings.HasPrefix(path, "/"), "file %.40q: owner needs an image and an absolute path", path)
 }
 
-// Owners returns the owners that the task's secrets, files and uploads have chosen, by path.
+// Owners returns the explicit owners of the task's secrets, files and uploads, by path.
 func (t *Task) Owners() map[string]Owner {
 	all := map[string]Owner{}
 	for _, s := range t.Secrets {

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Format returns a job file with some valid jobs, as FormatJob writes them.
+// Format returns a job file that contains the jobs, each formatted by FormatJob. The jobs must be valid.
 func Format(jobs []job.Spec) ([]byte, error) {
 	blocks := make([][]byte, len(jobs))
 	for n := range jobs {
@@ -28,8 +28,8 @@ func Format(jobs []job.Spec) ([]byte, error) {
 	return bytes.Join(blocks, []byte("\n")), nil
 }
 
-// FormatJob returns the block of a valid job, without the settings that have their defaults. Some jobs from the APIs have settings that no
-// file can express. differences has a line for each such setting, and a comment above the block repeats these lines.
+// FormatJob returns a valid job's HCL block, omitting settings that have their default values. Jobs from the APIs can have settings
+// that a job file can't express. differences describes each such setting, and the same lines appear in a comment above the block.
 func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 	undoScheduler(&s)
 	if err := s.Normalize(); err != nil {
@@ -48,7 +48,7 @@ func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 	return append(comment, file.Bytes()...), differences, nil
 }
 
-// undoScheduler takes back what the scheduler has added to a stored job.
+// undoScheduler removes the settings that the scheduler added to a stored job.
 func undoScheduler(s *job.Spec) {
 	if s.HostNetwork {
 		s.Task.Networks = []string{"host"}
@@ -73,7 +73,7 @@ func differencesFrom(want *job.Spec, text []byte) []string {
 // form is how a field of a struct appears in HCL, as its tag says.
 type form struct{ name, kind string }
 
-// The kinds of forms. A required attribute has none.
+// The values of form.kind. The kind of a required attribute is empty.
 const (
 	labelForm    = "label"
 	blockForm    = "block"
@@ -114,7 +114,7 @@ func fillBlock(block *hclwrite.Block, v reflect.Value) {
 	}
 }
 
-// appendBlocks writes a struct, or for a main task, one block for each member.
+// appendBlocks writes a struct as a block. A task with init steps or sidecars becomes one block for each of its members.
 func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
 	main, isTask := reflect.TypeAssert[job.Task](v)
 	if !isTask || !main.HasCompanions() {
@@ -131,7 +131,7 @@ func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
 	}
 }
 
-// structsIn returns the structs that a field holds: itself, what it points to, or the items of a list.
+// structsIn returns the structs in a value, following pointers and slices.
 func structsIn(v reflect.Value) (all []reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -165,7 +165,7 @@ func tokensOf(v reflect.Value) hclwrite.Tokens {
 	return tokensOfScalar(v)
 }
 
-// tokensOfItem writes no heredoc, because a comma can't follow one.
+// tokensOfItem returns the expression for a list item. It never uses a heredoc, because a comma can't follow a heredoc.
 func tokensOfItem(v reflect.Value) hclwrite.Tokens {
 	if v.Kind() == reflect.String {
 		return hclfile.QuoteTokens(v.String())
@@ -179,7 +179,7 @@ func tokensOfMap(v reflect.Value) hclwrite.Tokens {
 	entries := make([]hclwrite.ObjectAttrTokens, len(keys))
 	for n, key := range keys {
 		entries[n] = hclwrite.ObjectAttrTokens{Name: hclfile.QuoteTokens(key.String()), Value: tokensOf(v.MapIndex(key))}
-		if name := key.String(); hclsyntax.ValidIdentifier(name) && name != "for" { // that word would begin a loop
+		if name := key.String(); hclsyntax.ValidIdentifier(name) && name != "for" { // an unquoted "for" would begin a loop
 			entries[n].Name = hclwrite.TokensForIdentifier(name)
 		}
 	}

@@ -20,12 +20,12 @@ import (
 // maxTemplateJobs limits the jobs whose endpoints one template reads.
 const maxTemplateJobs = 32
 
-// Template is a file in HCL's template language, over the endpoints of jobs. Anybody may have written it: see meter. It's not safe for
-// concurrent use.
+// Template is a file in HCL's template language that can read the endpoints of jobs. Templates are untrusted, so meter
+// limits their work. A Template isn't safe for concurrent use.
 type Template struct {
-	// Jobs are those whose endpoints it reads, sorted.
+	// Jobs is the sorted list of jobs whose endpoints the template reads.
 	Jobs []string
-	// Masters returns the addresses for the function masters, or nil while they're unknown. Set it if the template may call that.
+	// Masters implements the template function masters(). It returns nil while the addresses are unknown. Set it before calling Render.
 	Masters func() []string
 
 	name  string
@@ -43,7 +43,7 @@ type Endpoint struct {
 // ParseTemplate checks a template. Errors begin with the name, the line and the column.
 func ParseTemplate(name, source string) (*Template, error) {
 	name = fmt.Sprintf("%.200s", name)
-	tokens, _ := hclsyntax.LexTemplate([]byte(source), name, hcl.InitialPos) // the parser reports the same
+	tokens, _ := hclsyntax.LexTemplate([]byte(source), name, hcl.InitialPos) // the parser reports the same errors
 	if err := checkTokens(tokens); err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func ParseTemplate(name, source string) (*Template, error) {
 	return t, nil
 }
 
-// noteCall checks a node if it calls a function.
+// noteCall validates a node if it's a function call, and records the job that a call to endpoints() names.
 func (t *Template) noteCall(n hclsyntax.Node) error {
 	call, ok := n.(*hclsyntax.FunctionCallExpr)
 	if !ok {
@@ -98,12 +98,12 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 	return nil
 }
 
-// CheckTemplates parses a job's templates. sources has the names of the files that some of them came from, by their content.
+// CheckTemplates parses a job's templates. sources maps a template's content to the file that it came from, for error messages.
 func CheckTemplates(s *job.Spec, sources map[string]string) error {
 	var work joining // ParseTemplate doesn't limit it, because stored jobs must keep running
 	for _, f := range s.Task.Templates() {
 		name := fmt.Sprintf("%.200s", cmp.Or(sources[f.Content], f.Path))
-		tokens, _ := hclsyntax.LexTemplate([]byte(f.Content), name, hcl.InitialPos) // the parser reports the same
+		tokens, _ := hclsyntax.LexTemplate([]byte(f.Content), name, hcl.InitialPos) // the parser reports the same errors
 		err := work.add(tokens)
 		if err == nil {
 			_, err = ParseTemplate(name, f.Content)
@@ -154,7 +154,7 @@ func (t *Template) masters([]cty.Value) (cty.Value, error) {
 	return cty.TupleVal(all), nil
 }
 
-// listOf returns a tuple. A list would compare the types of its items.
+// listOf converts endpoints to a tuple. It avoids a cty list, which would spend time comparing the types of its items.
 func (t *Template) listOf(endpoints []Endpoint) cty.Value {
 	all := make([]cty.Value, len(endpoints))
 	for n, e := range endpoints {
@@ -177,7 +177,7 @@ var (
 	templateFunctions = map[string]function.Function{"length": newFunction(length, "list"), "join": newFunction(join, "separator", "list")}
 )
 
-// newFunction takes arguments of any type, because converting a long tuple to a list takes quadratic time.
+// newFunction returns a function that accepts any argument types, because converting a long tuple to a list takes quadratic time.
 func newFunction(call func([]cty.Value) (cty.Value, error), names ...string) function.Function {
 	spec := &function.Spec{Type: function.StaticReturnType(cty.DynamicPseudoType), Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) { return call(args) }}
 	for _, name := range names {

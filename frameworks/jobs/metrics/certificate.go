@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 )
 
-// collectCertificates sends a series for each host of the team's routes that has a certificate.
+// collectCertificates sends the certificate's expiry time for each of the team's route hosts that has a certificate.
 func collectCertificates(ch chan<- prometheus.Metric, t Team, stored certificate.Stored, now time.Time) {
 	sent := map[string]bool{}
 	for _, j := range t.State.Jobs() {

@@ -12,18 +12,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// dayStep is the time between two points of a day. The queries have it, too.
+// dayStep is the time between data points in a job.Day. It must match the 5m in the queries below.
 const dayStep = 5 * time.Minute
 
-// In these queries, METRIC stands for the series of one job. They drop the label instance, which changes with the leading scheduler.
+// In these queries, METRIC stands for one job's series. They aggregate away the "instance" label, which changes with the leader.
 const (
 	average = `max(avg_over_time(METRIC[5m]))`
 	peak    = `max(max_over_time(METRIC[5m]))`
-	// Unlike increase, this gives whole numbers, and includes what was counted before the first scrape.
+	// Unlike PromQL's increase(), this query gives whole numbers, and includes what was counted before the first scrape.
 	growth = `sum by (reason) (clamp_min(METRIC - (last_over_time(METRIC[1h] offset 5m) or METRIC * 0), 0))`
 )
 
-// DayQuery returns the path at which Prometheus has the last day of a job.
+// DayQuery returns the URL path of the Prometheus query for a job's last 24 hours.
 func DayQuery(team, name string, now time.Time) string {
 	var parts []string
 	add := func(series, query string, g Gauge) {

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The label for a job's name is job_name, because Prometheus itself sets job. No label names an instance, a run or a dispatch, so the limit on
-// a team's jobs also limits its series.
+// A job's name is in the label "job_name", because Prometheus sets "job" itself. No label identifies an instance, a run
+// or a dispatch, so the limit on a team's jobs also limits the number of series.
 var (
 	leader      = newGauge("leader", "1 if this scheduler is the leader, and 0 otherwise.")
 	hasLeader   = newGauge("has_leader", "1 if this scheduler knows a leader and has caught up with it, and 0 otherwise.")
@@ -47,7 +47,7 @@ var (
 	certificateExpiry = teamGauge("certificate_expiry_timestamp_seconds", "When the front door's certificate for a host of the team's routes expires, in Unix time.", "host")
 )
 
-// Gauges returns all the metrics that a Scrape can have, besides the shared ones.
+// Gauges returns all the metrics that a Scrape can report, except those in Scrape.Shared.
 func Gauges() []Gauge {
 	return []Gauge{
 		leader, hasLeader, raftTerm, raftApplied, raftVoters,

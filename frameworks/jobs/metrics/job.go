@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// jobKey has the labels of a job's series. All dispatches of a job share one key: the job's name, and the type dispatch.
+// jobKey holds the labels of a job's series. All dispatches of a job share one key, with the job's name and the type "dispatch".
 type jobKey struct {
 	name string
 	kind job.Type
@@ -17,7 +17,7 @@ type jobKey struct {
 
 func keyOf(j *job.Job) jobKey { return jobKey{cmp.Or(j.Spec().DispatchOf, j.Name), typeOf(j.Spec())} }
 
-// sender sends one of a job's series. The labels follow those that all of its series have.
+// sender sends one of a job's series. It appends labels to the labels that all of the job's series share.
 type sender func(g Gauge, value float64, labels ...string)
 
 // collectJobs sends the series of the jobs that aren't stopped.
@@ -63,7 +63,7 @@ func countInstances(s *job.State, group []*job.Job) (should, serving float64) {
 	return should, serving
 }
 
-// idleTime includes failed deployments, because one without a version to go back to keeps trying.
+// idleTime returns how long a rollout has made no progress. A failed rollout counts, because it keeps trying if it can't roll back.
 func idleTime(d job.Deployment, now time.Time) time.Duration {
 	if d.Phase != job.Pending && d.Phase != job.Running && d.Phase != job.Failed {
 		return 0
@@ -71,7 +71,7 @@ func idleTime(d job.Deployment, now time.Time) time.Duration {
 	return max(0, now.Sub(d.Progress))
 }
 
-// lastEnd returns when a run of some jobs last ended in a phase, or the zero time.
+// lastEnd returns the last time that a run of any of the jobs ended in the given phase, or the zero time.
 func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 	for _, j := range group {
 		for _, run := range j.Runs {
@@ -83,7 +83,7 @@ func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 	return end
 }
 
-// overdueTime returns for how long a cron job has been missing a run. NextRun can't tell, because it moves on when a run is skipped.
+// overdueTime returns how long a cron job's run has been overdue. It can't use NextRun, which advances when a run is skipped.
 func overdueTime(j *job.Job, now time.Time) time.Duration {
 	since := j.Current().Time // before that, the job may have been stopped, or had another schedule
 	for _, run := range j.Runs {

@@ -1,5 +1,5 @@
-// Package metrics describes a job scheduler to Prometheus. It computes most values from the stored state at each scrape, so a new leader
-// reports what the old one did. The others are in a Tally. Of the scheduler, it imports only the packages job, certificate and store.
+// Package metrics exports a job scheduler's Prometheus metrics. Most are computed from the stored state at each scrape, so they
+// survive a leader change. The rest are kept in a Tally. The only scheduler packages that it imports are job, certificate and store.
 package metrics
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 )
 
-// bytesPerJob is about how much memory the series of a job or a volume take until a response is written.
+// bytesPerJob estimates the memory that one job's or volume's series use while a response is written.
 const bytesPerJob = 12 << 10
 
-// NewRegistry returns a registry with the metrics of the process, to which others can be added. They concern all teams.
+// NewRegistry returns a registry for scheduler-wide metrics. It starts with the Go runtime and process metrics.
 func NewRegistry() *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -31,11 +31,11 @@ type Team struct {
 	State *job.State
 	// Problem is why the leader can't launch or kill the team's tasks, or "".
 	Problem string
-	// Tally can be nil. Only what it says about the jobs in State is reported.
+	// Tally can be nil. Only its data about the jobs in State is reported.
 	Tally *Tally
 }
 
-// Scrape is what one reader may see of a scheduler at one moment.
+// Scrape is a snapshot of a scheduler's metrics, limited to what one reader may see.
 type Scrape struct {
 	Now  time.Time
 	Raft store.Status
@@ -43,11 +43,11 @@ type Scrape struct {
 	Teams []Team
 	// Certificates are reported for the routes of Teams.
 	Certificates certificate.Stored
-	// Shared has the metrics that concern all teams. It can be nil.
+	// Shared holds the scheduler-wide metrics. It can be nil.
 	Shared *prometheus.Registry
 }
 
-// Size returns about how many bytes of memory ServeHTTP takes.
+// Size estimates how many bytes of memory ServeHTTP uses.
 func (s Scrape) Size() (size int64) {
 	if !s.Raft.Leads {
 		return 0
@@ -69,7 +69,7 @@ func (s Scrape) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	measure.Handler(all).ServeHTTP(w, r)
 }
 
-// Describe sends nothing, because a Scrape is for one response.
+// Describe implements prometheus.Collector. It sends nothing, because a Scrape is used for only one response.
 func (Scrape) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

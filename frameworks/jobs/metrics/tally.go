@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// interestTime is how long a scrape keeps the measurements going.
+// interestTime is how long the scheduler keeps measuring instances after the last scrape.
 const interestTime = 10 * time.Minute
 
 // Sample is a measurement of an instance.
@@ -20,34 +20,34 @@ type Sample struct {
 	// GPUs is the sum of the fractions of time that the instance's GPUs were busy. It's nil if the agent doesn't measure it.
 	GPUs *float64
 
-	// cpus is the use since the sample before.
+	// cpus is the average number of CPUs used since the previous sample.
 	cpus *float64
 }
 
-// Tally has what a leader knows about a team's jobs, but doesn't store: what they use, and how often their instances have failed.
-// The zero value is ready, and it's safe for concurrent use.
+// Tally holds the per-job data that the leader keeps only in memory: resource usage, and counts of failed instances.
+// The zero value is ready to use, and it's safe for concurrent use.
 type Tally struct {
 	mu      sync.Mutex
 	scraped time.Time
-	// samples has the latest sample of each instance, by its ID. The map is replaced, never modified.
+	// samples maps each instance's ID to its latest sample. The map is replaced, never modified.
 	samples map[string]Sample
 	endings map[jobKey]endings
 }
 
-// endings counts the instances of a job that have ended badly. kills is replaced, never modified.
+// endings counts a job's instances that failed or were killed. The kills map is replaced, never modified.
 type endings struct {
 	failures float64
 	kills    map[job.KillReason]float64
 }
 
-// Wanted reports whether somebody has read the metrics lately. Otherwise, measuring all instances would be a waste.
+// Wanted reports whether the metrics were scraped recently. If they weren't, there is no need to measure the instances.
 func (t *Tally) Wanted(now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return now.Sub(t.scraped) < interestTime
 }
 
-// Measured takes a round of samples, by the IDs of their instances. It keeps the map.
+// Measured records a round of samples, keyed by instance ID. It takes ownership of the map.
 func (t *Tally) Measured(samples map[string]Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,7 +60,7 @@ func (t *Tally) Measured(samples map[string]Sample) {
 	t.samples = samples
 }
 
-// Count counts an instance of a job if it has ended badly. Call it for each change of an instance. j can be nil.
+// Count counts an instance if it has failed or was killed. Call it whenever an instance changes. j can be nil.
 func (t *Tally) Count(j *job.Job, i *job.Instance) {
 	if j == nil || i.Phase.Active() || i.Phase != job.Failed && i.Killed == "" {
 		return
@@ -89,7 +89,7 @@ func (t *Tally) Prune(s *job.State) {
 	maps.DeleteFunc(t.endings, func(key jobKey, _ endings) bool { return s.Job(key.name) == nil || s.Job(key.name).Stopped })
 }
 
-// read returns what a scrape reports.
+// read returns the samples and the counts, and records the time of the scrape.
 func (t *Tally) read(now time.Time) (map[string]Sample, map[jobKey]endings) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

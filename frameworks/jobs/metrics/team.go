@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The values of the label type, besides those of job.Type.
+// Values of the "type" label, in addition to those of job.Type.
 const (
 	cron     job.Type = "cron"
 	dispatch job.Type = "dispatch"
@@ -59,7 +59,7 @@ func collectTeam(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	}
 }
 
-// emptySince returns when a job without instances began to want some.
+// emptySince returns when a job that has no instances started waiting for one.
 func emptySince(j *job.Job) time.Time {
 	since := j.Current().Time
 	if j.Spec().Type == job.Batch {

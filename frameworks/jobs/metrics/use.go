@@ -4,7 +4,7 @@ import "github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 
 const megabyte = 1 << 20
 
-// use sums up the running instances of some jobs.
+// use is the total requested and used resources of running instances.
 type use struct {
 	requested       job.Request
 	cpus, mem, gpus total
@@ -25,7 +25,7 @@ func (t *total) add(value *float64) {
 	t.measured++
 }
 
-// known is false if instances run, but none of them was measured. The sum 0 would be wrong then.
+// known is false if instances are running but none was measured. Reporting a sum of 0 would be misleading in that case.
 func (t *total) known() bool { return t.measured > 0 || t.missing == 0 }
 
 func useOf(s *job.State, group []*job.Job, samples map[string]Sample) (u use) {
@@ -68,7 +68,7 @@ func (u use) collect(send sender) {
 	}
 }
 
-// collect also sends the counters that are 0, or Prometheus would miss their first increase.
+// collect sends all counters, even those that are 0. Otherwise, Prometheus would miss their first increase.
 func (e endings) collect(send sender) {
 	send(failures, e.failures)
 	for _, reason := range job.KillReasons() {

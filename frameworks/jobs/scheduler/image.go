@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// maxTags leaves room for the team's other notes.
+// maxTags limits a team's image tags. Tags are stored as notes, and must leave room for the team's other notes.
 const maxTags = 1000
 
-// PinImages adds the digest to each image at job.ImageHost that has only a tag, so that a version always runs the same image. It runs
-// before the policies are asked, so it must not tell whether a tag exists. checkImageNames does that later.
+// PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. PinImages
+// runs before authorization, so it must not reveal whether a tag exists. checkImageNames reports unknown tags later.
 func PinImages(state *job.State, jobs []job.Spec) {
 	for _, name := range clusterImages(jobs) {
 		if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
@@ -45,7 +45,7 @@ func checkImageNames(team string, jobs []job.Spec) error {
 	return nil
 }
 
-// checkImages makes sure that a majority of the schedulers has some jobs' images. Those that are in use were checked before.
+// checkImages makes sure that a majority of the schedulers has the jobs' images. It skips images in use, which were checked earlier.
 func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	names := clusterImages(jobs)
 	if err := checkImageNames(t.Name, jobs); err != nil || len(names) == 0 {
@@ -68,7 +68,7 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
 	j := t.State().Job(name)
 	if j == nil || r.Target(j) == nil {
-		return nil // the core says so
+		return nil // the core reports the missing version
 	}
 	earlier := r.Target(j)
 	if err := checkImages(ctx, t, []job.Spec{earlier.Spec}); err != nil {
@@ -77,7 +77,7 @@ func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollba
 	return nil
 }
 
-// SetTag makes the tag of one of the team's images stand for its digest, or removes the tag if there is no digest.
+// SetTag points an image's tag at the image's digest. If the digest is empty, it removes the tag.
 func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	if image.Digest != "" {
 		admit.From(ctx).Pause() // other changes must not wait behind the copying

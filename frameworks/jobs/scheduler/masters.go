@@ -14,7 +14,7 @@ import (
 // mastersInterval is how often the list of masters is read while a template needs it.
 const mastersInterval = 5 * time.Second
 
-// watchMasters keeps the value of the templates' function masters up to date.
+// watchMasters keeps the addresses for the template function masters() up to date.
 func (s *session) watchMasters(ctx context.Context) error {
 	for {
 		pause := templateRound
@@ -30,7 +30,7 @@ func (s *session) watchMasters(ctx context.Context) error {
 	}
 }
 
-// listMasters returns the sorted addresses of all masters, or nil if none answers. A single master announces none.
+// listMasters returns the sorted addresses of all masters, or nil if none answers. A lone master sends no list, so its own is used.
 func listMasters(ctx context.Context, masters *leader.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, mastersInterval)
 	defer cancel()

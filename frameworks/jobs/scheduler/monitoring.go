@@ -24,7 +24,7 @@ import (
 // MonitoringJob is the job of team.Monitoring that runs Prometheus, and also the name of its package in the catalog.
 const MonitoringJob = "monitoring"
 
-// The package in the catalog has these, too.
+// These values must match the monitoring package in the catalog.
 const (
 	prometheusPort    = "9090"
 	metricsSecretFile = "/run/mezzo/metrics-secret" //nolint:gosec // only a path
@@ -32,20 +32,20 @@ const (
 )
 
 const (
-	// queryTime is how long Prometheus may take. It's shorter than the time that a master gives a scheduler.
+	// queryTime is the timeout for a Prometheus query. It's shorter than the master's timeout for requests to the scheduler.
 	queryTime = 10 * time.Second
-	// maxDay limits the answer of Prometheus, in bytes. A day takes about 100,000.
+	// maxDay limits the size of Prometheus's response. A day of data takes about 100 kB.
 	maxDay = 1 << 20
 )
 
-// Monitoring is what the teams share about the Prometheus of `mezzo install monitoring`. It's safe for concurrent use.
+// Monitoring gives all teams access to the Prometheus that `mezzo install monitoring` runs. It's safe for concurrent use.
 type Monitoring struct {
-	// Secret is that of team.Metrics.
+	// Secret is the secret of the principal team.Metrics.
 	Secret string
-	// Team returns the shared team team.Monitoring, or nil.
+	// Team returns the shared team named team.Monitoring, or nil.
 	Team func() *Team
 
-	// queries lets each team have one at a time, so that no team can keep Prometheus from the others and from its alerts.
+	// queries limits each team to one query at a time, so that no team can starve the other teams or Prometheus's alert rules.
 	queries turn.Lines
 }
 

@@ -19,8 +19,8 @@ func (t *Team) launchGroups(l placement.Launch, used resource.Resources) []*meso
 	return []*mesos.Offer_Operation{t.launchGroup(l, used)}
 }
 
-// launchGroup returns the operation that launches an instance of a pod. Its executor has the instance's ID, the networks, and the
-// resources that no container takes.
+// launchGroup returns the operation that launches an instance of a pod. The executor gets the instance's ID, the
+// networks, and the resources that aren't assigned to any container.
 func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.Offer_Operation {
 	pod, group := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &mesos.TaskGroupInfo{}
 	for n := range pod.Containers {
@@ -36,7 +36,7 @@ func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.O
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
 }
 
-// containerLaunch returns the launch of a container as if it were a job, with its own ports or all of the pod's.
+// containerLaunch returns a launch for one container, as if it were its own job. Unless ownPorts is set, it has all of the pod's ports.
 func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placement.Launch {
 	v := *l.Version
 	v.Spec.Task = c.Task
@@ -72,7 +72,7 @@ func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used re
 	return info
 }
 
-// nest returns the container of a task in a group, and makes it if it's missing.
+// nest configures a task to run in a task group, and returns its ContainerInfo, which it creates if necessary.
 func nest(info *mesos.TaskInfo, shareCgroups bool) *mesos.ContainerInfo {
 	if info.Container == nil {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}

@@ -13,8 +13,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withPullCredentials gives a task the token for an image that the schedulers keep, or else the team's login for the image's registry.
-// They belong to no version, so a new login restarts nothing.
+// withPullCredentials gives a task the pull token for a cluster image, or else the team's login for the image's
+// registry. The credentials aren't part of the job's version, so changing a login restarts nothing.
 func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := task{Task: &l.Version.Spec.Task}
 	var config []byte
@@ -31,13 +31,13 @@ func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mes
 	return info
 }
 
-// clusterAccess returns a clusterimage.Access for an agent. Its token is always the launching team's, whichever team the name has.
+// clusterAccess returns a clusterimage.Access for an agent. The token is always for team t, even if imageName names another team.
 func clusterAccess(t *Team, imageName, agent string) []byte {
 	image, err := job.ParseClusterImage(imageName)
 	if err != nil || t.Uploads == nil {
 		return nil
 	}
-	// Agents share layers only among images from the same list of schedulers, so its order must not depend on which one leads.
+	// Agents share layers only between images with the same list of schedulers. Sort the list, so that it doesn't depend on the leader.
 	access := clusterimage.Access{Schedulers: slices.Sorted(slices.Values(slices.Concat(t.ownURLs(agent), t.Uploads.Peers())))}
 	access.User, access.Token = t.Uploads.PullLogin(t.Name, image.Digest)
 	return []byte(access.String())

@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// templateRound is how often templates and their instances are looked at.
+	// templateRound is how often the renderer checks templates and their endpoints for changes.
 	templateRound = 200 * time.Millisecond
 	// Changed endpoints are rendered once they have been stable for settleTime, or after maxSettleTime at the latest.
 	// That's less than the default of update.drain, so a balancer drops an instance before it's killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
-	// renderRest is the ratio of a team's renderer's rest time to its work time.
+	// renderRest limits a renderer's CPU use: after each pass, it sleeps at least this many times as long as the pass took.
 	renderRest = 4
 	// maxRendered limits the content of all of a team's templates, in bytes.
 	maxRendered = 64 << 20
 )
 
-// renderer evaluates a team's templates when the endpoints that they read change. It works beside the loop, from what is stored.
+// renderer evaluates a team's templates when their endpoints change. It runs outside the session's loop, and reads the stored state.
 type renderer struct {
 	doors   *Doors
 	masters *masterList
 	watched map[revision]*watch
-	// These belong to one pass.
+	// The remaining fields are reset for each pass.
 	state    *job.State
 	services map[serviceKey]*service
 	routes   *frontdoor.Table
-	// addresses are those of the masters, or nil.
+	// addresses holds the masters' addresses, or nil.
 	addresses []string
 	room      int
 }
@@ -46,14 +46,14 @@ type revision struct {
 	number int
 }
 
-// watch has two tags of a revision's endpoints: the tag that was rendered, and the latest tag.
+// watch tracks changes to a revision's endpoints. It holds two hashes of them: the one last rendered, and the latest one seen.
 type watch struct {
 	rendered, seen string
 	// first and last are the times of the first and the latest change that isn't rendered yet.
 	first, last time.Time
 }
 
-// due notes the current tag, and reports whether it's time to render it.
+// due records the endpoints' current hash, and reports whether it's time to render the templates.
 func (w *watch) due(tag string, now time.Time) bool {
 	if w.seen == w.rendered {
 		w.first = now
@@ -69,7 +69,7 @@ type serviceKey struct {
 	view discovery.View
 }
 
-// service has the endpoints of a job, and a tag that changes with them.
+// service holds a job's endpoints. tag is their hash.
 type service struct {
 	endpoints []jobfile.Endpoint
 	exists    bool
@@ -98,7 +98,7 @@ func (s *session) render(ctx context.Context) error {
 	}
 }
 
-// pass renders the templates that are due, up to what one step of the core should store. The rest stay due.
+// pass renders the templates that are due. It limits its output to what one core step should store; the rest waits for the next pass.
 func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
@@ -153,13 +153,13 @@ func (r *renderer) service(name string, view discovery.View) *service {
 	return r.services[key]
 }
 
-// masterAddresses returns the same addresses for a whole pass. The first call starts to look them up.
+// masterAddresses returns the masters' addresses, which stay the same during a pass. The first call makes watchMasters start polling.
 func (r *renderer) masterAddresses() []string {
 	r.masters.wanted.Store(true)
 	return r.addresses
 }
 
-// table returns the same routes for a whole pass.
+// table returns the front door's routes, which stay the same during a pass.
 func (r *renderer) table() *frontdoor.Table {
 	if r.routes == nil {
 		r.routes = r.doors.current()
@@ -167,7 +167,7 @@ func (r *renderer) table() *frontdoor.Table {
 	return r.routes
 }
 
-// tag changes with the endpoints that a version's templates read, and with the masters.
+// tag returns a hash of what a version's templates read: the endpoints and the masters' addresses, or a front door's routes.
 func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	if v.Spec.Task.FrontDoor != nil {
 		return string(r.table().Tag)
@@ -182,7 +182,7 @@ func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	return string(hash.Sum(nil))
 }
 
-// evaluate renders a version's templates. stored can be nil. If ctx ends, it returns only some, which ask then drops.
+// evaluate renders a version's templates. stored can be nil. If ctx ends, the result is incomplete, but ask won't store it.
 func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
 	if door := v.Spec.Task.FrontDoor; door != nil {
 		return r.doorFiles(door)
@@ -209,7 +209,7 @@ func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Ren
 	return files
 }
 
-// doorFiles returns the files of a front door. The table limits their size.
+// doorFiles returns a front door's files. It doesn't check their size, because the route table already limits it.
 func (r *renderer) doorFiles(door *job.FrontDoor) (files []job.RenderedFile) {
 	for _, f := range door.Files() {
 		files = append(files, job.RenderedFile{Path: f.Path, Content: r.table().File(door, f.Path)})

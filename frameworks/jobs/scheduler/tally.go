@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Metrics returns a team for a scrape that may see the jobs in a state.
+// Metrics returns a team's data for a scrape. visible holds the jobs that the reader may see.
 func Metrics(t *Team, visible *job.State) metrics.Team {
 	m := metrics.Team{Name: t.Name, State: visible, Problem: t.Problem()}
 	if s := t.session.Load(); s != nil {
@@ -27,7 +27,7 @@ func Metrics(t *Team, visible *job.State) metrics.Team {
 	return m
 }
 
-// samplesOf returns the samples of the instances in a round of measurements. It asks their agents about their GPUs.
+// samplesOf converts a round of measurements to samples by instance ID. It queries the agents for GPU usage.
 func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Task]autoscale.Usage) map[string]metrics.Sample {
 	samples, withGPUs := map[string]metrics.Sample{}, map[string][]string{}
 	for _, j := range state.Jobs() {
@@ -62,7 +62,7 @@ func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Ta
 	return samples
 }
 
-// busyGPUs returns Sample.GPUs for a framework's executors on an agent. GET_CONTAINERS has no fields for GPUs.
+// busyGPUs returns Sample.GPUs for each of a framework's executors on an agent. It uses /containers, as GET_CONTAINERS lacks GPU data.
 func busyGPUs(ctx context.Context, masters *leader.Client, framework, agent string) (map[string]*float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()

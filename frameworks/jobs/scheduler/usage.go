@@ -28,11 +28,11 @@ const (
 	usageInterval = 10 * time.Second
 	// usageCalls is how many agents are asked at once.
 	usageCalls = 8
-	// maxUsage limits an agent's answer, in bytes. A container takes about 500.
+	// maxUsage limits the size of an agent's response. Each container takes about 500 bytes.
 	maxUsage = 8 << 20
 )
 
-// watchUsage measures the instances of the jobs that autoscale, and all others while somebody reads the metrics.
+// watchUsage periodically measures the instances of autoscaling jobs. While the metrics are being scraped, it measures all jobs.
 func (s *session) watchUsage(ctx context.Context) error {
 	for {
 		if err := backoff.Sleep(ctx, usageInterval); err != nil {
@@ -53,7 +53,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 	}
 }
 
-// agentsToMeasure returns the agents where the jobs that autoscale run, or where all jobs do. It also reports whether any job autoscales.
+// agentsToMeasure returns the agents that run autoscaling jobs, or any jobs if all is set. It also reports whether any job autoscales.
 func agentsToMeasure(state *job.State, all bool) (agents map[string]bool, scaling bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {
@@ -92,7 +92,7 @@ func (t *Team) measure(ctx context.Context, framework string, agents map[string]
 	return usage, failures
 }
 
-// usageOn asks an agent through the master, so the scheduler needs no route to it, and the agent never sees the team's secret.
+// usageOn queries an agent through the master, so the scheduler needs no route to the agent, and the agent never sees the team's secret.
 func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[step.Task]autoscale.Usage, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 // Dir returns the folder for uploads in a scheduler's data_dir.
 func Dir(dataDir string) string { return filepath.Join(dataDir, "uploads") }
 
-// ServeArchive responds with the scheduler's parts of a backupfile: the store, and the uploads that its jobs use.
+// ServeArchive responds with the scheduler's parts of a backup file: the store, and the uploads that its jobs use.
 func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 	if len(g.Keys) == 0 {
 		return fmt.Errorf("%w: the job scheduler has no encryption_key_file to encrypt the backup with", job.ErrConflict)
@@ -49,8 +49,8 @@ func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 	return archive.Close()
 }
 
-// gather gets this scheduler a whole copy of each upload that some teams use. It returns their paths by the names of their parts. The path
-// of one that all schedulers have lost is empty.
+// gather makes sure that this scheduler has an intact copy of every upload that the teams use. It returns a map from
+// each upload's part name in the backup to its path. The path is empty if every scheduler has lost the upload.
 func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[string]string, error) {
 	paths := map[string]string{}
 	for owner, state := range states {
@@ -64,7 +64,7 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 				continue
 			}
 			if isImages(team) { // Has doesn't read large layers, and a damaged one would fail the whole restore
-				_ = g.verify(team, digest, anySize) // obtain replaces what this deletes
+				_ = g.verify(team, digest, anySize) // if this deletes a damaged copy, obtain fetches a new one
 			}
 			name := backupfile.Uploads + team + "/" + digest
 			err := g.obtain(ctx, team, digest)
@@ -73,7 +73,7 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 				continue
 			}
 			if err == nil {
-				err = g.reencrypt(team, digest) // that may have failed when the scheduler started
+				err = g.reencrypt(team, digest) // re-encryption may have failed at startup
 			}
 			if err != nil {
 				return nil, fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)
@@ -84,7 +84,7 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 	return paths, nil
 }
 
-// addFile adds an upload as it's on the disk, which is encrypted.
+// addFile adds an upload's file to the backup without decrypting it.
 func addFile(archive *backupfile.Writer, name, path string) error {
 	if path == "" {
 		return archive.Add(backupfile.InMemory(name, nil))
@@ -101,7 +101,7 @@ func addFile(archive *backupfile.Writer, name, path string) error {
 	return archive.Add(backupfile.Part{Name: name, Size: info.Size(), Content: file})
 }
 
-// Restore copies the uploads in a backupfile into the data_dir of a stopped scheduler, and checks each against its digest.
+// Restore copies the uploads from a backup file into a stopped scheduler's data_dir, and checks each against its digest.
 func Restore(o store.Options, path string) error {
 	f := &Folder{Dir: Dir(o.Dir), Keys: o.Keys, Quota: anySize, ImageQuota: anySize, Used: func(string) map[string]bool { return nil }}
 	return backupfile.EachInFile(path, func(p backupfile.Part) error {

@@ -1,9 +1,9 @@
-// Package upload keeps the folders that users send with their jobs. Each is an archive that is named by its digest, in a folder of its team.
-// Uploads are too large for the Raft log, so the leader has a majority of the schedulers copy one before it accepts a job that uses it.
-// Each scheduler then copies from the others what stored jobs use and it lacks: in the background, or at once if somebody asks for it.
-// The parts of a team's images are uploads, too; see ImagesOf.
+// Package upload stores the folders that users send with their jobs. Each upload is an archive, named by its digest and
+// kept in its team's folder. Uploads are too large for the Raft log, so the leader copies an upload to a majority of
+// the schedulers before it accepts a job that uses it. The other schedulers fetch missing uploads in the background, or
+// on demand. The blobs of a team's images are uploads, too; see ImagesOf.
 //
-// Of the scheduler, the package imports only job and store.
+// The only scheduler packages that it imports are job and store.
 package upload
 
 import (
@@ -33,38 +33,38 @@ const (
 	// grace is how long an unused upload is kept after it was last sent or offered. shortGrace applies if the team needs the room.
 	grace      = time.Hour
 	shortGrace = time.Minute
-	// minCharge is the least that an upload counts toward the quota, so that the quota also limits the number of files.
+	// minCharge is the minimum size that an upload counts as, so that the quota also limits the number of files.
 	minCharge = 64 << 10
-	// partial begins the names of files that aren't complete yet.
+	// partial is the name prefix of files that aren't complete yet.
 	partial   = "partial-"
 	gzipMagic = "\x1f\x8b"
-	// anySize is no limit.
+	// anySize is a size limit that means "unlimited".
 	anySize = 1 << 62
 )
 
-// Folder has one scheduler's copies. Set its fields, and call Recover. It's then safe for concurrent use.
+// Folder holds one scheduler's copies of the uploads. Set its fields, and call Recover. It's then safe for concurrent use.
 type Folder struct {
 	Dir  string
 	Keys store.Keys
-	// MaxSize limits one upload, and Quota those of a team together.
+	// MaxSize limits the size of one upload. Quota limits the total size of a team's uploads.
 	MaxSize, Quota int64
-	// ImageQuota limits a team's images together.
+	// ImageQuota limits the total size of a team's images.
 	ImageQuota int64
-	// Used returns the digests that a team's stored jobs have. For its images, it returns those of the manifests that must be kept.
+	// Used returns the upload digests that a team's stored jobs use. For a name from ImagesOf, it returns the manifests to keep.
 	Used func(team string) map[string]bool
-	// History returns the digests of the manifests that are kept as long as there is room, oldest first. It's only called for images.
+	// History returns the digests of old manifests, oldest first. They're kept while the quota allows. It's only called for images.
 	History func(team string) []string
 
 	accounts sync.Map // *account, by the team's name
-	// manifests has those that have been read since the last sweep, by their paths.
+	// manifests caches the manifests read since the last sweep, by path.
 	manifests sync.Map
 }
 
-// account is locked while a team's files are counted, deleted, or protected from deletion.
+// account is a per-team lock, held while the team's files are counted, deleted, or protected from deletion.
 type account struct {
 	sync.Mutex
 
-	// arriving is the room that unfinished uploads have reserved.
+	// arriving is the number of bytes reserved by unfinished uploads.
 	arriving int64
 }
 
@@ -77,7 +77,7 @@ func (f *Folder) lock(team string) *account {
 
 func (f *Folder) dir(team string) string { return filepath.Join(f.Dir, url.PathEscape(team)) }
 
-// path needs a valid digest. Windows allows no colon in a file's name.
+// path returns an upload's file path. The digest must be valid. Its colon is replaced, because Windows forbids colons in file names.
 func (f *Folder) path(team, digest string) string {
 	return filepath.Join(f.dir(team), strings.Replace(digest, ":", "-", 1))
 }
@@ -95,7 +95,7 @@ func (f *Folder) teams() (names []string) {
 	return names
 }
 
-// Recover deletes what a crash has left, and encrypts the uploads with the current key. It goes on after an error.
+// Recover deletes partial files left by a crash, and re-encrypts the uploads with the current key. It continues after errors.
 func (f *Folder) Recover() (errs error) {
 	for _, team := range f.teams() {
 		entries, err := os.ReadDir(f.dir(team))
@@ -158,7 +158,7 @@ func (f *Folder) Keep(team, digest string) bool {
 	return os.Chtimes(f.path(team, digest), time.Time{}, time.Now()) == nil
 }
 
-// Put stores an upload if it has the digest and the size, and syncs it. After an error, nothing is left.
+// Put stores an upload and syncs it to disk, if its content matches digest and size. It leaves no partial file after an error.
 func (f *Folder) Put(team, digest string, size int64, content io.Reader) error {
 	release, err := f.reserve(team, digest, size)
 	if err != nil {
@@ -214,7 +214,7 @@ func (f *Folder) install(temp, team, digest string) error {
 	return errors.Join(atomicfile.SyncDir(f.dir(team)), atomicfile.SyncDir(f.Dir), atomicfile.SyncDir(filepath.Dir(f.Dir))) // the folders may be new
 }
 
-// Check returns an error if a team can't add an upload of some size.
+// Check returns an error if a team can't add an upload of the given size.
 func (f *Folder) Check(team, digest string, size int64) error {
 	if isImages(team) && size > f.ImageQuota {
 		return noRoom(team, f.Limits(team).Used, f.ImageQuota, size)
@@ -230,7 +230,8 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	return err
 }
 
-// reserve reserves room for an upload. An upload that a stored job uses always gets room: it has passed the quota on other schedulers.
+// reserve reserves quota for an upload. An upload that a stored job uses may exceed the quota, because other schedulers
+// already accepted it.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()
@@ -249,8 +250,8 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 	}, nil
 }
 
-// makeRoom deletes a team's unused uploads, and then the images of its oldest versions, until the rest takes at most target bytes.
-// It returns how much room the rest takes.
+// makeRoom deletes a team's unused uploads, and then the images of its oldest job versions, until at most target bytes
+// remain. It returns the remaining size.
 func (f *Folder) makeRoom(team string, used map[string]bool, target int64) (taken int64) {
 	before := time.Now().Add(-shortGrace)
 	kept, spare, _ := f.withHistory(team, used) // an old image whose manifest can't be read counts as unused
@@ -285,7 +286,7 @@ func noRoom(name string, taken, quota, size int64) error {
 		kind, team, MiB(taken), MiB(quota), MiB(size), remove))
 }
 
-// Limits returns the room for a team's uploads.
+// Limits returns a team's upload limits and current usage.
 func (f *Folder) Limits(team string) job.UploadLimits {
 	defer f.lock(team).Unlock()
 	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.quota(team), Used: f.deleteUnused(team, nil, time.Time{})}
@@ -304,7 +305,7 @@ func (f *Folder) Sweep(now time.Time) {
 	}
 }
 
-// deleteUnused deletes a team's unused uploads that were last offered before some time. It returns how much room the others take.
+// deleteUnused deletes a team's unused uploads that were last offered before the given time. It returns the size of the remaining uploads.
 func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Time) (taken int64) {
 	entries, _ := os.ReadDir(f.dir(team)) // it's made with the first upload
 	for _, e := range entries {
@@ -319,12 +320,12 @@ func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Tim
 	return taken
 }
 
-// verify deletes this scheduler's copy of an upload if it's damaged. It only opens one that has more than maxSize bytes.
+// verify deletes this scheduler's copy of an upload if it's damaged. A copy larger than maxSize is only opened, not read.
 func (f *Folder) verify(team, digest string, maxSize int64) error {
 	content, size, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil { // such as a missing key, which says nothing about the content
+	} else if err != nil { // an error such as a missing key doesn't mean damage
 		return fmt.Errorf("open upload %s of team %s: %w", digest, team, err)
 	}
 	if size > maxSize {

@@ -25,37 +25,37 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// The holders of tokens. An agent's token only reads its upload. A scheduler's also makes another scheduler copy it.
+// The kinds of token holders. An agent's token can only read its upload. A scheduler's token can also ask a peer to copy the upload.
 const (
 	agent     = "agent"
 	scheduler = "scheduler"
 )
 
 const (
-	// copyTime is how long a scheduler waits for another to copy an upload. The copying goes on as long as data flows.
+	// copyTime is how long a scheduler waits for a peer to copy an upload. The peer keeps copying as long as data flows.
 	copyTime = 10 * time.Minute
-	// surveyInterval is how often a scheduler asks the others for the URLs of their APIs, and sweepInterval how often it deletes uploads.
+	// surveyInterval is how often a scheduler asks its peers for their API URLs. sweepInterval is how often it deletes unused uploads.
 	surveyInterval = 3 * time.Second
 	sweepInterval  = time.Minute
 )
 
-// Group has the uploads of all schedulers, as one of them sees it. Set its fields before the first call. It's then safe for concurrent use.
+// Group replicates uploads between this scheduler and its peers. Set its fields before first use. It's then safe for concurrent use.
 type Group struct {
 	*Folder
 
 	Store *store.Store
-	// Transport connects to the other schedulers. It must not limit the time until an answer.
+	// Transport connects to the other schedulers. It must not have a response timeout.
 	Transport http.RoundTripper
 	Log       *slog.Logger
 
-	// peers has the URLs of the other schedulers that vote, by their Raft addresses. One that is down keeps its last URL.
+	// peers maps the Raft address of each other voter to its API URL. A scheduler that is down keeps its last known URL.
 	peers   atomic.Pointer[map[string]string]
 	copying singleflight.Group
-	// verified has the paths of the copies that have been read and found whole since the last sweep.
+	// verified holds the paths of the copies that have passed verification since the last sweep.
 	verified sync.Map
 }
 
-// Run follows the other schedulers' addresses, and deletes unused uploads, until ctx ends.
+// Run keeps track of the other schedulers' addresses, and deletes unused uploads, until ctx ends.
 func (g *Group) Run(ctx context.Context) error {
 	var swept time.Time
 	for {
@@ -95,13 +95,13 @@ func (g *Group) knownPeers() map[string]string {
 // Peers returns the URLs of the other schedulers' APIs.
 func (g *Group) Peers() []string { return slices.Compact(slices.Sorted(maps.Values(g.knownPeers()))) }
 
-// link returns a link without schedulers. Its token is empty until the team has a key.
+// link returns an upload's link, with Schedulers left empty. Its token is empty until the team has an upload key.
 func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	l := uploaduri.Link{Team: team, Digest: digest, Holder: holder}
 	owner := strings.TrimSuffix(team, imagesSuffix)
 	if state, _ := g.Store.State(owner); state.UploadKey() != "" {
 		mac := hmac.New(sha256.New, []byte(state.UploadKey()))
-		mac.Write([]byte(holder + " " + digest + strings.TrimPrefix(team, owner))) // an upload's token reads no image
+		mac.Write([]byte(holder + " " + digest + strings.TrimPrefix(team, owner))) // an upload's token isn't valid for an image
 		l.Token = hex.EncodeToString(mac.Sum(nil))
 	}
 	return l
@@ -115,12 +115,12 @@ func (g *Group) URI(team, digest string, own []string) string {
 	return l.String()
 }
 
-// Spread returns once a majority of the schedulers has an upload. The rest may still be copying it.
+// Spread replicates an upload, and returns once a majority of the schedulers has it. The rest may still be copying it.
 func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	if err := g.obtain(ctx, team, digest); err != nil {
 		return err
 	}
-	if len(g.Peers())+1 < 2*g.Store.Majority()-1 { // one may have joined a moment ago
+	if len(g.Peers())+1 < 2*g.Store.Majority()-1 { // a peer may have just joined
 		g.survey(ctx)
 	}
 	others, needed := g.Peers(), g.Store.Majority()
@@ -170,7 +170,7 @@ func (g *Group) askToCopy(ctx context.Context, peer, team, digest string) error 
 	return answer.Body.Close()
 }
 
-// Has reports whether this scheduler has a whole copy of an upload. If so, its grace period starts again.
+// Has reports whether this scheduler has an intact copy of an upload. If so, the upload's grace period starts again.
 func (g *Group) Has(team, digest string) bool {
 	path, maxSize := g.path(team, digest), int64(anySize)
 	if isImages(team) { // a large layer would take too long, so it's checked while it's sent
@@ -190,8 +190,8 @@ func (g *Group) Has(team, digest string) bool {
 	return true
 }
 
-// obtain copies an upload from another scheduler, unless this one has it. The copying goes on if ctx ends, so a retry can join it.
-// The error is uploaduri.ErrMissing if all have answered that they don't have it.
+// obtain fetches an upload from a peer, unless this scheduler already has it. The transfer continues if ctx ends, so a
+// retry can wait for it. The error is uploaduri.ErrMissing if every peer answered that it doesn't have the upload.
 func (g *Group) obtain(ctx context.Context, team, digest string) error {
 	if g.Has(team, digest) {
 		return nil
@@ -209,7 +209,7 @@ func (g *Group) obtain(ctx context.Context, team, digest string) error {
 
 func (g *Group) copyFromOthers(ctx context.Context, team, digest string) error {
 	sources := g.Peers()
-	if leader, self := g.Store.Leader(); leader != "" && !self { // it has the new ones
+	if leader, self := g.Store.Leader(); leader != "" && !self { // ask the leader first: it gets new uploads first
 		sources = slices.Insert(slices.DeleteFunc(sources, func(peer string) bool { return peer == leader }), 0, leader)
 	}
 	var failures []string

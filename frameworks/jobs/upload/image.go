@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	// imagesSuffix can't be the end of a team's name, which has no dot.
+	// imagesSuffix can't collide with a team's name, because team names have no dots.
 	imagesSuffix = ".images"
 	maxManifest  = 128 << 10
 	maxConfig    = 4 << 20
 	maxLayers    = 128
 )
 
-// ImagesOf returns the name under which a team's images are kept. Each manifest, config and layer is an upload. Methods that are about
-// uploads take this name in place of the team's, so images are stored in the same way, but have a folder and a quota of their own.
+// ImagesOf returns the name under which a team's images are stored. Each manifest, config and layer is an upload. Pass this name to
+// the upload methods in place of the team's name. Images are then stored like other uploads, but with their own folder and quota.
 func ImagesOf(team string) string { return team + imagesSuffix }
 
 // UsedIn returns Folder.Used for a store.
@@ -57,7 +57,7 @@ func isImages(name string) bool { return strings.HasSuffix(name, imagesSuffix) }
 // manifest is what the schedulers need to know about an image.
 type manifest struct {
 	mediaType types.MediaType
-	// blobs has the digests of the config and the layers, and size is theirs together.
+	// blobs lists the digests of the config and the layers. size is their total size.
 	blobs []string
 	size  int64
 }
@@ -89,7 +89,7 @@ func parseManifest(text []byte) (manifest, error) {
 	return parsed, nil
 }
 
-// manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if there is none, and job.ErrInvalid for other content.
+// manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if it's missing, and job.ErrInvalid if it's invalid.
 func (f *Folder) manifest(images, digest string) (manifest, error) {
 	if known, found := f.manifests.Load(f.path(images, digest)); found {
 		return known.(manifest), nil //nolint:forcetypeassert // the map has nothing else
@@ -117,8 +117,8 @@ func (f *Folder) manifest(images, digest string) (manifest, error) {
 	return m, nil
 }
 
-// withBlobs adds the configs and layers of images to the digests that a team uses. After an error, some may be missing, so nothing may
-// be deleted.
+// withBlobs returns used plus the digests of those images' configs and layers. After an error, the result may be
+// incomplete, so the caller must not delete anything.
 func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool, errs error) {
 	if !isImages(team) {
 		return used, nil
@@ -136,7 +136,7 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
-// withHistory adds the parts of older images to the result of withBlobs. spare has what it has added, starting with the newest image's.
+// withHistory adds the blobs of older images to the result of withBlobs. spare lists the added digests, newest image first.
 func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
 	if !isImages(team) || f.History == nil {
 		return used, nil, nil

@@ -17,23 +17,23 @@ import (
 )
 
 const (
-	// pullUser is the user name that goes with a pull token. It tells these requests from Marathon's, which are below /v2/, too.
+	// pullUser is the user name for pull tokens. It distinguishes image pulls from Marathon requests, which also use paths under /v2/.
 	pullUser = "(image)"
-	// copyWait is how long a request waits while a layer is copied between schedulers. The copying goes on after that.
+	// copyWait is how long a request waits for a layer to be copied between schedulers. The copy continues after that.
 	copyWait = 5 * time.Second
 )
 
-// ErrCopying means that a request has waited long enough for a copy between schedulers, and should be sent again.
+// ErrCopying means that a copy between schedulers is still in progress, and that the client should retry.
 var ErrCopying = fmt.Errorf("%w: the image is being copied between the schedulers; try again", job.ErrUnavailable)
 
 var pullPath = regexp.MustCompile(`^/v2/([a-z0-9-]+)/.+/(manifests|blobs)/(sha256:[0-9a-f]{64})$`)
 
-// Briefly returns a context that soon ends with ErrCopying. A large layer takes longer to copy than clients wait for an answer.
+// Briefly returns a context that times out with ErrCopying. Copying a large layer takes longer than clients wait for a response.
 func Briefly(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, copyWait, ErrCopying)
 }
 
-// PullLogin returns the credentials that read one image of a team, by the digest of its manifest. All schedulers accept them.
+// PullLogin returns credentials for pulling the image with the given manifest digest. All schedulers accept them.
 func (g *Group) PullLogin(team, digest string) (user, password string) {
 	return pullUser, digest + "." + g.link(agent, ImagesOf(team), digest).Token
 }
@@ -46,10 +46,10 @@ func IsPull(r *http.Request) bool {
 
 var errNoPullToken = rest.NewError(http.StatusForbidden, "the request has no valid token for this image")
 
-// Pull is a request of the OCI distribution API for a part of an image.
+// Pull is an OCI distribution API request for a manifest or a blob.
 type Pull struct {
 	Team string
-	// image is the digest of the manifest that the token is for. kind and digest are those of the part.
+	// image is the digest of the manifest that the token is for. kind and digest identify the requested manifest or blob.
 	image, kind, digest string
 }
 

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// repairInterval is how often a scheduler looks for uploads that it lacks. While it can't get one, the interval grows to maxRepairInterval.
+	// repairInterval is how often a scheduler looks for missing uploads. While any are missing, it backs off to maxRepairInterval.
 	repairInterval    = 3 * time.Second
 	maxRepairInterval = 30 * time.Second
-	// catchUpInterval is how often a scheduler checks whether it knows the stored jobs yet.
+	// catchUpInterval is how often Repair checks whether the store has caught up with the leader.
 	catchUpInterval = 100 * time.Millisecond
 )
 
-// Progress says how far Repair has come. The zero value is ready, and it's safe for concurrent use.
+// Progress tracks the progress of Repair. The zero value is ready to use, and it's safe for concurrent use.
 type Progress struct {
 	// tried is set once Repair has tried to get all uploads.
 	tried atomic.Bool
@@ -31,7 +31,7 @@ type Progress struct {
 	failed atomic.Int64
 }
 
-// AddTo returns a function like about, whose result also has the progress.
+// AddTo wraps about so that its result includes the repair progress.
 func (p *Progress) AddTo(about func() group.About) func() group.About {
 	return func() group.About {
 		a := about()
@@ -41,8 +41,8 @@ func (p *Progress) AddTo(about func() group.About) func() group.About {
 	}
 }
 
-// Repair copies the uploads that stored jobs use and this scheduler lacks from the other schedulers, until ctx ends. It doesn't matter why
-// one is missing: the scheduler may be new, may have been down, or may have deleted a damaged copy.
+// Repair fetches missing uploads from the other schedulers until ctx ends. An upload that a stored job uses can be
+// missing because this scheduler is new, was down, or deleted a damaged copy.
 func (g *Group) Repair(ctx context.Context, p *Progress) error {
 	for !g.Store.CaughtUp() {
 		if err := backoff.Sleep(ctx, catchUpInterval); err != nil {
@@ -74,13 +74,13 @@ type reference struct{ team, digest string }
 
 func (g *Group) allReferences(ctx context.Context) (all []reference) {
 	for team, state := range g.Store.States() {
-		some, _ := g.references(ctx, team, state) // a manifest that is still missing is among them
+		some, _ := g.references(ctx, team, state) // the result includes manifests that are still missing
 		all = append(all, some...)
 	}
 	return all
 }
 
-// references returns the uploads that a team uses, and the parts of its images. It first copies the manifests, which name the other parts.
+// references returns a team's used uploads and image blobs. It first fetches any missing manifests, because they list the blobs.
 func (g *Group) references(ctx context.Context, team string, state *job.State) ([]reference, error) {
 	images, manifests := ImagesOf(team), state.UsedImages()
 	failures := g.obtainAll(ctx, g.lacking(referencesTo(images, manifests)))
@@ -95,7 +95,7 @@ func referencesTo(team string, digests map[string]bool) (all []reference) {
 	return all
 }
 
-// lacking removes the uploads of which this scheduler has a file. It doesn't read the files, which may take gigabytes.
+// lacking returns the uploads that have no file on this scheduler. It doesn't verify the files, which may be gigabytes in size.
 func (g *Group) lacking(uploads []reference) []reference {
 	return slices.DeleteFunc(uploads, func(u reference) bool {
 		_, err := os.Stat(g.path(u.team, u.digest))

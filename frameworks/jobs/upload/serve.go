@@ -36,7 +36,7 @@ func (g *Group) Serve(w http.ResponseWriter, r *http.Request) error {
 	var err error
 	if holder, _, _ := r.BasicAuth(); holder == agent || r.Method == http.MethodPost {
 		err = g.obtain(r.Context(), team, digest)
-	} else if !g.Has(team, digest) { // schedulers that asked on each other's behalf would wait for each other
+	} else if !g.Has(team, digest) { // don't fetch for a peer: two schedulers could deadlock
 		err = uploaduri.ErrMissing
 	}
 	if errors.Is(err, uploaduri.ErrMissing) {
@@ -47,8 +47,8 @@ func (g *Group) Serve(w http.ResponseWriter, r *http.Request) error {
 	return g.send(w, r, team, digest, "application/gzip")
 }
 
-// send responds with this scheduler's copy of an upload, or with its rest if a client resumes. The client verifies what it gets. If the
-// copy turns out to be damaged, it's deleted, so the next request gets another.
+// send responds with this scheduler's copy of an upload, or with the remainder if the client is resuming. The client verifies
+// the content. If the copy turns out to be damaged, send deletes it, so that the next request fetches a good copy from a peer.
 func (g *Group) send(w http.ResponseWriter, r *http.Request, team, digest, contentType string) error {
 	content, size, err := g.Open(team, digest)
 	if err != nil {

@@ -12,16 +12,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
-// archAttribute is the agents' attribute with their architecture.
+// archAttribute is the name of the agent attribute that holds the CPU architecture.
 const archAttribute = "arch"
 
-// architectures has the values of archAttribute that the Linux agents have. It's empty if they're unknown.
+// architectures lists the values of archAttribute among the Linux agents. It's empty if the values are unknown.
 type architectures []string
 
-// imageArchitectures translates the values of archAttribute to those of images. Sites that set the attribute often use uname's words.
+// imageArchitectures maps values of archAttribute to image architectures. Sites that set the attribute often use uname's spelling.
 var imageArchitectures = map[string]string{"amd64": "amd64", "x86_64": "amd64", "arm64": "arm64", "aarch64": "arm64"}
 
-// architecturesOf asks the masters. The builder's default is the best guess for a user who may not list agents, and for older agents.
+// architecturesOf asks the masters for the agents' architectures. The result is empty if the user may not list agents,
+// or if the agents are too old to report them. Builds then use the builder's default platform.
 func architecturesOf(ctx context.Context, client *api.Client) architectures {
 	found := map[string]bool{}
 	_, err := client.Masters().EachAgent(ctx, func(a *master.Response_GetAgents_Agent) {
@@ -51,13 +52,13 @@ func (all architectures) platformFor(spec *job.Spec) string {
 	return ""
 }
 
-// unfit returns the architectures that can't run the images of a platform.
+// unfit returns the architectures that can't run images built for platform.
 func (all architectures) unfit(platform string) architectures {
 	parts := strings.Split(platform, "/")
 	return slices.DeleteFunc(slices.Clone(all), func(value string) bool { return slices.Contains(parts, imageArchitectures[value]) })
 }
 
-// check returns an error if no agent can run the images of a platform.
+// check returns an error if no agent can run images built for platform.
 func (all architectures) check(platform string) error {
 	if len(all) == 0 || len(all.unfit(platform)) < len(all) {
 		return nil
@@ -66,7 +67,7 @@ func (all architectures) check(platform string) error {
 		platform, strings.Join(all, " and "), imageArchitectures[all[0]])
 }
 
-// constrain keeps a job away from the agents that can't run the images of a platform.
+// constrain adds a constraint that keeps a job off the agents that can't run images built for platform.
 func (all architectures) constrain(spec *job.Spec, platform string) {
 	c := job.Constraint{Attribute: archAttribute, Unlike: strings.Join(all.unfit(platform), "|")}
 	if c.Unlike != "" && !slices.Contains(spec.Constraints, c) {

@@ -59,7 +59,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	}
 	defer archive.Close()
 	source := &meteredReader{from: archive, bar: newProgressBar("exporting " + r.Volume)}
-	if v, _ := a.volumeWithOperation(ctx, r.ID); v != nil { // without it, the bar has no total
+	if v, _ := a.volumeWithOperation(ctx, r.ID); v != nil { // if the lookup fails, the bar has no total
 		source.total = int64(max(v.Progress.Total, v.UsedBytes))
 	}
 	size, err := io.Copy(w, source)
@@ -73,7 +73,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	return size, fmt.Errorf("the export of %s broke off: %w", r.Volume, err)
 }
 
-// resultAfterBreak gives the scheduler a moment to record why an operation's stream has ended. It returns nil if it knows nothing.
+// resultAfterBreak waits briefly for the scheduler to record why an operation's stream ended. It returns nil for an unknown operation.
 func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	for began := time.Now(); ; {
 		v, _ := a.volumeWithOperation(ctx, id) // the caller has the stream's error
@@ -125,7 +125,7 @@ func writeStream(stream *os.File, write func(io.Writer) error) error {
 	return write(stream)
 }
 
-// replaceFile makes a private file that appears only once it's complete and on disk.
+// replaceFile writes a file that only its owner can read. The file appears only once it's complete and synced to disk.
 func replaceFile(file string, write func(io.Writer) error) error {
 	if target, err := filepath.EvalSymlinks(file); err == nil {
 		file = target
@@ -177,7 +177,7 @@ func (a *app) importVolume(ctx context.Context, r job.VolumeRequest, file string
 	return err
 }
 
-// interruptible returns a reader that fails as soon as ctx ends. Otherwise, a request could block on a silent pipe.
+// interruptible returns a reader that fails as soon as ctx ends. Otherwise, a request could block forever on an idle pipe.
 func interruptible(ctx context.Context, from io.Reader) io.Reader {
 	reader, writer := io.Pipe()
 	context.AfterFunc(ctx, func() { writer.CloseWithError(ctx.Err()) })
@@ -215,7 +215,7 @@ func openArchive(file, volume string) (_ *os.File, size int64, err error) {
 	return nil, 0, err
 }
 
-// meteredReader shows on a bar how much has been read.
+// meteredReader updates a progress bar as it's read.
 type meteredReader struct {
 	from        io.Reader
 	bar         *progressBar

@@ -13,10 +13,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// imageBuilds builds the images of some jobs, and sends them. Close it when they have been sent.
+// imageBuilds builds the jobs' images and sends them to the scheduler. Close it afterward.
 type imageBuilds struct {
 	client *api.Client
-	// dir is what the builds' paths are relative to.
+	// dir is the base folder for relative paths in the builds.
 	dir string
 
 	// These are set at the first build.
@@ -24,12 +24,12 @@ type imageBuilds struct {
 	team    string
 	agents  architectures
 
-	// images has the result of each build, by the build in JSON.
+	// images caches the result of each build. The key is the build's settings as JSON.
 	images map[string]*builder.Image
 	pushes []api.Push
 }
 
-// sendFiles builds the images of some jobs, and sends them along with the jobs' uploads. After a failed build, it sends nothing.
+// sendFiles builds the jobs' images, and sends them along with the jobs' uploads. If a build fails, it sends nothing.
 func sendFiles(ctx context.Context, a *app, dir string, jobs []job.Spec) error {
 	builds := &imageBuilds{client: a.client, dir: dir}
 	defer builds.close()
@@ -42,7 +42,7 @@ func sendFiles(ctx context.Context, a *app, dir string, jobs []job.Spec) error {
 	return builds.send(ctx)
 }
 
-// skipPulledBuilds removes the builds of the tasks that also name an image, which agents pull.
+// skipPulledBuilds removes the build from each task that also names an image, so that agents pull that image instead.
 func skipPulledBuilds(jobs []job.Spec) {
 	var names []string
 	for n := range jobs {
@@ -57,7 +57,7 @@ func skipPulledBuilds(jobs []job.Spec) {
 	}
 }
 
-// build replaces each build in some jobs by the name and digest of its image. It sends nothing.
+// build runs each of the jobs' builds, and replaces it with the resulting image's name and digest. It sends nothing.
 func (b *imageBuilds) build(ctx context.Context, jobs []job.Spec) error {
 	for n := range jobs {
 		for _, t := range jobs[n].Task.WithBuild() {
@@ -94,7 +94,7 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 	} else if err := b.agents.check(build.Platform); err != nil {
 		return err
 	}
-	key, _ := json.Marshal(build) // it has only texts
+	key, _ := json.Marshal(build) // can't fail: it has only strings
 	image := b.images[string(key)]
 	if image == nil {
 		warn("building %s with %s", spec.Name, b.builder)
@@ -104,7 +104,7 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 		}
 		b.images[string(key)] = image
 	}
-	if err := b.agents.check(image.Platform); err != nil { // a base image may exist only for another one
+	if err := b.agents.check(image.Platform); err != nil { // the base image may exist only for another platform
 		return err
 	}
 	b.agents.constrain(spec, image.Platform)
@@ -113,8 +113,8 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 	return nil
 }
 
-// send sends the layers that the scheduler lacks. Meanwhile, the scheduler may delete the first images, which no job has yet. So send
-// goes back over them, newest first. If they don't fit together, the error then names the quota.
+// send sends the layers that the scheduler lacks. No job uses the images yet, so the scheduler may evict earlier images to fit
+// later ones. send therefore makes a second pass in reverse order, which fails with a quota error if the images don't all fit.
 func (b *imageBuilds) send(ctx context.Context) error {
 	again := slices.Clone(b.pushes[:max(len(b.pushes)-1, 0)])
 	slices.Reverse(again)

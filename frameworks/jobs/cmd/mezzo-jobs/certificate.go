@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// describeCertificate says in one line what a host has, and what is wrong.
+// describeCertificate describes a host's certificate, and any problem with it, in one line.
 func describeCertificate(c job.CertificateStatus, now time.Time) string {
 	text := "none"
 	if c.Source != "" {

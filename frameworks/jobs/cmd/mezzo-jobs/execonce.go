@@ -37,7 +37,7 @@ func newExecOnce(a *app) (c *cobra.Command) {
 	return c
 }
 
-// warnOfInput keeps a command such as `psql <dump.sql` from seeming to succeed.
+// warnOfInput warns that stdin is ignored. Otherwise, a command such as `psql <dump.sql` would seem to succeed.
 func warnOfInput() {
 	if in, err := os.Stdin.Stat(); err == nil && (in.Mode()&os.ModeNamedPipe != 0 || in.Mode().IsRegular() && in.Size() > 0) {
 		warn("warning: the command gets no input; to send it some, use `mezzo exec -i`")
@@ -59,7 +59,7 @@ func oneOffFor(ctx context.Context, a *app, name string, command []string) (job.
 	return spec, nil
 }
 
-// oneOffLike returns a batch job that runs a command in a version's container. It's in the same group, where short names mean the same.
+// oneOffLike returns a batch job that runs a command in a container like v's. It joins v's group, so short names resolve the same way.
 func oneOffLike(v job.Version, command []string) job.Spec {
 	t := v.Spec.Task
 	t.Command, t.Args, t.TTY, t.ImageUser = "", command, false, nil
@@ -82,7 +82,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 	}
 }
 
-// borrowVolumes adapts the volumes that a one-off job has from another job. While that is running, it stays the only writer of its own.
+// borrowVolumes adapts the volumes that a one-off job copied from another job. While that job runs, its exclusive volumes are read-only.
 func borrowVolumes(s *job.Spec, running bool) {
 	t := &s.Task
 	for n := range t.Volumes {
@@ -94,7 +94,7 @@ func borrowVolumes(s *job.Spec, running bool) {
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)
 			v.ReadOnly = true
-			// A folder has filled the volume. The upload of a single file stays, because it says which file to mount.
+			// A folder upload has already filled the volume, so drop it. Keep a single-file upload, which says which file to mount.
 			t.Uploads = slices.DeleteFunc(t.Uploads, func(u job.Upload) bool { return u.Path == v.Path && u.File == "" })
 		}
 	}

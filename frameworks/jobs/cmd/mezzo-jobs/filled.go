@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 )
 
-// fileStorage keeps each of a project's mounted files where the deployed job has it, so that an update neither drops what was written
-// nor needs a volume that the job has done without. A job that may have no volumes gets copies.
+// fileStorage chooses where to store each file that a project mounts. A deployed job keeps its current storage, so that
+// an update neither loses written data nor adds a volume. A job that isn't allowed to have volumes gets read-only copies.
 func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
 	storage := map[compose.Mount]compose.Storage{}
 	denied := sync.OnceValue(func() []string { return deniedJobs(ctx, a, l, "volume") })
@@ -44,8 +44,8 @@ func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compo
 	return storage
 }
 
-// compareFillings compares each upload that has filled a volume with the job's stable version, and says what becomes of its changes.
-// If they aren't to be sent, the upload keeps its digest, because a new one would replace the job's instances.
+// compareFillings checks each upload that has filled a volume for changes since the job's stable version, and tells the user what
+// happens to them. A new digest would replace the job's instances, so an upload whose changes won't be sent keeps its old digest.
 func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
 	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
@@ -66,7 +66,7 @@ func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) 
 	}
 }
 
-// compareFilling does that for one upload. An idle job always sends it, because its volume may have been deleted.
+// compareFilling is compareFillings for one upload. An idle job always sends the upload, because its volume may have been deleted.
 func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, volume string, idle bool) {
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
@@ -81,7 +81,7 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 		up.Owner = earlier.Owner // the same files have another owner on a colleague's machine
 	}
 	switch {
-	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // sending reports that error
+	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // sendUploads reports the error
 	case err != nil:
 		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume, up.Source, err)
 	case blank && up.Sync:
@@ -130,8 +130,8 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version. It's empty for a new job, and after an error, which the submission will report.
-// For a batch job, or one that has never worked, it returns the current task. Such jobs are idle, as are stopped ones.
+// deployedTask returns the task of a job's stable version, or the current task if the job is a batch job or was never stable. Those
+// jobs and stopped jobs count as idle. The task is empty for a new job, and after an error, which the submission will report.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision

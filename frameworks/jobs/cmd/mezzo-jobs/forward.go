@@ -24,11 +24,11 @@ import (
 // forwarder reaches instances through the master, by running `mezzo forward`.
 type forwarder struct {
 	client *api.Client
-	// login has the flags that say where the masters are, and who asks.
+	// login holds the flags for the masters' addresses and the user's credentials.
 	login []string
 }
 
-// loginFlags returns those flags from a command line.
+// loginFlags returns the command's flags for the masters' addresses and the user's credentials, to pass on to a child process.
 func loginFlags(cmd *cobra.Command, login *leader.Login) (args []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch {
@@ -41,7 +41,7 @@ func loginFlags(cmd *cobra.Command, login *leader.Login) (args []string) {
 	return args
 }
 
-// open is a balancer.Tunnel.
+// open implements balancer.Tunnel.
 func (f forwarder) open(ctx context.Context, instance, port string) (address string, err error) {
 	var task jobtask.Task
 	err = tasklist.List(ctx, f.client, tasklist.Query{Name: instance, Index: tasklist.AnyIndex}, func(t jobtask.Task) error {
@@ -70,7 +70,7 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 
 // mezzoPath returns the path of mezzo. It's beside this program, or in bin if this program is installed in lib/mezzo.
 func mezzoPath() string {
-	self, _ := os.Executable() // without it, the PATH decides
+	self, _ := os.Executable() // on error, fall back to PATH
 	for _, folder := range []string{filepath.Dir(self), filepath.Join(filepath.Dir(self), "..", "..", "bin")} {
 		if path, err := exec.LookPath(filepath.Join(folder, "mezzo")); err == nil && filepath.IsAbs(path) {
 			return path

@@ -18,11 +18,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// isGroup reports whether an argument names the jobs below a path, as shop/ does. No job's name ends with a slash, so a
-// typo can't stop a whole group.
+// isGroup reports whether an argument names a group of jobs, such as "shop/". Job names never end with a slash, so a
+// mistyped job name can't stop a whole group.
 func isGroup(name string) bool { return strings.HasSuffix(name, "/") }
 
-// jobsBelow returns the jobs of a group, such as shop/, and of the groups in it.
+// jobsBelow returns the jobs in a group, such as "shop/", and in its subgroups.
 func (a *app) jobsBelow(ctx context.Context, group string) (all []api.Status, err error) {
 	err = a.client.Get(ctx, "/v1/jobs", &all)
 	return slices.DeleteFunc(all, func(s api.Status) bool { return !strings.HasPrefix(s.Name, group) }), err
@@ -37,7 +37,7 @@ func (a *app) jobsOf(ctx context.Context, group string) ([]api.Status, error) {
 	return all, err
 }
 
-// expandGroups replaces the groups among some names by their jobs.
+// expandGroups replaces each group in names with the group's jobs.
 func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error) {
 	jobs := slices.DeleteFunc(slices.Clone(names), isGroup)
 	for _, name := range names {
@@ -57,7 +57,7 @@ func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error
 	return jobs, nil
 }
 
-// stop stops jobs and groups. It starts over if a group's job is gone before the request arrives, as often happens with workers.
+// stop stops jobs and groups. It retries if one of a group's jobs disappears before the request arrives, as workers often do.
 func (a *app) stop(ctx context.Context, args []string, s job.Submission) (err error) {
 	for tried := []string(nil); ; {
 		names, failed := a.expandGroups(ctx, args)
@@ -107,7 +107,7 @@ func (a *app) listGroup(ctx context.Context, group string) error {
 	})
 }
 
-// portsOf describes the ports of a job's first instance that gets requests.
+// portsOf describes the ports of a job's first serving instance.
 func portsOf(s api.Status) string {
 	at := slices.IndexFunc(s.Instances, (*job.Instance).Serving)
 	if at < 0 {
@@ -124,7 +124,7 @@ func addressOf(i *job.Instance, p job.BoundPort) string {
 	return net.JoinHostPort(i.Address, strconv.Itoa(p.Number))
 }
 
-// restartGroup replaces the instances of a group's services. It leaves out batch jobs, which would do their work again, and stopped jobs.
+// restartGroup replaces the instances of a group's services. It skips stopped jobs, and batch jobs, which would redo their work.
 func (a *app) restartGroup(ctx context.Context, group string) error {
 	members, err := a.jobsOf(ctx, group)
 	if err != nil {
@@ -148,7 +148,7 @@ func (a *app) restartGroup(ctx context.Context, group string) error {
 	return a.submit(ctx, s)
 }
 
-// group returns the group that has all the jobs, without its slash, or "".
+// group returns the group that all the jobs share, without a trailing slash, or "" if there is none.
 func (l *loaded) group() string {
 	group := path.Dir(l.Jobs[0].Name)
 	if group == "." || slices.ContainsFunc(l.Jobs, func(s job.Spec) bool { return path.Dir(s.Name) != group }) {
@@ -157,12 +157,12 @@ func (l *loaded) group() string {
 	return group
 }
 
-// has reports whether the files have a job, even if a profile leaves it out.
+// has reports whether the files define a job, even if the job's profile is disabled.
 func (l *loaded) has(name string) bool {
 	return slices.ContainsFunc(l.Jobs, func(s job.Spec) bool { return s.Name == name }) || l.Project != nil && slices.Contains(l.Project.Inactive, name)
 }
 
-// orphans returns the jobs in the files' group that the files don't have, and that haven't been stopped.
+// orphans returns the jobs that are still active in the files' group, but are no longer defined in the files.
 func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) {
 	group := l.group()
 	if group == "" {
@@ -177,9 +177,9 @@ func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) 
 	return names, err
 }
 
-// reportOrphans warns of the services that have left a Compose project.
+// reportOrphans warns about jobs whose services have been removed from a Compose project.
 func (a *app) reportOrphans(ctx context.Context, l *loaded) {
-	names, _ := a.orphans(ctx, l) // whoever may not list jobs can still run them
+	names, _ := a.orphans(ctx, l) // users who may not list jobs can still run them
 	if len(names) > 0 {
 		warn("warning: the project has no service for these jobs of its group: %s; to stop them, pass --remove-orphans", strings.Join(names, ", "))
 	}

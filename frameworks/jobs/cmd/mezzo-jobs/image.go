@@ -59,7 +59,7 @@ func (i imageCommands) push(ctx context.Context, args []string) error {
 	return i.show(map[string]string{"image": target.String(), "digest": image.ID}, func() { say("%s", target) })
 }
 
-// clusterName returns the name in the cluster for a local image's name. A name in the cluster stays as it is.
+// clusterName converts a local image name to its name in the cluster. A name that is already a cluster name is unchanged.
 func clusterName(team, local string) (job.ClusterImage, error) {
 	short := strings.TrimPrefix(strings.TrimPrefix(local, "localhost/"), job.ImageHost+"/"+team+"/")
 	tag, err := name.NewTag(short, name.WithDefaultRegistry(job.ImageHost))
@@ -100,7 +100,7 @@ func (i imageCommands) remove(ctx context.Context, args []string) error {
 	return nil
 }
 
-// sendImage sends the layers that the scheduler lacks, and says how much that was.
+// sendImage sends the layers that the scheduler lacks, and prints their total size.
 func sendImage(ctx context.Context, client *api.Client, push api.Push) error {
 	bar := newProgressBar("sending " + push.Name)
 	push.Progress = bar.show

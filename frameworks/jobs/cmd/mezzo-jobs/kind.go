@@ -27,7 +27,7 @@ const (
 	marathonFile
 )
 
-// Keys count only at the start of a line, because any of these formats can embed another file as indented text.
+// These patterns match keys only at the start of a line, because any of the formats can embed another file as indented text.
 var (
 	jobBlock       = regexp.MustCompile(`(?m)^job\s+("|[\w-]+\s*\{)`)
 	nomadSetting   = regexp.MustCompile(`(?m)^\s*(group\s+"[^"]*"\s*\{|datacenters\s*=|driver\s*=\s*"(docker|podman|exec|raw_exec|java|qemu)")`)
@@ -62,7 +62,7 @@ func (in *input) kind() fileKind {
 
 func kindOfJSON(text []byte) fileKind {
 	var keys map[string]json.RawMessage
-	_ = json.Unmarshal(text, &keys) // a list has none
+	_ = json.Unmarshal(text, &keys) // a JSON array has no keys
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return keys[name] != nil })
 	}
@@ -79,7 +79,7 @@ func kindOfJSON(text []byte) fileKind {
 	return jsonFile
 }
 
-// refusal returns the error for a file of another scheduler, or nil.
+// refusal returns an error if the file is meant for another scheduler, such as Nomad. Otherwise, it returns nil.
 func (k fileKind) refusal(name string) error {
 	const format = "%s looks like %s, which Mezzo doesn't read; docs/other-schedulers.md#%s shows how to write it as a job file"
 	switch k {

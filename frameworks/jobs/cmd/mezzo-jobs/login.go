@@ -52,7 +52,7 @@ func (i imageCommands) login(ctx context.Context, host, user string) error {
 	return nil
 }
 
-// parseRegistry accepts only a host that the name of an image can begin with.
+// parseRegistry parses a registry's host. It accepts only hosts that are valid at the start of an image name.
 func parseRegistry(text string) (name.Registry, error) {
 	host := endpoint.Canonical(text)
 	image, err := name.NewRepository(host + "/app")

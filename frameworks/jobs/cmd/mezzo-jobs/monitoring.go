@@ -18,14 +18,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// teamTime is how long the scheduler may take to learn of a new team.
+// teamTime is how long to wait for the scheduler to learn about a new team.
 const teamTime = 30 * time.Second
 
-// errTeamExists ends an edit of the teams that has nothing to write.
+// errTeamExists aborts an edit of the teams document when there is nothing to change.
 var errTeamExists = errors.New("the team exists")
 
-// enterMonitoringTeam prepares the installation of the package monitoring. Prometheus has the metrics of all teams, and a team's
-// members can mount all of its volumes. So Prometheus gets a team without members.
+// enterMonitoringTeam creates the monitoring package's team, and switches the client to it. Prometheus stores every
+// team's metrics, and members can mount any of their team's volumes, so Prometheus gets a team with no members.
 func (i *installer) enterMonitoringTeam(ctx context.Context) error {
 	if i.name != "" {
 		return errors.New("the scheduler finds monitoring by its name, so leave out --name")
@@ -81,7 +81,7 @@ func (i *installer) awaitTeam(ctx context.Context) error {
 	}
 }
 
-// checkReceivers finds the mistakes in the settings for alerts with which Alertmanager wouldn't start, or would send no mail.
+// checkReceivers rejects alert settings that would keep Alertmanager from starting or from sending mail.
 func checkReceivers(values map[string]string) error {
 	if hook := values["webhook"]; hook != "" {
 		if u, err := url.Parse(hook); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// exitNotRun is the exit code for a command that hasn't run to its end, as with `docker run`.
+// exitNotRun is the exit code for a command that didn't run to completion. `docker run` uses the same code.
 const exitNotRun = 125
 
 // exitError ends the program with a code. Without a cause, it prints nothing.
@@ -28,11 +28,11 @@ type exitError struct {
 
 func (e exitError) Error() string { return fmt.Sprint("exit code ", e.code) }
 
-// oneOff runs a batch job with one instance as if it were a local command: with its output, its exit code and Ctrl-C.
+// oneOff runs a single-instance batch job like a local command: it relays the output and the exit code, and stops the job on Ctrl-C.
 type oneOff struct {
 	app  *app
 	spec job.Spec
-	// login has the flags that say where the masters are, and who asks.
+	// login holds the flags for the masters' addresses and the user's credentials.
 	login []string
 }
 
@@ -60,12 +60,12 @@ func (o oneOff) run(ctx context.Context) error {
 	return exitError{exitNotRun, errors.New(instance.Message)}
 }
 
-// submit ignores Ctrl-C, which must not leave a job behind.
+// submit sends a submission. It ignores Ctrl-C, because an interrupted request could leave a job behind.
 func (o oneOff) submit(ctx context.Context, s job.Submission) error {
 	return o.app.client.Post(context.WithoutCancel(ctx), "/v1/jobs", s, new(job.Receipt))
 }
 
-// follow prints the command's output, and returns its instance when that has ended.
+// follow prints the command's output, and returns the command's instance once it has ended.
 func (o oneOff) follow(ctx context.Context) (*job.Instance, error) {
 	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || startedIn(s) != nil })
 	if err != nil {
@@ -94,7 +94,7 @@ func (o oneOff) follow(ctx context.Context) (*job.Instance, error) {
 	return startedIn(s), nil
 }
 
-// await returns the job's status once it meets a condition. Meanwhile, it says why the job waits.
+// await polls the job's status until done returns true. In the meantime, it prints why the job is waiting.
 func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Status, error) {
 	said := ""
 	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); ; {

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// listingTime is how long a scheduler that isn't the leader may take to hear of a change.
+	// listingTime is how long a follower scheduler may take to learn about a change.
 	listingTime = 5 * time.Second
-	// recoveryTime is how long a command waits for the services of a volume that was replaced.
+	// recoveryTime is how long a command waits for services to become ready after their volume was replaced.
 	recoveryTime = time.Minute
 	pollInterval = 250 * time.Millisecond
 )
@@ -83,7 +83,7 @@ func (a *app) newVolumeCancel() *cobra.Command {
 	return c
 }
 
-// operationCommand returns the command that starts a request's kind of operation, and follows it.
+// operationCommand returns a command that starts an operation of kind r.Kind, and shows its progress.
 func (a *app) operationCommand(r *job.VolumeRequest, short, example string) *cobra.Command {
 	return a.waiting(volumeCommand(r, string(r.Kind)+" NAME", short, example, func(ctx context.Context, _ []string) error {
 		o, err := a.client.StartOperation(ctx, *r)
@@ -130,7 +130,7 @@ func (a *app) followOperation(ctx context.Context, r job.VolumeRequest, o job.Op
 	return nil
 }
 
-// awaitNextStep shows a bar until an operation takes another step or ends, and returns it as it is then.
+// awaitNextStep shows a progress bar until an operation moves to another step or ends. It returns the updated operation.
 func (a *app) awaitNextStep(ctx context.Context, volume string, o job.Operation) (job.Operation, error) {
 	bar := newProgressBar(volume)
 	defer bar.clear()
@@ -154,7 +154,7 @@ func (a *app) awaitNextStep(ctx context.Context, volume string, o job.Operation)
 	return o, errors.New("it has ended, and a later operation has replaced its result")
 }
 
-// volumeWithOperation returns a volume whose latest operation has an ID, or nil.
+// volumeWithOperation returns the volume whose latest operation has the given ID, or nil.
 func (a *app) volumeWithOperation(ctx context.Context, id string) (*job.VolumeStatus, error) {
 	all, err := a.client.Volumes(ctx)
 	var found *job.VolumeStatus
@@ -166,8 +166,8 @@ func (a *app) volumeWithOperation(ctx context.Context, id string) (*job.VolumeSt
 	return found, err
 }
 
-// reportReplacement says where the replaced copies stay, and waits for the services that have new ones. The operation has succeeded,
-// so nothing here is an error.
+// reportReplacement prints where the old copies are kept, and waits for the services that use the new copies. The
+// operation has already succeeded, so problems here are only warnings.
 func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	all, err := a.client.Volumes(ctx)
 	if err != nil {
@@ -194,7 +194,7 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	}
 }
 
-// wasReplacedBy reports whether a copy that is out of service was replaced by this operation, and not by a much older one.
+// wasReplacedBy reports whether a retired copy was replaced by operation o, and not by an earlier operation.
 func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
 	return slices.ContainsFunc(o.Volumes, func(name string) bool {
 		return v.Name == name || strings.HasPrefix(v.Name, name+".retired-") && v.Name >= job.RetiredName(name, o.Started)

@@ -10,8 +10,8 @@ import (
 // maxListedInstances limits how many instances of a job printPorts lists.
 const maxListedInstances = 5
 
-// printPorts prints the addresses of the ports that prefer a number, because they may have gotten another number.
-// It prints all ports of a preview.
+// printPorts prints the address of each port that has a preferred number, because the port may have gotten a different
+// number. For a preview, it prints all ports.
 func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	if a.detach || a.output == "json" {
 		return
@@ -21,7 +21,7 @@ func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 			continue
 		}
 		s, err := a.statusOf(ctx, spec.Name)
-		if err != nil { // the job runs all the same
+		if err != nil { // the job is running anyway
 			warn("%s: find its ports: %v", spec.Name, err)
 			continue
 		}

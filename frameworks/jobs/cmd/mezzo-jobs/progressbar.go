@@ -14,7 +14,7 @@ import (
 // redrawInterval is the time between redraws, and also the delay before a bar first appears.
 const redrawInterval = 100 * time.Millisecond
 
-// progressBar shows how far a step has come, in one line of a terminal. It's safe for concurrent use.
+// progressBar shows a step's progress on one line of a terminal. It's safe for concurrent use.
 type progressBar struct {
 	label string
 
@@ -50,7 +50,7 @@ func (b *progressBar) show(done, total int64) {
 	fmt.Fprintf(b.to, "\r%-*s", b.width, line)
 }
 
-// clear removes the bar for good.
+// clear erases the bar. Later calls to show do nothing.
 func (b *progressBar) clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -50,9 +50,9 @@ func (a *app) newQueue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if cmd.Flags().Changed("team") { // MEZZO_TEAM only says where a person's own jobs go
+		if cmd.Flags().Changed("team") { // only the flag filters the list, not MEZZO_TEAM
 			report.Jobs = slices.DeleteFunc(report.Jobs, func(j api.QueuedJob) bool { return j.Team != a.team })
-			if len(report.Jobs) == 0 { // the scheduler says if there is no such team
+			if len(report.Jobs) == 0 { // check that the team exists
 				if err := a.client.Get(ctx, "/v1/jobs", &[]struct{}{}); err != nil {
 					return err
 				}
@@ -87,7 +87,7 @@ func (a *app) readQueue(ctx context.Context) (queueReport, error) {
 	return report, ctx.Err()
 }
 
-// waitingFrameworks returns the requests that the allocator has, the oldest first.
+// waitingFrameworks returns the allocator's pending requests, oldest first.
 func (a *app) waitingFrameworks(ctx context.Context) (all []waitingFramework, _ error) {
 	masters, err := a.logins.Client()
 	if err != nil {
@@ -149,7 +149,7 @@ func (r *queueReport) print(now time.Time) {
 	}
 }
 
-// amountsText writes amounts as flags take them, such as cpus:2;mem:512.
+// amountsText formats resources in the syntax that flags accept, such as "cpus:2;mem:512".
 func amountsText(amounts map[string]float64) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(amounts)) {
@@ -160,7 +160,7 @@ func amountsText(amounts map[string]float64) string {
 	return cmp.Or(strings.Join(parts, ";"), "-")
 }
 
-// timeSpan writes seconds only for less than an hour.
+// timeSpan formats a duration. It omits the seconds if the duration is an hour or more.
 func timeSpan(d time.Duration) string {
 	if d < time.Hour {
 		return max(0, d).Round(time.Second).String()

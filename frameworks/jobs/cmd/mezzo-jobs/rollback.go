@@ -44,7 +44,7 @@ func rollBackGroup(ctx context.Context, a *app, group string) error {
 	return err
 }
 
-// membersOf returns the jobs of a group that come from its files.
+// membersOf returns the jobs in a group that were deployed from files. It skips dispatches, one-off commands and backup jobs.
 func membersOf(ctx context.Context, a *app, group string) (members []member, _ error) {
 	all, err := a.jobsOf(ctx, group)
 	if err != nil {
@@ -65,8 +65,8 @@ func membersOf(ctx context.Context, a *app, group string) (members []member, _ e
 	return members, nil
 }
 
-// undoLastDeployment returns the request that takes back the latest change of a group. It's empty if there is nothing to go back to.
-// All versions and stops of one deployment have the same time.
+// undoLastDeployment returns the submission that reverts a group's latest change. It's empty if there is nothing to go
+// back to. A deployment is identified by its timestamp, which all of its versions and stops share.
 func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	var last time.Time
 	for _, m := range members {
@@ -89,14 +89,15 @@ func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	return back, nil
 }
 
-// undo adds the job's part in undoing the deployment at a time. It fails if something later could be what the user wants to undo.
+// undo adds to back whatever reverts this job's part of the deployment at the given time. It fails if the job has a
+// later change, because the user may have meant that change.
 func (m member) undo(back *job.Submission, at time.Time) error {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
 	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {
 	case m.Stopped && stopped.After(at):
 		return fmt.Errorf("the group's last change stopped %s; to undo that, run the earlier file again. "+
 			"To undo the deployment before it, first run `mezzo job stop --purge %[1]s`", m.Name)
-	case m.Stopped && stopped.Equal(at): // by --remove-orphans
+	case m.Stopped && stopped.Equal(at): // stopped by --remove-orphans
 		m.addTo(back, m.versions[len(m.versions)-1].Spec)
 	case m.Stopped:
 	case m.lastTime(changesSecret).After(at):
@@ -111,7 +112,7 @@ func (m member) undo(back *job.Submission, at time.Time) error {
 	return nil
 }
 
-// specBefore returns the settings that a version has replaced. If the job has been scaled since then, it keeps its count.
+// specBefore returns the spec that a version replaced. If the job has been scaled since then, the result keeps the current count.
 func (m member) specBefore(changed api.Revision) job.Spec {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Number >= cmp.Or(changed.Previous, changed.Number-1) })
 	spec, current := m.versions[n].Spec, m.versions[len(m.versions)-1].Spec
@@ -121,12 +122,12 @@ func (m member) specBefore(changed api.Revision) job.Spec {
 	return spec
 }
 
-// addTo adds a spec of the job to a request, which then fails if somebody else changes the job first.
+// addTo adds a spec for this job to a submission. The submission will fail if someone else changes the job first.
 func (m member) addTo(s *job.Submission, spec job.Spec) {
 	s.Jobs, s.Expect[m.Name] = append(s.Jobs, spec), m.Number
 }
 
-// lastTime returns when somebody has last made a kind of change to the job, or has added the job. It's zero if the history has neither.
+// lastTime returns when a user last created the job or made a change that matches changes. It's zero if the history has neither.
 func (m member) lastTime(changes func(from, to api.Revision) bool) time.Time {
 	versions := slices.DeleteFunc(slices.Clone(m.versions), isScaledCopy)
 	for n, v := range slices.Backward(versions) {
@@ -137,7 +138,7 @@ func (m member) lastTime(changes func(from, to api.Revision) bool) time.Time {
 	return time.Time{}
 }
 
-// changesSettings ignores the count, because scaling isn't a deployment.
+// changesSettings reports whether two versions differ. It ignores the count, because scaling isn't a deployment.
 func changesSettings(from, to api.Revision) bool {
 	from.Spec.Count = to.Spec.Count
 	return !reflect.DeepEqual(from.Spec, to.Spec)
@@ -147,10 +148,10 @@ func changesSecret(_, to api.Revision) bool {
 	return slices.ContainsFunc(to.Changes, func(line string) bool { return strings.HasPrefix(line, `secret "`) })
 }
 
-// isScaledCopy reports whether the scheduler has added a version, to scale the old instances while an update waits.
+// isScaledCopy reports whether the scheduler created this version to scale the old instances while an update was waiting.
 func isScaledCopy(v api.Revision) bool {
 	return strings.HasSuffix(v.Reason, "scaled while the update waits")
 }
 
-// isAutomatic reports whether the scheduler has added a version, to go back after a failed update.
+// isAutomatic reports whether the scheduler created this version to roll back a failed update.
 func isAutomatic(v api.Revision) bool { return strings.Contains(v.Reason, ", because version ") }

@@ -26,7 +26,7 @@ import (
 
 const (
 	stdin = "-"
-	// maxSource only keeps a wrong file, such as /dev/zero, from filling the memory. Each format has its own limit.
+	// maxSource only keeps a wrong file, such as /dev/zero, from exhausting memory. Each format also has its own limit.
 	maxSource = 16 << 20
 )
 
@@ -38,19 +38,19 @@ type source struct {
 	values   settings
 	compose  compose.Options
 	allNotes bool
-	// deniesLimits asks the cluster whether a project needs Options.FixedMemory. It's nil for commands that need no cluster.
+	// deniesLimits asks the cluster whether the policies force Options.FixedMemory on a project. It's nil for offline commands.
 	deniesLimits func(context.Context, *loaded) bool
-	// app can ask the cluster whether a project is a preview. It's nil for commands that need no cluster.
+	// app is used to ask the cluster whether a project is a preview. It's nil for offline commands.
 	app *app
-	// preview is the flag --preview.
+	// preview is the --preview flag.
 	preview *pflag.Flag
 }
 
-// loaded is what some files describe.
+// loaded holds the jobs that were read from the user's files.
 type loaded struct {
 	// Jobs are normalized.
 	Jobs []job.Spec
-	// Dir is the folder that the sources of uploads are relative to.
+	// Dir is the base folder for relative upload sources.
 	Dir string
 	// Project is nil unless the files are Compose files.
 	Project *compose.Project
@@ -81,7 +81,7 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 	if len(files) > 1 {
 		return s.loadCompose(ctx, files)
 	}
-	// A job file can have any name, and can hold other files. So it's something else only if it doesn't work as a job file.
+	// A job file can have any name, and can embed other formats. So try other formats only if it doesn't parse as a job file.
 	file := files[0]
 	jobs, err := file.jobs(s.values)
 	if err != nil {
@@ -156,7 +156,7 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	return l, nil
 }
 
-// isPreview asks the scheduler whether a project that the user has given another name is a preview copy.
+// isPreview asks the scheduler whether a project that the user has renamed is a preview copy.
 func isPreview(ctx context.Context, a *app, options compose.Options, renamed *compose.Project) (preview bool, _ error) {
 	options.Name = ""
 	original, err := compose.Load(ctx, options)
@@ -170,7 +170,7 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 	return preview, err
 }
 
-// translateGuessedPreview refuses to make a new preview that would replace some of the project's data with empty volumes.
+// translateGuessedPreview translates an auto-detected preview. It fails if a new preview would get empty volumes in place of real data.
 func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
 	l, err := translate(ctx, options)
 	if err != nil || len(l.Project.Replaced) == 0 {
@@ -202,7 +202,7 @@ func translate(ctx context.Context, options compose.Options) (*loaded, error) {
 	return &loaded{Jobs: project.Jobs, Dir: project.Dir, Project: project}, nil
 }
 
-// makeRelative keeps the project folder's location out of its jobs. Otherwise, running it from another copy would replace the instances.
+// makeRelative makes upload sources relative to dir. Otherwise, running the project from another checkout would replace its instances.
 func makeRelative(uploads []job.Upload, dir string) {
 	for n, u := range uploads {
 		if relative, err := filepath.Rel(dir, u.Source); err == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// printTasks lists the tasks of the instances of a job with init steps or sidecars.
+// printTasks lists the tasks of each instance that has init steps or sidecars.
 func printTasks(s api.Status) {
 	var rows [][]any
 	for _, i := range s.Instances {

@@ -17,12 +17,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// uploader packs the uploads of some jobs, and fills in their digests.
+// uploader packs the jobs' uploads, and fills in their digests.
 type uploader struct {
 	client *api.Client
-	// dir is what the sources are relative to.
+	// dir is the base folder for relative sources.
 	dir string
-	// deliver is called for each archive, unless it's nil.
+	// deliver, if set, is called for each archive.
 	deliver func(context.Context, *job.Spec, *job.Upload, pack.Archive, *os.File) error
 
 	// limits is nil until the scheduler has been asked.
@@ -30,20 +30,20 @@ type uploader struct {
 	packed map[packing]pack.Archive
 }
 
-// packing has all that an archive depends on.
+// packing is the cache key for an archive: the options that determine its content.
 type packing struct {
 	source string
 	all    bool
 }
 
-// sendUploads packs the uploads of some jobs, and sends those that the scheduler lacks.
+// sendUploads packs the jobs' uploads, and sends the ones that the scheduler lacks.
 func (a *app) sendUploads(ctx context.Context, dir string, jobs []job.Spec) error {
 	u := &uploader{client: a.client, dir: dir}
 	u.deliver = u.send
 	return u.prepare(ctx, jobs)
 }
 
-// digestUploads only computes the digests of some jobs' uploads.
+// digestUploads computes the digests of the jobs' uploads, without sending anything.
 func (a *app) digestUploads(ctx context.Context, dir string, jobs []job.Spec) error {
 	return (&uploader{client: a.client, dir: dir}).prepare(ctx, jobs)
 }

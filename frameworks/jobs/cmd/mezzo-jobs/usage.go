@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// newUsageRecords returns the hidden command that `mezzo usage` runs. Its argument has the parameters of GET /v1/usage.
+// newUsageRecords returns the hidden command that `mezzo usage` runs. Its argument is the query string for GET /v1/usage.
 func (a *app) newUsageRecords() *cobra.Command {
 	c := command("usage-records QUERY", "Print the usage of jobs for another command", "", func(ctx context.Context, args []string) error {
 		var report job.UsageReport

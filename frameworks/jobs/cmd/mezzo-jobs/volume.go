@@ -20,7 +20,7 @@ func (a *app) newVolume() *cobra.Command {
 	return c
 }
 
-// volumeCommand returns a command whose first argument is a volume. It puts that name and the flag --on into a request.
+// volumeCommand returns a command whose first argument is a volume's name. The command stores that name and the --on flag in r.
 func volumeCommand(r *job.VolumeRequest, usage, short, example string, run func(ctx context.Context, args []string) error) *cobra.Command {
 	c := command(usage, short, example, func(ctx context.Context, args []string) error {
 		r.Volume = args[0]
@@ -57,7 +57,7 @@ func (a *app) newVolumeList() *cobra.Command {
 		})
 }
 
-// showVolume shows the details of all volumes that have a name.
+// showVolume shows the details of every volume with the given name.
 func (a *app) showVolume(all []job.VolumeStatus, name string) error {
 	named := slices.DeleteFunc(all, func(v job.VolumeStatus) bool { return v.Name != name })
 	if len(named) == 0 {
@@ -153,7 +153,7 @@ func printVolumeNotes(s api.Status) {
 	}
 }
 
-// listedSummary is like summary, for lists, which have no room for a job's notes about its volumes.
+// listedSummary is summary plus a short hint about volume problems. Lists have no room for a job's full volume notes.
 func listedSummary(s api.Status) string {
 	mentions := func(words string) bool {
 		return slices.ContainsFunc(s.Volumes, func(note string) bool { return strings.Contains(note, words) })

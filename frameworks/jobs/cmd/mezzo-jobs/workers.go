@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// printDispatches lists the dispatches of a job with parameters, or the workers of a head. Only -o wide shows those that have ended.
+// printDispatches lists a parameterized job's dispatches, or a head job's workers. Ended dispatches appear only with -o wide.
 func (a *app) printDispatches(ctx context.Context, s api.Status) {
 	sources := s.WorkerJobs
 	if len(s.Parameters) > 0 && s.DispatchOf == "" {
@@ -27,7 +27,7 @@ func (a *app) printDispatches(ctx context.Context, s api.Status) {
 	})
 }
 
-// marksOf returns what follows the state of an instance or a dispatch.
+// marksOf returns the suffix for the state of an instance or a dispatch, such as " (idle)".
 func marksOf(borrowing, idle bool) string {
 	switch {
 	case borrowing && idle:

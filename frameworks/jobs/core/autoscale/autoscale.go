@@ -1,4 +1,4 @@
-// Package autoscale sets the count of a service from its use of CPUs and memory.
+// Package autoscale sets a service's instance count based on its CPU and memory usage.
 package autoscale
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Scalers sets the counts of the jobs that autoscale.
+// Scalers sets the instance counts of the jobs that autoscale.
 type Scalers struct {
 	*step.State
 
@@ -26,10 +26,10 @@ func New(s *step.State, c *cache.Cache) *Scalers {
 	return &Scalers{State: s, cache: c, byJob: map[string]*scaler{}}
 }
 
-// Autoscaling follows Kubernetes' Horizontal Pod Autoscaler. Each round of measurements results in a count that would bring the average
-// use to its target. A higher count applies at once. A lower one applies only if no round of the last down_after has asked for more.
+// Autoscaling follows Kubernetes' Horizontal Pod Autoscaler. Each round of measurements recommends the count that would bring the
+// average usage to its target. Scaling up is immediate. Scaling down only goes to the highest count recommended within down_after.
 const (
-	// tolerance is how far the use can be from its target without a change.
+	// tolerance is how far the usage can be from its target before the count changes.
 	tolerance = 0.1
 	// One round can double the count, or add leastStep instances if that is more.
 	leastStep = 4
@@ -39,15 +39,15 @@ const (
 type Usage struct {
 	// Time is from the agent's clock.
 	Time time.Time
-	// CPU is in seconds since the instance started, and Mem in MB.
+	// CPU is the CPU time since the instance started, in seconds. Mem is in MB.
 	CPU, Mem *float64
 }
 
-// scaler is what autoscaling remembers between rounds. It isn't stored, so a new leader waits a whole down_after.
+// scaler is a job's autoscaling state between rounds. It isn't stored, so a new leader waits a full down_after before scaling down.
 type scaler struct {
 	// previous has the last round's measurements, by instance.
 	previous map[string]Usage
-	// asked has the counts that recent rounds asked for, highest first. A count is dropped once a later round asks for as many.
+	// asked lists the counts that recent rounds recommended, highest first. A later count that is at least as high replaces a count.
 	asked []askedCount
 }
 
@@ -63,20 +63,20 @@ func (ss *Scalers) scalerOf(e *cache.Entry) *scaler {
 	return ss.byJob[e.Name]
 }
 
-// SetCount sets a job's count, as if a round had asked for it.
+// SetCount sets a job's count, as if a round of measurements had recommended it.
 func (ss *Scalers) SetCount(e *cache.Entry, n int) {
 	ss.scalerOf(e).asked = []askedCount{{n, ss.Now}}
 	ss.rescale(e, ss.cache.CountOf(e.Spec()), n, "on request")
 }
 
-// highest notes a round's count, and returns the highest one within a window.
+// highest records a round's recommended count, and returns the highest count within the window.
 func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
 	s.asked = slices.DeleteFunc(s.asked, func(a askedCount) bool { return a.count <= count || now.Sub(a.at) >= window })
 	s.asked = append(s.asked, askedCount{count, now})
 	return s.asked[0].count
 }
 
-// ruling returns the spec that decides how many instances serve. Until an update has passed its trial, that's the stable spec.
+// ruling returns the spec that controls the instance count. That is the stable spec until an update has passed its trial.
 func ruling(j *job.Job) *job.Spec {
 	d, stable := j.Deployment, j.Version(j.Stable)
 	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
@@ -88,7 +88,7 @@ func ruling(j *job.Job) *job.Spec {
 // Applies reports whether Measured needs the usage of a job's instances.
 func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
 
-// KeepCount stores the count of a job that autoscales. An update's limits don't change it before the update has succeeded.
+// KeepCount stores an autoscaling job's count. An update's new min and max apply only after the update has succeeded.
 func (ss *Scalers) KeepCount(e *cache.Entry) {
 	switch s, deployed := e.Spec(), e.Stable == e.Current().Number; {
 	case e.Stopped, s.Autoscale == nil && deployed:
@@ -99,7 +99,7 @@ func (ss *Scalers) KeepCount(e *cache.Entry) {
 	}
 }
 
-// Measured takes a round of measurements, and scales the jobs. failures says why agents haven't answered.
+// Measured scales the jobs based on a round of measurements. failures maps each agent that didn't answer to its error.
 func (ss *Scalers) Measured(usage map[step.Task]Usage, failures map[string]string) {
 	for _, e := range ss.cache.Find(func(e *cache.Entry) bool { return Applies(&e.Job) }) {
 		ss.cache.Modify(e)
@@ -107,21 +107,21 @@ func (ss *Scalers) Measured(usage map[step.Task]Usage, failures map[string]strin
 	}
 }
 
-// load is what a job's instances use, in percent of what they have asked for.
+// load is the usage of a job's instances, as percentages of their requests.
 type load struct {
 	cpu, mem []float64
-	// instances includes those without data.
+	// instances counts all live instances, including those without measurements.
 	instances int
 }
 
-// warm reports whether an instance's usage reflects the job's load. It doesn't just after the start, or before the instance gets requests.
+// warm reports whether an instance's usage reflects the job's load. It's false while the instance warms up or gets no requests yet.
 func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
 	settled := i.WasReady || !i.Ready.IsZero() && ss.Now.Sub(i.Ready) >= e.Spec().Update.HealthyFor.Value()
 	return i.Phase == job.Running && !i.Standby && settled && ss.Now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()
 }
 
-// loadOf adds up a job's load. An instance that is no longer ready counts only if its usage is above the target, because it may
-// be too busy to pass its checks. If it's idle, that's because it gets no requests, not because the job needs fewer instances.
+// loadOf collects a job's load. An instance that is no longer ready counts only if its usage is above the target, since it may be
+// too busy to pass its checks. Low usage on such an instance only means that it gets no requests, not that the job is too big.
 func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	targets, previous := ruling(&e.Job).Autoscale, ss.scalerOf(e).previous
 	ss.scalerOf(e).previous = map[string]Usage{}
@@ -150,7 +150,7 @@ func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	return l
 }
 
-// needed returns the count that would bring the average use to a target, and that average. Without data, it keeps the count.
+// needed returns the count that would bring the average usage to target, and the current average. Without data, the count is unchanged.
 func needed(used []float64, instances, count int, target float64) (int, *int) {
 	if len(used) == 0 {
 		return count, nil
@@ -197,7 +197,7 @@ func (ss *Scalers) autoscale(e *cache.Entry, usage map[step.Task]Usage, failures
 		s.Note = "data is missing: " + whyNoData(e, usage, failures)
 	case want > a.Max && next == count:
 		s.Note = "the job is at its maximum"
-	case a.Limit(want) >= count: // nothing holds it back
+	case a.Limit(want) >= count: // nothing delays scaling up
 	case e.Deployment.Phase.Active():
 		next, s.Note = count, "it scales down after the deployment"
 	case next == count:
@@ -230,7 +230,7 @@ func (ss *Scalers) rescale(e *cache.Entry, from, to int, why string) {
 	ss.cache.Touch(e)
 }
 
-// CheckScale checks Submission.Scale.
+// CheckScale validates Submission.Scale.
 func (ss *Scalers) CheckScale(s job.Submission) error {
 	for name, n := range s.Scale {
 		e, err := ss.cache.Get(name)

@@ -16,10 +16,10 @@ const (
 	ResultTime = 30 * time.Second
 )
 
-// Spent reports whether a job is a dispatch that has ended. It runs again only on request.
+// Spent reports whether a job is a dispatch that has ended. Such a job runs again only on request.
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
-// ExpireDispatches purges the oldest ended dispatches if this job's end exceeds KeptDispatches. Call it first in the job's review.
+// ExpireDispatches purges the oldest ended dispatches beyond KeptDispatches, if e is an ended dispatch. Call it first in e's review.
 func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
 		return
@@ -45,10 +45,10 @@ func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	}
 }
 
-// oneOffTime is how long a one-off job is kept after its end. Its client purges it at once, unless the client was killed.
+// oneOffTime is how long a one-off job is kept after it ends. The client normally purges the job at once, but may have been killed.
 const oneOffTime = 10 * time.Minute
 
-// ExpireOneOff purges a one-off job that has been left behind. Call it first in the job's review.
+// ExpireOneOff purges a one-off job that its client failed to purge. Call it first in the job's review.
 func (rs *Runs) ExpireOneOff(e *cache.Entry) {
 	if run := e.LastRun(); e.Spec().OneOff && !run.Phase.Active() && !e.Purge && rs.cache.Due(e, run.Ended.Add(oneOffTime)) {
 		e.Stopped, e.Purge = true, true

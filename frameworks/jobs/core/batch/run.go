@@ -15,7 +15,7 @@ import (
 // KeptRuns is how many runs of a job are stored.
 const KeptRuns = 20
 
-// Runs decides when batch jobs run, and which of their indexes.
+// Runs decides when batch jobs run, and which of their indexes to launch.
 type Runs struct {
 	*step.State
 
@@ -29,7 +29,7 @@ func New(s *step.State, vs *volume.Volumes, c *cache.Cache, q *queue.Queue) *Run
 	return &Runs{State: s, volumes: vs, cache: c, queue: q}
 }
 
-// Review compares a batch job with its run. It starts and ends runs, and requests the missing instances.
+// Review reconciles a batch job with its current run. It starts and ends runs, and requests the missing instances.
 func (rs *Runs) Review(e *cache.Entry) {
 	rs.trigger(e)
 	run := e.LastRun()
@@ -70,8 +70,8 @@ func (rs *Runs) beginRun(e *cache.Entry, run *job.Run) {
 	}
 }
 
-// trigger starts a run if the schedule says so, or if all batch jobs that this job depends on have run again. Several
-// missed times result in one run.
+// trigger starts a run if the schedule is due, or if all batch jobs that this job depends on have run again. If several
+// scheduled times were missed, only one run starts.
 func (rs *Runs) trigger(e *cache.Entry) {
 	cron, busy := e.Spec().Cron, e.LastRun().Phase.Active()
 	if cron == nil {
@@ -87,7 +87,7 @@ func (rs *Runs) trigger(e *cache.Entry) {
 		rs.Start(e)
 	}
 	e.NextRun, _ = cron.Next(rs.Now) // the schedule is valid
-	rs.Look(len(cron.Schedule))      // it can have 64 KiB, and Next parses it again
+	rs.Look(len(cron.Schedule))      // a schedule can be 64 KiB, and Next parses it every time
 	e.Wake = step.Earlier(e.Wake, e.NextRun)
 }
 
@@ -103,7 +103,7 @@ func (rs *Runs) hasNewInput(e *cache.Entry) (found bool) {
 	return found
 }
 
-// Start replaces the latest run. A parameterized job gets no new one.
+// Start stops the active run, if any, and adds a pending run. A parameterized job gets no new run.
 func (rs *Runs) Start(e *cache.Entry) {
 	rs.End(e, job.Stopped, "replaced by the next run")
 	if e.LastRun().Array = (job.Array{}); e.Spec().IsParameterized() {
@@ -122,7 +122,7 @@ func (rs *Runs) End(e *cache.Entry, phase job.Phase, message string) {
 	}
 }
 
-// CountEnd notes how an instance has ended, if it belongs to an active run.
+// CountEnd records how an instance ended, if the instance belongs to an active run.
 func (rs *Runs) CountEnd(e *cache.Entry, i *job.Instance) {
 	switch run := e.LastRun(); {
 	case e.InArray(i):
@@ -135,7 +135,7 @@ func (rs *Runs) CountEnd(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// countAttempt notes how an instance of the active run has ended. Losing its machine doesn't use up a retry.
+// countAttempt records how an instance of the active run ended. A lost machine doesn't use up a retry.
 func (rs *Runs) countAttempt(e *cache.Entry, i *job.Instance) {
 	switch run := e.LastRun(); i.Phase {
 	case job.Succeeded:

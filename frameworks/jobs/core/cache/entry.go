@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// WaitingForOld is why a gang waits even though it has room.
+// WaitingForOld is the reason shown when a gang has room, but its old instances haven't ended yet.
 const WaitingForOld = "waiting for its old instances to end"
 
 // Entry is a job with its instances. Only the job is stored.
@@ -21,7 +21,7 @@ type Entry struct {
 
 	// Instances may include ended instances until the job's next review.
 	Instances []*job.Instance
-	// Demands has the missing instances. Each review makes them anew.
+	// Demands describes the instances that still need to be launched. Each review rebuilds it.
 	Demands []*placement.Demand
 	// Wake is when the job has to be reviewed again, or zero.
 	Wake time.Time
@@ -31,15 +31,15 @@ type Entry struct {
 	InReview bool
 	// Revived is set if offers have been revived since the demands last changed.
 	Revived bool
-	// Stalled is set if the job waits for a change of the agents, even without demands.
+	// Stalled is set if the job must be reviewed when the agents change, even if it has no demands.
 	Stalled bool
-	// Move is the instance that rebalancing replaces, if any.
+	// Move is the instance that is being replaced to rebalance the job, if any.
 	Move Move
-	// Blocked is when instances with old files first couldn't get replacements, or zero.
+	// Blocked is when the job first failed to replace its instances that have outdated files, or zero.
 	Blocked time.Time
-	// PerMachine is the Demand.PerMachine of the latest demand for members.
+	// PerMachine is the Demand.PerMachine of the job's latest demand for member instances.
 	PerMachine int
-	// Packing is the job's wait for the offer where it packs best.
+	// Packing tracks the job's wait for an offer from the agent with the best GPU fit.
 	Packing Packing
 	// Returning is when instances with kept ports began to wait for their previous agents, or zero.
 	Returning time.Time
@@ -55,13 +55,13 @@ type Entry struct {
 	stored job.Job
 }
 
-// Move is an instance that should be replaced on another agent. If the replacement takes too long, the instance stays.
+// Move is an instance that should be replaced on another agent. If the replacement isn't ready by Until, the instance stays.
 type Move struct {
 	Instance, Agent string
 	Until           time.Time
 }
 
-// Packing is when a job first had room for its missing instances, and the agent whose offer it waits for, if any.
+// Packing records when a job first had room for its missing instances, and which agent's offer it's waiting for, if any.
 type Packing struct {
 	Since time.Time
 	Agent string
@@ -72,19 +72,19 @@ func (e *Entry) Wanting() bool {
 	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
 }
 
-// Stall marks a job as waiting for the agents to change. why becomes its reason for waiting, unless it has a better one.
+// Stall marks a job as waiting for the agents to change. It sets Waiting to why, unless Waiting already has a more specific reason.
 func (e *Entry) Stall(why string) {
 	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
 		e.Waiting = why
 	}
 }
 
-// Anchored reports whether an instance would be replaced on its own agent, so that moving it is no use.
+// Anchored reports whether local data ties an instance to its agent. A replacement would run on the same agent, so it can't be moved.
 func (e *Entry) Anchored(i *job.Instance) bool {
 	return i.Reservation != "" || e.Spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
 }
 
-// MoveAdvice says how to get an Anchored instance without persistent volumes off its agent. One command moves all of its volumes.
+// MoveAdvice returns the command that moves an Anchored instance and all of its local volumes. It's not for persistent volumes.
 func (e *Entry) MoveAdvice(i *job.Instance) string {
 	volumes := e.TaskOf(i).Volumes
 	first := volumes[slices.IndexFunc(volumes, job.Volume.Local)]
@@ -103,10 +103,10 @@ func (e *Entry) CanGoBack() bool {
 	return stable != nil && stable.Revision != e.Current().Revision
 }
 
-// ForgetFailures ends the pause after failures.
+// ForgetFailures resets the job's failure count and launch backoff.
 func (e *Entry) ForgetFailures() { e.Failures, e.NotBefore = 0, time.Time{} }
 
-// Unrendered returns why a version's instances can't be launched yet, or "" if they can.
+// Unrendered returns why a version's templates keep its instances from launching, or "" if they don't.
 func (e *Entry) Unrendered(v *job.Version) string {
 	r := e.Rendering(v.Revision)
 	if r == nil && len(v.Spec.Task.Templates()) > 0 {
@@ -120,7 +120,7 @@ func (e *Entry) Unrendered(v *job.Version) string {
 	return ""
 }
 
-// SetRendering replaces the files of a revision.
+// SetRendering replaces a revision's rendered template files.
 func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	if old := e.Rendering(r.Revision); !reflect.DeepEqual(old, r) {
 		e.Renderings = append(slices.DeleteFunc(slices.Clone(e.Renderings), func(o *job.Rendering) bool { return o == old }), r)
@@ -129,8 +129,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced saves a service instance's count of replacements for its successor, if the next phase means that the
-// instance has failed or is lost. It can't wait for the end, because the successor may start before that.
+// passOnReplaced saves a service instance's Replaced count for its successor if the next phase means failure or loss.
+// This can't wait until the instance has ended, because the successor may start before then.
 func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
@@ -146,7 +146,7 @@ func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	}
 }
 
-// TakeReplaced returns how many failed instances a new instance follows, for Instance.Replaced.
+// TakeReplaced returns the Instance.Replaced of a new instance: the number of failed instances that came before it.
 func (e *Entry) TakeReplaced(i *job.Instance) int {
 	switch run := e.LastRun(); {
 	case e.InArray(i):
@@ -163,7 +163,7 @@ func (e *Entry) TakeReplaced(i *job.Instance) int {
 	return n
 }
 
-// ForgetReplaced drops the counts that no instance of a new deployment will take.
+// ForgetReplaced drops the saved Replaced counts that don't apply to the new deployment's instances.
 func (e *Entry) ForgetReplaced() {
 	maps.DeleteFunc(e.Replaced, func(s job.Slot, _ int) bool { return e.Stopped || !s.Of(e.Current().Revision) })
 	if len(e.Replaced) == 0 {

@@ -14,7 +14,7 @@ import (
 // Proven is how long an instance must run for earlier failures to be forgotten.
 const Proven = time.Minute
 
-// maxEarlyFailures keeps the pause short while a job fails only because others aren't there yet; see isEarly.
+// maxEarlyFailures caps the failure count, and so the backoff, while a job fails only because other jobs haven't started; see isEarly.
 const maxEarlyFailures = 3
 
 // instanceTransitions maps each phase to the phases that an instance can enter next. An instance begins in Starting.
@@ -27,7 +27,7 @@ var instanceTransitions = map[job.Phase][]job.Phase{
 	job.Killing:     {job.Succeeded, job.Failed, job.Stopped, job.Lost},
 }
 
-// Add notes a new instance.
+// Add records a new instance.
 func (c *Cache) Add(e *Entry, i *job.Instance) {
 	c.Instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.Now, Job: e.Name, Instance: i}
 	e.Instances, e.Revived = append(e.Instances, i), false
@@ -57,7 +57,7 @@ func (c *Cache) Enter(i *job.Instance, phase job.Phase) {
 	c.noteReady(i)
 }
 
-// Meet notes whether an instance meets a condition for getting requests.
+// Meet records whether an instance meets one of the conditions for receiving requests.
 func (c *Cache) Meet(i *job.Instance, condition job.Condition, met bool) {
 	c.Edit(i)
 	if i.Unmet |= condition; met {
@@ -84,7 +84,7 @@ func (c *Cache) Dismiss(i *job.Instance, why string) {
 	}
 }
 
-// DismissNow is like Dismiss, but ignores the budget. The instance must be live.
+// DismissNow is like Dismiss, but ignores the step's work budget. The instance must be live.
 func (c *Cache) DismissNow(i *job.Instance, why string) {
 	c.Edit(i)
 	i.Dismissed, i.Message = true, why
@@ -112,14 +112,14 @@ func (e *Entry) needsDrain(i *job.Instance) bool {
 	return task.OnCluster() && e.Spec().Type == job.Service && !e.Stopped && slices.ContainsFunc(e.Instances, isSuccessor)
 }
 
-// GiveUp ends an instance whose agent can't be reached, without waiting for it. If it comes back, it's a stranger and gets killed.
+// GiveUp ends an instance whose agent is unreachable, without waiting. If the task comes back, it's killed as an unknown task.
 func (c *Cache) GiveUp(i *job.Instance, why string) {
 	c.Edit(i)
 	i.Dismissed, i.Message = true, why
 	c.End(i, job.Lost)
 }
 
-// Kill has the cluster end an instance. Unless it was dismissed, that counts as a failure.
+// Kill asks the master to kill an instance's tasks. That counts as a failure unless the instance was dismissed.
 func (c *Cache) Kill(i *job.Instance) {
 	c.Enter(i, job.Killing)
 	for _, id := range i.TaskIDs() {
@@ -162,7 +162,7 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	c.OnEnd(e, i)
 }
 
-// backOff delays launches if replacements fail, too. Instances that were launched together count as one failure.
+// backOff delays the job's next launch after repeated failures. Instances that were launched together count as one failure.
 func (c *Cache) backOff(e *Entry, i *job.Instance) {
 	if i.Launched.Before(e.NotBefore) {
 		return
@@ -174,7 +174,7 @@ func (c *Cache) backOff(e *Entry, i *job.Instance) {
 	e.NotBefore = c.Now.Add(DelayAfter(e.Failures, e.Spec().Restart))
 }
 
-// DelayAfter returns the pause after some failures in a row. There is no pause after the first failure.
+// DelayAfter returns the backoff after a number of consecutive failures. There is no backoff after the first failure.
 func DelayAfter(failures int, r *job.Restart) time.Duration {
 	if failures < 2 || r.Delay.Value() == 0 {
 		return 0
@@ -182,7 +182,7 @@ func DelayAfter(failures int, r *job.Restart) time.Duration {
 	return time.Duration(min(float64(r.Delay.Value())*math.Pow(r.Factor, float64(failures-2)), float64(r.MaxDelay.Value())))
 }
 
-// WatchInstances acts on instances whose time is up.
+// WatchInstances handles the instances whose drain time, unreachable time or timeout has expired.
 func (c *Cache) WatchInstances(e *Entry) {
 	timeout := e.Spec().Restart.Timeout.Value()
 	for _, i := range e.Instances {
@@ -199,12 +199,12 @@ func (c *Cache) WatchInstances(e *Entry) {
 	}
 }
 
-// inAttempt reports whether an instance runs, or one of its init steps does.
+// inAttempt reports whether an instance or one of its init steps is running.
 func inAttempt(i *job.Instance) bool {
 	return i.Phase == job.Running || i.Phase == job.Starting && !i.Started.IsZero()
 }
 
-// watchUnreachable gives up on an unreachable instance when its time is up. If it comes back, it's a stranger and gets killed.
+// watchUnreachable gives up on an unreachable instance after its timeout. If the task comes back, it's killed as an unknown task.
 func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 	switch {
 	case !c.MustAwait(i):
@@ -221,13 +221,13 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 	}
 }
 
-// MustAwait reports whether an unreachable instance keeps its place until the cluster says that it has ended, or a user abandons it.
+// MustAwait reports whether an unreachable instance can't be replaced until the master reports its end, or a user abandons it.
 func (c *Cache) MustAwait(i *job.Instance) bool {
 	e := c.Jobs[i.Job]
 	return e.Spec().AtMostOne && !c.fleet.HasSuccessor(i) || c.volumes.MayWrite(i, e.VersionOf(i))
 }
 
-// watchAnchored says why an instance that is tied to its agent stays there.
+// watchAnchored stalls a job, with an explanation, if a local volume keeps one of its instances on a leaving agent.
 func (c *Cache) watchAnchored(e *Entry, i *job.Instance) {
 	if job.Live(i) && c.fleet.Leaving(i.Agent) && i.Reservation == "" && e.Anchored(i) {
 		e.Stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; %s", i.ID, i.Host, e.MoveAdvice(i)))

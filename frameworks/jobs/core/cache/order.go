@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Blocker describes the other job or the template that a job waits for, or returns "".
+// Blocker describes the dependency or the template that a job is waiting for. It returns "" if there is none.
 func (c *Cache) Blocker(e *Entry) string {
 	s := e.Spec()
 	for n, name := range s.Predecessors() {
@@ -33,7 +33,7 @@ func (c *Cache) Blocker(e *Entry) string {
 	return e.Unrendered(e.Current())
 }
 
-// phaseFor returns how far a job, which can be nil, has come in the eyes of a job that waits for it.
+// phaseFor returns a job's phase as seen by a job that depends on it. With onlyStart, having started counts as success. e can be nil.
 func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:
@@ -42,23 +42,23 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 		return job.Succeeded
 	case e.Spec().Type != job.Batch:
 		return e.Deployment.Phase
-	case e.LastRun().Phase == job.Stopped: // the job itself isn't, so another run follows
+	case e.LastRun().Phase == job.Stopped: // only the run is stopped, so another run follows
 		return job.Pending
 	}
 	return e.LastRun().Phase
 }
 
-// lagsRollbackOf reports whether a job's update waits for an update of another job that has been undone.
+// lagsRollbackOf reports whether e's update is waiting for an update of the job before, and that update has been rolled back.
 func (e *Entry) lagsRollbackOf(before *Entry) bool {
 	return before != nil && before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time)
 }
 
-// HeldByRollback reports whether a job's update can't go on until it's submitted again.
+// HeldByRollback reports whether a dependency's rollback blocks a job's update. The update must then be submitted again.
 func (c *Cache) HeldByRollback(e *Entry) bool {
 	return slices.ContainsFunc(e.Spec().Predecessors(), func(name string) bool { return e.lagsRollbackOf(c.Jobs[name]) })
 }
 
-// outwaited reports whether an instance of the job that e waits for has run for the timeout without being ready. 0 means no timeout.
+// outwaited reports whether an instance of e's dependency has been running for longer than timeout. A timeout of 0 never expires.
 func (c *Cache) outwaited(e, before *Entry, timeout time.Duration) bool {
 	return timeout > 0 && slices.ContainsFunc(before.Instances, func(i *job.Instance) bool {
 		return i.Revision == before.Current().Revision && i.Phase == job.Running && c.Due(e, i.Started.Add(timeout))
@@ -74,7 +74,7 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted wakes the jobs that only wait for an instance of this instance's job to start, or whose timeout begins then.
+// NoteStarted wakes the jobs that depend on i's job through after_start, or through an optional dependency, whose timeout starts now.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
 		concerned := slices.Contains(o.Spec().AfterStart, i.Job) || o.Spec().DependencyOn(i.Job).Optional
@@ -85,8 +85,8 @@ func (c *Cache) NoteStarted(i *job.Instance) {
 	c.Look(len(c.dependents[i.Job]))
 }
 
-// isEarly reports whether a new instance of a service runs while another job of its group still waits for its image. Docker Compose pulls
-// all images before it starts anything, so such an instance may fail only because it can't find the other job. That isn't held against it.
+// isEarly reports whether a service's new instance started while another job in its group is still pulling its image. Docker Compose pulls
+// all images first, so such an instance may fail only because the other job isn't up yet. The failure isn't held against the service.
 func (c *Cache) isEarly(i *job.Instance) bool {
 	e, group := c.Jobs[i.Job], path.Dir(i.Job)
 	if group == "." || i.Started.IsZero() || e.Deployment.Phase != job.Running {

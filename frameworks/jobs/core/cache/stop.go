@@ -7,11 +7,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// stopMargin is how long an instance may take to end after its kill_timeout. Other jobs don't wait longer for it.
+// stopMargin is how long an instance may take to end after its kill_timeout. After that, other jobs stop waiting for it.
 const stopMargin = 10 * time.Second
 
-// StopBlocker describes the job that has to end before a stopped job does, or returns "". Jobs stop in the reverse order of their starts,
-// so that a worker can still save its work in a database.
+// StopBlocker describes the dependent job that must end before e can stop, or returns "". Jobs stop in reverse start
+// order, so that, for example, a worker can still save its work to a database.
 func (c *Cache) StopBlocker(e *Entry) string {
 	stopping := c.stoppedDependents(e)
 	if slices.Contains(stopping, e) { // a rollback can make jobs depend on each other
@@ -26,7 +26,7 @@ func (c *Cache) StopBlocker(e *Entry) string {
 	return ""
 }
 
-// stoppedDependents returns the stopped jobs that come after a job, directly or through other stopped jobs.
+// stoppedDependents returns the stopped jobs that depend on e, directly or through other stopped jobs.
 func (c *Cache) stoppedDependents(e *Entry) (found []*Entry) {
 	seen := map[*Entry]bool{}
 	for queue := []*Entry{e}; len(queue) > 0; queue = queue[1:] {

@@ -15,7 +15,7 @@ const KeptVersions = 20
 
 const MaxHistory = 32 << 20
 
-// AddVersion makes a version the current one of a job, which can be new.
+// AddVersion makes v the job's current version. If the job is new, AddVersion also adds it to the cache.
 func (c *Cache) AddVersion(e *Entry, v *job.Version) {
 	if len(e.Versions) > 0 {
 		c.unlink(e)
@@ -42,12 +42,12 @@ func (e *Entry) remember(v *job.Version) {
 	e.Versions, e.Size = kept, SizeOf(kept)
 }
 
-// AddVolumes gives all versions of a revision more volumes.
+// AddVolumes adds volumes to every version that has the given revision.
 func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.unlink(e)
 	versions := make([]*job.Version, len(e.Versions))
 	for n, old := range e.Versions {
-		v := *old // the store keeps the order only if all versions are new to it
+		v := *old // copy every version, or the store wouldn't keep their order
 		if v.Revision == revision {
 			v.Spec.Task.Volumes = slices.Concat(v.Spec.Task.Volumes, more)
 		}
@@ -59,7 +59,7 @@ func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.Touch(e)
 }
 
-// RevisionOf returns the existing revision whose instances also fit a version, or 0.
+// RevisionOf returns an existing revision whose instances already match v, or 0.
 func (e *Entry) RevisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task.WithoutBackups(), v.Spec.Task.WithoutBackups()) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
@@ -80,7 +80,7 @@ func (c *Cache) HasRoomFor(v *job.Version) bool {
 	return size <= MaxHistory
 }
 
-// WithoutPurged returns a stored spec without its dependencies that no longer exist. They must not block a rollback or a new secret.
+// WithoutPurged removes purged jobs from a stored spec's dependencies, so that they don't block a rollback or a secret change.
 func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
 	s.After, s.AfterStart = c.existing(s.After), c.existing(s.AfterStart)
 	s.Dependencies = slices.DeleteFunc(slices.Clone(s.Dependencies), func(d job.Dependency) bool { return c.Jobs[d.Job] == nil })
@@ -117,7 +117,7 @@ func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, e
 	return used, nil
 }
 
-// SizeOf stops counting beyond what a team can have. One secret can be in thousands of new versions.
+// SizeOf estimates the versions' size in bytes. One secret can be in thousands of versions, so it stops counting past MaxHistory.
 func SizeOf(versions []*job.Version) (size int) {
 	for n := 0; n < len(versions) && size <= MaxHistory; n++ {
 		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded
@@ -152,12 +152,12 @@ func overheadOf(v reflect.Value) (size int) {
 	return size
 }
 
-// Dependents returns the jobs that come after this one, sorted by age.
+// Dependents returns the jobs that depend on e, sorted by age.
 func (c *Cache) Dependents(e *Entry) []*Entry {
 	return slices.SortedFunc(slices.Values(c.dependents[e.Name]), byAge)
 }
 
-// HasDependents reports whether any job comes after this one.
+// HasDependents reports whether any job depends on e.
 func (c *Cache) HasDependents(e *Entry) bool { return len(c.dependents[e.Name]) > 0 }
 
 // TouchDependents touches the jobs that depend on e. One request can call it thousands of times, so it must not search all jobs.
@@ -174,7 +174,7 @@ func (c *Cache) TouchDependents(e *Entry) {
 	}
 }
 
-// link registers a job with the jobs that its current version depends on, and as a user of its volumes.
+// link indexes a job as a dependent of its current version's dependencies, and as a user of its volumes.
 func (c *Cache) link(e *Entry) {
 	c.volumes.AddUser(&e.Job)
 	before := e.Spec().Predecessors()

@@ -1,5 +1,5 @@
-// Package fleet knows the agents: their room, which constraints they match, and whether they are leaving or refuse tasks. It knows nothing of
-// jobs' progress.
+// Package fleet tracks the agents: their resources, which constraints they match, and whether they are leaving or
+// refusing tasks. It doesn't track the progress of jobs.
 package fleet
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unlisted is why jobs wait until the first list of agents has come.
+// Unlisted is the reason shown for waiting jobs until the first agent list arrives.
 const Unlisted = "the master hasn't listed its agents yet"
 
 // Agent is a machine of the cluster.
@@ -22,13 +22,13 @@ type Agent struct {
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
-	// Pools has the other pools that jobs use, and the reservations with persistent volumes.
+	// Pools holds the agent's other resource pools that jobs use, and its reservations with persistent volumes.
 	Pools map[Pool]Stock
-	// Closed agents take no new tasks. Instances also move away from Draining agents.
+	// Closed agents take no new tasks. Draining agents also have their instances moved away.
 	Closed, Draining bool
 	// Deactivated agents were closed by an operator.
 	Deactivated bool
-	// Reregistered is set if the agent was in the cluster before it last connected, so it may have brought tasks.
+	// Reregistered is set if the agent has reconnected, rather than joined for the first time, so it may already be running tasks.
 	Reregistered bool
 	// Refusal says why the agent refuses new tasks, if it does.
 	Refusal string
@@ -44,7 +44,7 @@ type Offer struct {
 	Agent Agent
 	// The agent is unavailable from Start until End. Either can be zero.
 	Start, End time.Time
-	// Borrowed is set if another role lends the resources.
+	// Borrowed is set if the resources are on loan from another role.
 	Borrowed bool
 }
 
@@ -52,7 +52,7 @@ type Offer struct {
 type Fleet struct {
 	*step.State
 
-	// Agents has the latest list, and the agents of later offers, by ID. It's complete only if Listed is set.
+	// Agents holds the latest agent list, plus agents seen in offers since then, by ID. It's complete only if Listed is set.
 	Agents map[string]*Agent
 	Listed bool
 	// Connected is when the connection to the master began, or zero if there is none.
@@ -62,13 +62,13 @@ type Fleet struct {
 	Holders Holders
 
 	region string // of the masters
-	// machines has the listed agents; see indexMachines.
+	// machines indexes the listed agents by machine; see indexMachines.
 	machines map[Machine]*Agent
 	// clones is job.State.Clones.
 	clones map[string]string
 	// draining is true if any agent may be draining.
 	draining bool
-	// refusals has the recently refused launches, and notices has the announced maintenance. Both are by agent.
+	// refusals holds the recently refused launches, and notices holds the announced maintenance. Both are keyed by agent ID.
 	refusals map[string]refusal
 	notices  map[string]*notice
 	patterns patterns
@@ -84,7 +84,7 @@ func New(s *step.State, clones map[string]string) *Fleet {
 	}
 }
 
-// SetList replaces the list of agents. It returns whether any has begun or stopped draining.
+// SetList replaces the list of agents. It reports whether any agent has started or stopped draining.
 func (fl *Fleet) SetList(agents []*Agent) (drain bool) {
 	known := fl.Agents
 	fl.Agents, fl.Listed, fl.draining = make(map[string]*Agent, len(agents)), true, false
@@ -98,7 +98,7 @@ func (fl *Fleet) SetList(agents []*Agent) (drain bool) {
 	return drain
 }
 
-// Connect notes a new connection to a master in a region.
+// Connect records a new connection to a master in the given region.
 func (fl *Fleet) Connect(region string) {
 	fl.Connected, fl.region = fl.Now, region
 	for _, n := range fl.notices {
@@ -153,7 +153,7 @@ func (fl *Fleet) Usable(agent string) bool {
 	return a != nil && !a.Closed && a.Refusal == "" && !fl.Leaving(agent)
 }
 
-// Machine identifies an agent across its IDs. Agents can share a host name, but each has its own local volumes.
+// Machine identifies an agent even after its ID changes. Agents can share a host name, but each has its own local volumes.
 type Machine struct {
 	Host string
 	Port int
@@ -161,7 +161,7 @@ type Machine struct {
 	clone string
 }
 
-// Machine returns the agent's identity across its IDs.
+// Machine returns an identity for the agent that survives a change of ID.
 func (a *Agent) Machine() Machine { return Machine{a.Host, a.Port, a.clone} }
 
 // CompareMachines orders machines by their names.
@@ -169,7 +169,7 @@ func CompareMachines(a, b Machine) int {
 	return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port, cmp.Compare(a.clone, b.clone))
 }
 
-// address returns the machine of a home, whether or not an agent has it.
+// address returns the machine that a home names, even if no agent is running there.
 func (fl *Fleet) address(h job.Home) Machine {
 	if fl.clones[h.Agent] != "" {
 		return Machine{h.Host, h.Port, h.Agent}
@@ -177,7 +177,7 @@ func (fl *Fleet) address(h job.Home) Machine {
 	return Machine{Host: h.Host, Port: h.Port}
 }
 
-// noteClones finds the listed agents that share a host name and port, and stores them. It marks every agent that has ever shared them.
+// noteClones finds and stores the listed agents that share a host name and port. An agent stays marked once it has been a clone.
 func (fl *Fleet) noteClones(agents []*Agent) {
 	listed, found := make(map[Machine]int, len(agents)), map[string]string{}
 	for _, a := range agents {
@@ -193,7 +193,7 @@ func (fl *Fleet) noteClones(agents []*Agent) {
 	fl.clones, fl.Out.Change.Clones = job.Merge(fl.clones, found), job.Merge(fl.Out.Change.Clones, found)
 }
 
-// Locate returns where a home is now.
+// Locate returns the machine that currently holds a home's data.
 func (fl *Fleet) Locate(h job.Home) Machine {
 	if a := fl.Agents[h.Agent]; a != nil && a.Port != 0 {
 		return a.Machine()
@@ -204,7 +204,7 @@ func (fl *Fleet) Locate(h job.Home) Machine {
 	return fl.address(h)
 }
 
-// AgentAt returns the listed agent that has a home now, or nil.
+// AgentAt returns the listed agent that currently holds a home's data, or nil.
 func (fl *Fleet) AgentAt(h job.Home) *Agent { return fl.machines[fl.Locate(h)] }
 
 // AgentOf returns the listed agent of a machine, or nil.
@@ -216,7 +216,7 @@ func (fl *Fleet) HasSuccessor(i *job.Instance) bool {
 	return i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent
 }
 
-// indexMachines notes the agent of each machine. The port 0 stands for any.
+// indexMachines maps each machine to its agent. It also adds each agent under port 0, which matches any port.
 func (fl *Fleet) indexMachines(agents []*Agent) {
 	fl.machines, fl.held = make(map[Machine]*Agent, 2*len(agents)), nil
 	for _, a := range agents {

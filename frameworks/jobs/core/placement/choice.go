@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// cost orders candidates by affinity, then by spread, then by whether a service has a replica there, then by whether a task without GPUs
-// would be on a machine with GPUs, and then by the job's instances there. Batch instances on machines with GPUs are packed instead.
+// cost ranks a candidate; lower is better. The criteria, in order, are affinity, spread, avoiding a service's other replicas, keeping tasks
+// without GPUs off GPU machines, and having few of the job's instances. The last is skipped for gangs, and for batch jobs on GPU machines.
 func (p *Placer) cost(at *Candidate) int64 {
 	cost := -int64(at.affinity) << 44
 	if !p.batch && *at.own > 0 {
@@ -32,7 +32,7 @@ func (p *Placer) cost(at *Candidate) int64 {
 	return cost
 }
 
-// prefers reports whether a is better than b. It gets their costs, because it's called for each pair of an instance and a candidate.
+// prefers reports whether a is better than b. The caller passes in their costs, because this runs for every instance and candidate.
 func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	if a.Members() != b.Members() {
 		return a.Members() < b.Members()
@@ -66,7 +66,7 @@ func (p *Placer) objector(at *Candidate) *tally {
 // to the candidate where the instance packs best, and then to the candidate with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
-// bestOf is like best. If the job has claims, it takes only candidates that are allowed.
+// bestOf is like best, but chooses from among. If the job has volume claims, it skips the candidates that allowed rejects.
 func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best *Candidate) {
 	if !p.allowance.Admits("", p.need) {
 		return nil
@@ -86,7 +86,7 @@ func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best
 	return best
 }
 
-// BestFor returns where the instance with an index should go, or nil.
+// BestFor returns the best candidate for the instance with the given index, or nil.
 func (p *Placer) BestFor(index int) *Candidate {
 	if at, why := p.atHome(index); at != nil || why != "" {
 		if at == nil || slices.ContainsFunc(p.claims, func(cl *volume.Claim) bool { return cl.Blocks(index, at.Agent.Machine()) }) {
@@ -122,7 +122,7 @@ func (p *Placer) BestFor(index int) *Candidate {
 	return best
 }
 
-// PinsOf returns the first claim that limits where an index can go, and its machines.
+// PinsOf returns the first volume claim that limits where an index can run, and the machines that the claim allows.
 func (p *Placer) PinsOf(index int) (*volume.Claim, []fleet.Machine) {
 	for _, cl := range p.claims {
 		if pins := cl.Pins(index); pins != nil {
@@ -132,11 +132,11 @@ func (p *Placer) PinsOf(index int) (*volume.Claim, []fleet.Machine) {
 	return nil, nil
 }
 
-// FitsInPlaceOf reports whether an instance's replacement fits. A system job's always does: it takes the old instance's agent.
+// FitsInPlaceOf reports whether an instance's replacement fits. It's always true for a system job, which reuses the same agent.
 func (p *Placer) FitsInPlaceOf(i *job.Instance) bool { return p.system || p.BestFor(i.Index) != nil }
 
-// BestMove returns the agent of the worst placed peer, and a better agent for that peer. Both are empty if no move
-// helps. With overlap, the instance stays until its replacement serves. The placer can't be used afterward.
+// BestMove returns the agent of the job's worst-placed instance, and a better agent for it. Both are empty if no move helps.
+// If overlap is set, the instance is assumed to stay until its replacement is serving. The placer can't be used afterward.
 func (p *Placer) BestMove(overlap bool) (from, to string) {
 	used := slices.DeleteFunc(slices.Clone(p.candidates), func(at *Candidate) bool { return *at.own == 0 })
 	if len(used) == 0 {
@@ -189,7 +189,7 @@ func (p *Placer) obstacle(at *Candidate, index int, objects func(*volume.Claim) 
 // Explain says why best has returned nil.
 func (p *Placer) Explain() string { return p.explain(-1) }
 
-// explain says why no candidate can take an index that has no home.
+// explain says why no candidate can take an index that isn't tied to a machine by a volume.
 func (p *Placer) explain(index int) string {
 	if !p.listed {
 		return fleet.Unlisted
@@ -253,7 +253,7 @@ func (p *Placer) ExplainFor(index int) string {
 	return fmt.Sprintf("instance %d needs its local volume %.100q on %.200s, an agent %.200s; %s", index, name, m.Host, why, remedies)
 }
 
-// ExplainOnce is like ExplainFor, but answers only the first time.
+// ExplainOnce is like ExplainFor, but returns "" after the first call.
 func (p *Placer) ExplainOnce(index int) string {
 	if p.explained {
 		return ""
@@ -265,16 +265,16 @@ func (p *Placer) ExplainOnce(index int) string {
 // residences says where the indexes of a job with persistent volumes can run.
 type residences struct {
 	volumes int
-	// homes has the indexes that must return to their reservation. sites has the site of each reservation.
+	// homes holds the indexes that must return to their reservation. sites maps each reservation to its site.
 	homes map[int]job.Home
 	sites map[fleet.Pool]*Site
-	// busy has an instance that hasn't ended, by index.
+	// busy maps each index to its instance that hasn't ended yet, if any.
 	busy  map[int]*job.Instance
 	rules []fleet.Rule
 }
 
-// residencesOf returns nil for a job without persistent volumes. It also counts in byAgent the homes that have no peer
-// now, because their instances will be back.
+// residencesOf returns where a job's persistent volumes are, or nil if it has none. If an index has a home but no
+// running instance, its agent is still counted in byAgent, because the instance will return there.
 func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*job.Instance, byAgent *tally) *residences {
 	if !s.Task.Resident() {
 		return nil
@@ -305,7 +305,7 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	return r
 }
 
-// atHome returns where an index has to run, or why it can't. Both are empty if it can go anywhere.
+// atHome returns the candidate that holds an index's persistent volumes, or why it can't be used. Both are empty if any agent will do.
 func (p *Placer) atHome(index int) (_ *Candidate, why string) {
 	r := p.residences
 	if r == nil {

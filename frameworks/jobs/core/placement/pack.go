@@ -50,7 +50,7 @@ func (p *Placer) comparePacking(a, b *Candidate) int {
 	)
 }
 
-// Awaited is the best agent in the list of agents, whose offer a demand waits for. An offer that is as good will do, too.
+// Awaited is the best listed agent for a demand. The demand waits for an offer from this agent, or for an equally good offer.
 type Awaited struct {
 	Agent string
 
@@ -58,7 +58,7 @@ type Awaited struct {
 	cost int64
 }
 
-// Await returns a candidate as the awaited agent. It returns nil if no candidate has GPUs, because any offer is good enough then.
+// Await wraps best as the agent to wait for. It returns nil if no candidate has GPUs, because then any offer is good enough.
 func (p *Placer) Await(best *Candidate) *Awaited {
 	if best == nil || p.system || !slices.ContainsFunc(p.candidates, (*Candidate).hasGPUs) {
 		return nil
@@ -67,8 +67,8 @@ func (p *Placer) Await(best *Candidate) *Awaited {
 	return &Awaited{best.Agent.ID, best, p.cost(best)}
 }
 
-// expect makes the placer pass over offers that are worse than the awaited agent. If that agent's offer has come, there's nothing to
-// wait for, even if the offer has less than the list said.
+// expect makes the placer skip offers that are worse than the awaited agent. It does nothing once that agent's offer
+// has arrived, even if the offer has fewer resources than the agent list showed.
 func (p *Placer) expect(a *Awaited, offers []*Site) {
 	if a != nil && !slices.ContainsFunc(offers, func(s *Site) bool { return s.Agent.ID == a.Agent }) {
 		p.awaited = a

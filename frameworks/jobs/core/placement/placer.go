@@ -1,4 +1,4 @@
-// Package placement chooses agents for instances, or says why none fits. It takes room from the sites that it's given, and changes no job.
+// Package placement chooses agents for instances, or explains why none fits. It modifies only the sites that it's given, never a job.
 package placement
 
 import (
@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 )
 
-// Placers makes placers.
+// Placers creates a Placer for each placement.
 type Placers struct {
 	*step.State
 
-	// Workload is the work for which placers keep GPUs usable.
+	// Workload is the mix of GPU tasks for which placers minimize fragmentation.
 	Workload packing.Workload
 	// GPUUsers keeps instances that borrow apart from the others. An instance that has ended counts until the next list of agents.
 	GPUUsers GPUUsers
@@ -36,9 +36,9 @@ type Placer struct {
 	pools  []fleet.Pool
 	system bool
 	listed bool
-	// With gang, candidates fill in order.
+	// If gang is set, candidates are filled in order.
 	gang, batch bool
-	// size and workload are what packing needs. awaited is nil unless offers that are worse than that agent are skipped.
+	// size and workload are the inputs for GPU packing. If awaited is set, offers that are worse than that agent are skipped.
 	size     packing.Size
 	workload packing.Workload
 	awaited  *Awaited
@@ -46,7 +46,7 @@ type Placer struct {
 	// mismatched is set if the job's rules exclude a site.
 	mismatched bool
 	allowance  *Allowance
-	// candidates are the sites that match. excluded counts the others, by the reason.
+	// candidates are the sites that match. excluded counts the other sites, by reason.
 	candidates []*Candidate
 	excluded   map[string]int
 	tallies    []*tally
@@ -60,21 +60,21 @@ type Placer struct {
 	// residences is nil unless the job has persistent volumes.
 	residences *residences
 
-	// The rest is only for jobs with named volumes.
+	// The remaining fields are only for jobs with named volumes.
 	claims []*volume.Claim
-	// byMachine has the candidates, plus the agents that face maintenance, which take only instances that can't go
-	// elsewhere. rejected says why each other machine takes nothing.
+	// byMachine indexes the candidates by machine. It also includes agents with upcoming maintenance, which take only
+	// instances that can't run elsewhere. rejected maps every other machine to the reason why it was excluded.
 	byMachine map[fleet.Machine][]*Candidate
 	rejected  map[fleet.Machine]string
-	// exhausted is set once an index without a home has found no place. The others wouldn't either.
+	// exhausted is set once an index without a home didn't fit anywhere. Other such indexes won't fit either.
 	exhausted, explained bool
 }
 
-// Candidate has what is needed to compare sites without looking anything up.
+// Candidate is a site, plus precomputed data for comparing it with other sites.
 type Candidate struct {
 	*Site
 
-	// Room and total are the pool's, and need is what an instance takes from it. If Pool is a reservation, the instance returns there.
+	// Room and total are Pool's free and total resources. Need is what one instance uses. Reservation is set if an index returns to one.
 	Pool        fleet.Pool
 	Room, total *fleet.Room
 	Need        *fleet.Need
@@ -83,7 +83,7 @@ type Candidate struct {
 	// chosen is set once the candidate has received an instance.
 	full, chosen bool
 	affinity     int
-	// taken counts the instances that the placer has put there.
+	// taken counts the instances that the placer has put on this candidate.
 	taken int
 	// misses counts the preferred ports that the candidate lacks.
 	misses int
@@ -91,12 +91,12 @@ type Candidate struct {
 	growth *float64
 	// Suspicion is the agent's rank in Demand.Suspects, or 0.
 	Suspicion int
-	// earlier is how many launches the site had at first.
+	// earlier is how many launches the site had before this placement.
 	earlier int
-	// own is the number of instances on the agent. counts has the count for the agent's value in each tally.
+	// own counts the job's instances on the agent. counts has, for each tally, the counter for this agent's attribute value.
 	own    *int
 	counts []*int
-	// members is nil unless the job has any; see Members.
+	// members is nil unless the job has member instances; see Members.
 	members *int
 }
 
@@ -105,7 +105,7 @@ const closed = "disconnected, deactivated, leaving or refusing tasks (`mezzo sta
 // refusing precedes the reason in the description of an agent that refuses tasks.
 const refusing = "refusing new tasks: "
 
-// ForSpec returns a placer that ignores volumes, and instances other than the peers.
+// ForSpec returns a placer that ignores volumes, and all instances except peers.
 func (ps *Placers) ForSpec(s *job.Spec, sites []*Site, peers []*job.Instance) *Placer {
 	return ps.placerFor(s, sites, peers, nil, nil)
 }
@@ -120,10 +120,10 @@ func (ps *Placers) ForPlan(v *job.Version, sites []*Site, peers []*job.Instance)
 	return ps.placerFor(&v.Spec, sites, peers, nil, ps.volumes.PlannedClaimsOf(v, peers))
 }
 
-// AssumeHomes makes the next placers of a plan find the local volumes where a placer has put them.
+// AssumeHomes records where p put new local volumes, so that the plan's later placers find them there.
 func (ps *Placers) AssumeHomes(p *Placer) { ps.volumes.AssumeHomes(p.claims) }
 
-// ForDemand returns a placer for a demand of the job that has these instances.
+// ForDemand returns a placer for a demand. instances are the job's current instances.
 func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance) *Placer {
 	p := ps.placerFor(&d.Version.Spec, sites, d.Peers, instances, ps.volumes.ClaimsOf(d.Version, d.Peers, false))
 	if d.Version.HasMembers() {
@@ -131,7 +131,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 	}
 	p.returns = d.Returns
 	p.expect(d.Awaited, sites)
-	if !p.gang { // a gang avoids them when it chooses its group of agents
+	if !p.gang { // a gang avoids suspect agents when it chooses its group
 		for _, at := range p.candidates {
 			at.Suspicion = d.Suspects[at.Agent.ID]
 		}
@@ -139,7 +139,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 	return p
 }
 
-// placerFor returns a placer. The instances that are present count for max_per until they have ended, even if they aren't peers.
+// placerFor returns a placer. The instances in present count toward max_per until they end, even if they aren't in peers.
 func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.Instance, claims []*volume.Claim) *Placer {
 	ps.Look(len(sites)*(1+len(s.Constraints)+len(s.Affinities)+len(s.Spread)) + s.PatternCost())
 	rules, affinities, byAgent := ps.fleet.RulesOf(s), ps.fleet.AffinitiesOf(s), tally{counts: map[string]*int{}}
@@ -158,9 +158,9 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	for _, at := range sites {
 		why := fleet.Mismatch(rules, at.Agent)
 		switch {
-		case len(p.tallies)+len(claims) > 0 && !ps.fleet.Listed: // where the peers are isn't known yet
-		case !ps.fleet.Listed && s.Task.KeepsPorts(): // nor which ports the agents have
-		case (len(claims) > 0 || homes != nil) && at.Agent.Port == 0: // nor whose volumes this agent has
+		case len(p.tallies)+len(claims) > 0 && !ps.fleet.Listed: // the peers' locations aren't known yet
+		case !ps.fleet.Listed && s.Task.KeepsPorts(): // the agents' ports aren't known yet
+		case (len(claims) > 0 || homes != nil) && at.Agent.Port == 0: // this agent's volumes aren't known yet
 		case why != "":
 			p.mismatched = true
 			p.reject(at.Agent, why, why)
@@ -218,7 +218,7 @@ func (p *Placer) measure(at *Candidate) {
 	at.full = crowded || at.Room.Lacks(p.need) != "" || p.missingPort(at, elsewhere).Number != 0 || !allowed
 }
 
-// Trusting makes the placer assume that the agents still have their volumes. It must not be used for launches.
+// Trusting makes the placer assume that the agents still have their volumes. Don't use such a placer for real launches.
 func (p *Placer) Trusting() *Placer {
 	for _, cl := range p.claims {
 		cl.Trust()
@@ -239,7 +239,7 @@ func (p *Placer) Within(a *Allowance) *Placer {
 	return p
 }
 
-// Occupy notes that an instance has taken its room.
+// Occupy records that an instance has been placed on a candidate.
 func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
 	at.chosen, at.taken = true, at.taken+1
 	if at.members != nil && p.Homeless(i.Index) {
@@ -271,7 +271,7 @@ func (p *Placer) count(at *Candidate, change int) {
 	}
 }
 
-// Uniform reports whether all indexes fit in the same places, as they do without volumes and kept ports.
+// Uniform reports whether all indexes can run in the same places. That is true unless the job has volumes or kept ports.
 func (p *Placer) Uniform() bool {
 	return len(p.claims) == 0 && p.residences == nil && len(p.returns) == 0
 }

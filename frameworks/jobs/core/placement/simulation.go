@@ -79,7 +79,7 @@ func (a *Allowance) Take(agent string, n *fleet.Need) {
 
 // Fit is the result of a simulated placement, which works on copies of the sites.
 type Fit struct {
-	// Sites has the original sites whose copies the placement used.
+	// Sites lists the original sites whose copies the placement used.
 	Sites []*Site
 	// Missing has the indexes that didn't fit. Explain uses placer to say why.
 	Missing []int
@@ -199,7 +199,7 @@ func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]
 	return groups
 }
 
-// perOffer returns how many instances of a gang can go into one offer, and so onto one agent.
+// perOffer returns how many of a gang's instances one offer can launch. That is also the gang's limit per agent.
 func (p *Placer) perOffer() int { return min(maxLaunches, maxLaunchedPorts/max(1, len(p.need.Ports))) }
 
 // capacity returns how many instances fit on a candidate, ignoring what other candidates get.

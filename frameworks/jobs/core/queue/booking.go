@@ -17,21 +17,21 @@ import (
 // behind it start only if they don't delay that.
 
 const (
-	// startTime is how long an instance is expected to take from its launch until its timeout begins.
+	// startTime is the expected time between an instance's launch and the start of its timeout.
 	startTime = 10 * time.Second
 	// maxBooked is how many instances are booked at a time for a job that isn't a gang.
 	maxBooked = 1000
-	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for starting ahead of it.
+	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for backfilling.
 	maxTried = 100
 	// starvationTime is how long a job without a priority must be first in the queue, without starting an instance, before it gets a
 	// booking. A booking leaves resources idle and takes time to plan, so a queue that keeps moving has none.
 	starvationTime = 20 * time.Second
 )
 
-// booking is the room that is kept for the head of the queue.
+// booking describes the resources that are set aside for the head of the queue.
 type booking struct {
 	head *cache.Entry
-	// start is the latest time at which the room will be free. It's zero if that depends on an instance without a timeout.
+	// start is the latest time at which the resources will be free. It's zero if that depends on an instance without a timeout.
 	start time.Time
 	// spare is what will be left for other jobs once the head has started.
 	spare *placement.Allowance
@@ -66,7 +66,7 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// behind reports whether a job must not delay the head.
+// behind reports whether e is a batch job that is queued behind the head, and so must not delay the head.
 func (q *Queue) behind(e *cache.Entry) bool {
 	return q.booking != nil && e.Spec().Type == job.Batch && job.InOrder(&e.Job, &q.booking.head.Job) > 0
 }
@@ -166,13 +166,13 @@ func (q *Queue) planQueue() {
 // unit is a set of instances that end together: a gang, or a single instance.
 type unit struct {
 	occupants []occupant
-	// ends is the latest time at which they are gone, or zero if there is none.
+	// ends is the latest time at which the instances will be gone, or zero if they have no timeout.
 	ends time.Time
-	// ending is set if the unit is already ending, and victim if it can be preempted.
+	// ending is set if the unit is already ending. victim is set if it can be preempted.
 	ending, victim bool
 }
 
-// units returns the instances that will end, sorted by when head can expect their room. staying has all other instances.
+// units returns the instances that will end, sorted by how soon head can have their resources. staying lists all other instances.
 func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
 		s, gangAt := e.Spec(), -1
@@ -207,7 +207,7 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	return units, staying
 }
 
-// bySoonest orders units. Of the victims, those with the lowest priority come first, and then those that would lose the least work.
+// bySoonest orders units by how soon they free their resources. Victims are ordered by lowest priority, then by least work lost.
 func (q *Queue) bySoonest(a, b unit) int {
 	first, second := a.occupants[0], b.occupants[0]
 	if a.victim && b.victim {
@@ -217,7 +217,7 @@ func (q *Queue) bySoonest(a, b unit) int {
 		a.ends.Compare(b.ends), first.Launched.Compare(second.Launched))
 }
 
-// book finds the earliest room for a job, and preempts other jobs if preemption alone makes that room. It returns nil
+// book finds the earliest time at which a job fits, and preempts other jobs if that alone makes it fit. It returns nil
 // if the job wouldn't fit even after all of the team's batch instances have ended.
 func (q *Queue) book(e *cache.Entry) *booking {
 	if !q.fleet.Listed {
@@ -236,7 +236,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 		return q.placers.Try(d, indexes, sites, quota)
 	}
 	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })
-	if !d.Version.Spec.Gang { // it takes what it can get soon, or else one instance
+	if !d.Version.Spec.Gang { // book the instances that fit soon, or else just one
 		indexes = indexes[:min(len(indexes), maxBooked)]
 		d.Present, _ = job.Split(e.Instances, job.Live)
 		missing := after(soon).Missing
@@ -276,7 +276,7 @@ func (b *booking) leaves(u unit) bool {
 	return true
 }
 
-// Head returns the job for which room is kept, or "", and the latest time at which that room will be free, if that is known.
+// Head returns the name of the job that resources are booked for, or "". start is when they will be free at the latest, or zero.
 func (q *Queue) Head() (name string, start time.Time) {
 	if q.booking == nil {
 		return "", time.Time{}

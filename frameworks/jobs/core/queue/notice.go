@@ -10,9 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A notice asks for borrowed room on one agent. But the allocator doesn't know which workers are idle, and often any
-// agent would do. So the team first stops idle instances on other agents, and leaves the notice unanswered. If that
-// frees enough, the master rescinds the notice. The master wouldn't say so for a notice that has been answered.
+// A notice asks the team to give back borrowed resources on one agent. The allocator doesn't know which workers are idle,
+// and often any agent would do. So the team first stops idle instances on other agents, without answering the notice. If
+// that frees enough, the master rescinds the notice. The master doesn't send a rescind for a notice that has been answered.
 
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
@@ -28,7 +28,7 @@ type notice struct {
 	debt
 
 	offer, agent string
-	// latest is the last moment to stop busy instances: halfway to the deadline.
+	// latest is the last moment to stop busy instances. It's halfway to the deadline.
 	latest time.Time
 }
 
@@ -37,13 +37,13 @@ type notices struct {
 	open []notice
 	// fresh is set if a notice has arrived since the last step.
 	fresh bool
-	// settled is when the allocator will have seen the end of the idle instances that were stopped.
+	// settled is the time by which the allocator will have seen the stopped idle instances end.
 	settled time.Time
 }
 
-// GiveBack notes a notice that asks for borrowed room on an agent. See AnswerNotices.
+// GiveBack records a notice to give back borrowed resources on an agent. See AnswerNotices.
 func (q *Queue) GiveBack(offer, agent string, amounts fleet.Amounts, deadline time.Time) {
-	// The master may have repeated the notice before the instances that were stopped for it had ended.
+	// Accept a repeat of an answered notice right away: the instances that were stopped for it may still be ending.
 	if d := q.debts[agent]; d.deadline.Equal(deadline) && d.amounts.Covers(amounts) {
 		q.Out.Vacated = append(q.Out.Vacated, offer)
 		return
@@ -59,11 +59,11 @@ func (q *Queue) RetractNotice(offer string) {
 	q.notices.open = slices.DeleteFunc(q.notices.open, func(n notice) bool { return n.offer == offer })
 }
 
-// ForgetNotices forgets the unanswered notices. The master repeats those that still stand for the next subscription.
+// ForgetNotices forgets the unanswered notices. After the next subscription, the master resends the ones that still apply.
 func (q *Queue) ForgetNotices() { q.notices.open = nil }
 
-// AnswerNotices stops instances to satisfy the notices. It doesn't wait for the deadlines, so that instances get their full kill_timeout.
-// Idle instances go first, then those of the lowest priority, youngest first. They are queued again without using up a retry.
+// AnswerNotices stops instances to satisfy the notices. It acts before the deadlines, so that instances get their full kill_timeout.
+// It stops idle instances first, then by lowest priority, then youngest first. Stopped instances are requeued without using a retry.
 func (q *Queue) AnswerNotices() {
 	ns := &q.notices
 	if len(ns.open) == 0 {
@@ -87,7 +87,7 @@ func (q *Queue) AnswerNotices() {
 	})
 }
 
-// stopIdle answers the notices that need no busy instances. For the others, it stops idle instances, on the notices' agents if possible.
+// stopIdle stops idle instances, preferably on the notices' agents. It answers the notices that don't require stopping a busy instance.
 func (q *Queue) stopIdle() {
 	ns := &q.notices
 	var lacking fleet.Amounts
@@ -123,7 +123,7 @@ func (q *Queue) vacate(n notice) {
 	q.Out.Vacated = append(q.Out.Vacated, n.offer)
 }
 
-// takeBack stops some borrowers, and returns what they use.
+// takeBack stops the borrowers, and returns the resources that this frees.
 func (q *Queue) takeBack(borrowers []*borrower) (freed fleet.Amounts) {
 	for _, b := range borrowers {
 		freed = freed.Plus(b.amounts)
@@ -147,14 +147,14 @@ func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
 // borrower is a set of instances that end together: a gang, the parts of a GPU, or a single instance.
 type borrower struct {
 	instances []*job.Instance
-	// amounts is the total of the instances that borrow and match the search. launched is the launch time of one of them.
+	// amounts is the total for the borrowing instances that matched the search. launched is the launch time of one of them.
 	amounts  fleet.Amounts
 	launched time.Time
 	priority int
 	idle     bool
 }
 
-// borrowers returns the matching instances that borrow, in the order in which to stop them. ending is what is already being freed.
+// borrowers returns the matching instances that use borrowed resources, in stop order. ending is the amount already being freed.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	all, ending = borrowingHolders(q, match)
 	gangs := map[string]*borrower{}

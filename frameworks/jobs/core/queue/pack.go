@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 )
 
-// packPatience is how long a job waits for the offer of the agent where it packs best.
+// packPatience is how long a job waits for an offer from the agent with the best GPU fit.
 const packPatience = time.Second
 
-// Workload returns the sizes of the team's tasks with GPUs. A job counts once for each instance, and once if it has none: jobs that
-// wait or have ended also show what the cluster gets.
+// Workload returns the sizes of the team's GPU tasks. A job counts once per instance. A job with no instances still
+// counts once, because waiting and ended jobs also show what kind of work to expect.
 func Workload(c *cache.Cache) packing.Workload {
 	counts := map[packing.Size]int{}
 	for _, e := range c.Jobs {
@@ -24,8 +24,8 @@ func Workload(c *cache.Cache) packing.Workload {
 	return packing.NewWorkload(counts)
 }
 
-// awaitBest makes a demand skip offers that pack worse than the best agent in the list, for up to packPatience. Other frameworks take
-// turns with the offers, so the first offer that fits is often of an empty machine. p is a placer for the list.
+// awaitBest makes a demand skip offers that pack worse than the best listed agent, for up to packPatience. Offers rotate
+// among frameworks, so the first offer that fits is often for an empty machine. p is a placer over the agent list.
 func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !p.Uniform() { // volumes and kept ports decide instead
 		return

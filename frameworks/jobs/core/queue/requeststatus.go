@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// requestPatience is how long a divisible request may go without any room being reclaimed before it's halved. Other teams' tasks that
-	// don't borrow can leave gaps that are too small for some of the instances, and the allocator then reclaims nothing at all.
+	// requestPatience is how long to wait for the allocator to reclaim anything before halving a divisible request. Other teams'
+	// non-borrowing tasks can leave gaps that are too small for some of the instances, and the allocator then reclaims nothing at all.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
-	// gatherTime is how long a requested gang holds the room for one instance while it waits for the rest. The allocator offers
-	// all of the room at once, but the offers can arrive one by one, and before the list of agents shows that there is room.
+	// gatherTime is how long a requested gang holds an offer that fits one instance while it waits for the rest. The allocator
+	// offers all of the resources at once, but the offers can arrive one by one, before the agent list shows that the gang fits.
 	gatherTime = 1500 * time.Millisecond
 )
 
 // RequestStatus is the allocator's status for the team's request.
 type RequestStatus struct {
-	// Keeping is set while the allocator keeps room for the request, and TakingBack while borrowers have to make room for it.
+	// Keeping is set while the allocator sets resources aside for the request. TakingBack is set while it reclaims them from borrowers.
 	Keeping, TakingBack bool
-	// BeyondShare is set if the request is larger than the team's fair share, which is the most that the allocator keeps.
+	// BeyondShare is set if the request exceeds the team's fair share, which is the most that the allocator sets aside.
 	BeyondShare bool
-	// Offered is set if the allocator has offered the requested room, and Refused if it has decided to keep none.
+	// Offered is set if the allocator has offered the requested resources. Refused is set if it has decided not to set any aside.
 	Offered, Refused bool
 	// HeldBack must stay free for other roles' guarantees. Borrowable is the part of those guarantees that preemptible jobs can get.
 	HeldBack, Borrowable fleet.Amounts
@@ -103,8 +103,8 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds the unused offers for the requested gang. The allocator keeps only the team's fair share, and offers it once the
-// held offers cover the rest of the gang. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
+// collect holds unused offers for the requested gang. The allocator sets aside at most the team's fair share, and offers it only once
+// the held offers cover the rest of the gang. So, unlike placeGang, collect also holds offers that are too small for one instance.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {

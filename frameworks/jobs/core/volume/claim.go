@@ -11,41 +11,41 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Claim says where one of a job's named volumes lets a new instance run.
+// Claim describes where one of a job's named volumes allows a new instance to run.
 type Claim struct {
 	job.Volume
 
 	job string
-	// alone is set if new instances can't write to the volume at the same time. With reserve, they can't take turns either.
+	// alone is set if new instances can't write to the volume concurrently. reserve is set if two indexes can't use the same copy at all.
 	alone, reserve bool
 	// blockers maps each machine to an instance that writes to the volume there. The zero machine stands for all machines.
 	blockers map[fleet.Machine]*job.Instance
-	// holders maps each machine to another service that holds the volume there. The zero machine again stands for all.
+	// holders maps each machine to another service that holds the volume there. The zero machine stands for all machines.
 	holders map[fleet.Machine]string
-	// busy has the instance that writes to an anonymous volume, by index.
+	// busy maps each index to the instance that is writing to its anonymous volume.
 	busy map[int]*job.Instance
 	// hindrances says why no instance can use the volume at a place. unchecked says why a launch must wait for the agent's volume list.
 	hindrances, unchecked map[place]string
 	// survey says why a launch must wait for the volume lists of all agents.
 	survey string
-	// homes has the machine of each index, and owners the reverse.
+	// homes maps each index to its machine. owners is the reverse map.
 	homes  map[int]fleet.Machine
 	owners map[fleet.Machine]int
-	// Found has the machines where other jobs have a local volume of this name, with one of those jobs. New indexes go there.
+	// Found maps each machine where another job has a local volume of this name to that job. New indexes go to those machines.
 	Found map[fleet.Machine]string
-	// Planned is set if the volume doesn't exist yet, and Found has the machines that a plan has chosen for it.
+	// Planned is set if the volume doesn't exist yet. Found then holds the machines that a plan has chosen for it.
 	Planned bool
 	// suitable, unless it's empty, limits where the job's first instance can go; see steer.
 	suitable map[fleet.Machine]bool
 }
 
-// place is where a local volume is. The index is -1 unless it's anonymous.
+// place identifies one copy of a local volume. index is -1 unless the volume is anonymous.
 type place struct {
 	index   int
 	machine fleet.Machine
 }
 
-// ClaimsOf returns the claims of a version's next instances. With vacated, it acts as if the peers were the job's only instances.
+// ClaimsOf returns the volume claims for a version's next instances. If vacated is set, it ignores the job's instances except peers.
 func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool) (all []*Claim) {
 	s, staying := &v.Spec, map[*job.Instance]bool{}
 	if !s.Task.HasVolume(Named) {
@@ -97,7 +97,7 @@ func (vs *Volumes) findWriters(cl *Claim, v *job.Version, staying map[*job.Insta
 	}
 }
 
-// findHindrances looks at the volume's records. With vacated, the claim is about a later launch, which will have its own check.
+// findHindrances finds the copies of the volume that can't be used. If vacated is set, it skips the checks that only a launch needs.
 func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 	records := vs.Records.byStem[cl.Stem()]
 	vs.Look(len(records))
@@ -127,7 +127,7 @@ func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 	}
 }
 
-// Remedies says how a job can go on without its volume on a machine.
+// Remedies returns advice on how a job can continue after losing its volume on a machine.
 func Remedies(volume, name, host string) string {
 	return fmt.Sprintf("to get its backup, run: mezzo job volume restore %.100s; to give up the data and start with an EMPTY volume, run: mezzo job abandon %s %.200s",
 		volume, name, host)
@@ -150,7 +150,7 @@ func (cl *Claim) placeOf(index int, m fleet.Machine) place {
 	return place{index, m}
 }
 
-// Blocks reports whether an index must wait before it can have the volume on a machine.
+// Blocks reports whether an index must wait before it can use the volume on a machine.
 func (cl *Claim) Blocks(index int, m fleet.Machine) bool {
 	at := cl.placeOf(index, m)
 	return cl.Blocker(m) != nil || cl.busy[index] != nil || cl.holder(m) != "" || cl.hindrances[at] != "" || cl.unchecked[at] != "" || cl.survey != ""
@@ -170,7 +170,7 @@ func (cl *Claim) Explain(index int, m fleet.Machine) string {
 	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at])
 }
 
-// isPredecessor reports whether a writer is the running instance of an index, in a job whose indexes have a machine each.
+// isPredecessor reports whether writer is the index's running instance, in a job where each index has its own machine.
 func (cl *Claim) isPredecessor(writer *job.Instance, index int) bool {
 	apart := len(cl.homes) > 1 && len(cl.homes) == len(cl.owners)
 	return apart && writer.Job == cl.job && writer.Index == index && job.Live(writer) && !job.OutOfTouch(writer)
@@ -217,7 +217,7 @@ func (cl *Claim) Pins(index int) []fleet.Machine {
 	return slices.SortedFunc(maps.Keys(cl.Found), fleet.CompareMachines)
 }
 
-// Blocker returns an instance that keeps a new one from writing to the volume on a machine, or nil.
+// Blocker returns an instance that keeps a new instance from writing to the volume on a machine, or nil.
 func (cl *Claim) Blocker(m fleet.Machine) *job.Instance {
 	return cmp.Or(cl.blockers[fleet.Machine{}], cl.blockers[m])
 }
@@ -231,13 +231,13 @@ func (cl *Claim) Allows(index int, m fleet.Machine) bool {
 	return (!owned || !cl.reserve) && (len(cl.Found) == 0 || cl.Found[m] != "") && cl.Suits(m)
 }
 
-// Homed reports whether an index has had the volume before.
+// Homed reports whether an index has used the volume before.
 func (cl *Claim) Homed(index int) bool {
 	_, known := cl.homes[index]
 	return known
 }
 
-// Hosts yields the indexes that have had the volume, with the names of their machines.
+// Hosts yields each index that has used the volume, with its machine's host name.
 func (cl *Claim) Hosts() iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for index, m := range cl.homes {
@@ -256,7 +256,7 @@ func (cl *Claim) Owner(index int, m fleet.Machine) string {
 	return cl.Found[m]
 }
 
-// Take notes a new instance.
+// Take records that a new instance uses the volume on machine m.
 func (cl *Claim) Take(i *job.Instance, m fleet.Machine) {
 	cl.suitable = nil
 	if cl.alone {
@@ -270,10 +270,10 @@ func (cl *Claim) Take(i *job.Instance, m fleet.Machine) {
 	}
 }
 
-// SharingAdvice is for a job that waits for another writer.
+// SharingAdvice is shown for a job that is waiting for another writer to release a volume.
 const SharingAdvice = "shared = true in all its volume blocks would admit several writers, which corrupts the files of most databases"
 
-// InUse says what a new instance can do about a blocker.
+// InUse explains that instance i is blocking the volume, and what the user can do about it.
 func (cl *Claim) InUse(i *job.Instance) string {
 	switch {
 	case job.OutOfTouch(i):

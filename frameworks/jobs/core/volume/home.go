@@ -13,31 +13,31 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Volumes knows where a team's data is, and who writes to it.
+// Volumes tracks where a team's volumes are, and which instances write to them.
 type Volumes struct {
 	*step.State
 
 	fleet *fleet.Fleet
 
 	Records *Records
-	// holders has the services that hold a volume, by their names.
+	// holders maps each volume to the services that hold it, by job name.
 	holders map[volumeID]map[string]*job.Job
-	// homes has job.State.Homes by job.Volume.Stem and job, and homesSize about how many bytes they take.
+	// homes is job.State.Homes, indexed by job.Volume.Stem and then by job name. homesSize is its approximate size in bytes.
 	homes     map[string]map[string][]job.Home
 	homesSize int
 	writers   map[volumeID]map[*job.Instance]writer
 	// users has the jobs whose current versions name a local volume, by volume and job.
 	users map[string]map[string]*job.Job
-	// planned has the volumes whose only homes come from AssumeHomes, by their stems.
+	// planned is the set of volumes, by stem, whose only homes come from AssumeHomes.
 	planned map[string]bool
-	// strangers has, for each job, the tasks that aren't instances, but may write to the job's volumes. They are being killed.
+	// strangers maps each job to its unknown tasks, which may still write to the job's volumes. They are being killed.
 	strangers map[string][]string
-	// releasable has the released reservations that can be destroyed. missing has when each of the others was first absent from the list.
+	// releasable holds the released reservations that can be destroyed. missing records when each other one vanished from the agent list.
 	releasable map[fleet.Pool]bool
 	missing    map[string]time.Time
 }
 
-// New continues from job.State.Homes and job.State.Volumes.
+// New returns a Volumes that is initialized from job.State.Homes and job.State.Volumes.
 func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home, records map[string]*job.LocalVolume) *Volumes {
 	vs := &Volumes{
 		State: s, fleet: fl,
@@ -60,8 +60,8 @@ func Stateful(v *job.Version) bool {
 	return v.Spec.Task.Resident() || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
 }
 
-// Bind records the volumes of a new instance. port is its agent's port. An instance with persistent volumes returns to
-// reservation, or makes a new reservation if that argument is empty.
+// Bind records the volumes of a new instance. port is the agent's port. An instance with persistent volumes reuses the
+// given reservation, or creates one if reservation is empty.
 func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, reservation string) {
 	if v.Spec.Task.HasVolume(Named) {
 		i.AgentPort = port
@@ -76,13 +76,13 @@ func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, r
 	}
 }
 
-// HomeSize is about how many bytes a job.Home takes.
+// HomeSize is the approximate size of a job.Home in bytes.
 const HomeSize = 128
 
-// MaxHomes limits the size of the homes, which purged jobs leave behind.
+// MaxHomes limits the total size of a team's homes, in bytes. They accumulate, because they outlive purged jobs.
 const MaxHomes = 16 << 20
 
-// homeKey is the key of job.State.Homes. The name of a job has no spaces.
+// homeKey returns a key of job.State.Homes. A space is a safe separator, because job names have no spaces.
 func homeKey(name, volume string) string { return name + " " + volume }
 
 func (vs *Volumes) putHomes(name, volume string, homes []job.Home) {
@@ -123,7 +123,7 @@ func (vs *Volumes) homeOf(i *job.Instance, v job.Volume) job.Home {
 // HomesOf returns the homes of a job's local volume, by index. The caller must not modify them.
 func (vs *Volumes) HomesOf(volume, name string) []job.Home { return vs.homes[volume][name] }
 
-// Settle makes an instance's agent the home of its index. System jobs need none, because they never move.
+// Settle records an instance's agent as the home of its index. System jobs need no homes, because they never move.
 func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching bool) {
 	for _, volume := range v.Spec.Task.Volumes {
 		if volume.Local() && v.Spec.Type != job.System {
@@ -137,7 +137,7 @@ func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching
 	}
 }
 
-// Unsettle removes the homes that were created for an instance that never ran. They have no data to return to.
+// Unsettle removes the homes that were created for an instance that never ran, since those volumes have no data.
 func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	for _, volume := range t.Volumes {
 		if volume.Local() && vs.homeOf(i, volume).First == job.SerialOf(i) {
@@ -152,7 +152,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes a job's homes, which would otherwise outlive the job. It keeps a home if no other job has one on that machine.
+// DropSpareHomes removes a job's homes so that they don't outlive the job. It keeps any home that is the only one on its machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]
@@ -174,7 +174,7 @@ func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	}
 }
 
-// CheckHomes refuses more local volumes if too many are remembered. Forgetting one would lose its data.
+// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting an old home would lose its data.
 func (vs *Volumes) CheckHomes(versions []*job.Version) error {
 	for _, v := range versions {
 		unknown := func(o job.Volume) bool {
@@ -187,7 +187,7 @@ func (vs *Volumes) CheckHomes(versions []*job.Version) error {
 	return nil
 }
 
-// CheckRoom returns an error if the team may have no more local volumes.
+// CheckRoom returns an error if the team has reached its limit on local volumes.
 func (vs *Volumes) CheckRoom() error {
 	if vs.homesSize <= MaxHomes {
 		return nil

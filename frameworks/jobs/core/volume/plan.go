@@ -4,9 +4,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A plan works on a copy of the state. It notes there what a submission would do, so that jobs with the same local volume end up together.
+// A plan (a dry run) applies a submission to a copy of the state, so that jobs that share a local volume are placed together.
 
-// AssumeUser acts as if a version had been submitted. stored is the job that it belongs to, or nil if that is new.
+// AssumeUser acts as if v had been submitted. stored is the existing job, or nil for a new job.
 func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
 	if stored != nil {
 		vs.RemoveUser(stored)
@@ -14,7 +14,7 @@ func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
 	vs.AddUser(&job.Job{Name: v.Spec.Name, Versions: []*job.Version{v}})
 }
 
-// PlannedClaimsOf is like ClaimsOf with vacated, but the first instance leaves room for the jobs that will have to follow it.
+// PlannedClaimsOf is like ClaimsOf with vacated set, but the first instance leaves room for the other jobs that share its volumes.
 func (vs *Volumes) PlannedClaimsOf(v *job.Version, peers []*job.Instance) []*Claim {
 	claims := vs.ClaimsOf(v, peers, true)
 	for _, cl := range claims {
@@ -24,7 +24,7 @@ func (vs *Volumes) PlannedClaimsOf(v *job.Version, peers []*job.Instance) []*Cla
 	return claims
 }
 
-// AssumeHomes acts as if the instances that have taken some claims had been launched.
+// AssumeHomes records homes for the instances that were placed with these claims, as if they had been launched.
 func (vs *Volumes) AssumeHomes(claims []*Claim) {
 	for _, cl := range claims {
 		if len(cl.homes) > 0 && len(vs.homes[cl.Stem()]) == 0 {

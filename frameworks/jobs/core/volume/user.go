@@ -11,13 +11,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// User is an index of a job that has its home at a volume. The job may be purged. A system job has the index -1.
+// User identifies a job's index that has its data in a volume. The job may have been purged. For a system job, Index is -1.
 type User struct {
 	Job   string
 	Index int
 }
 
-// UsersOf returns who uses a volume, by job and index.
+// UsersOf returns a volume's users, sorted by job and index.
 func (vs *Volumes) UsersOf(r *job.LocalVolume) (users []User) {
 	stem, only := job.SplitVolumeName(r.Name)
 	m := vs.fleet.Locate(r.At)
@@ -37,7 +37,7 @@ func (vs *Volumes) UsersOf(r *job.LocalVolume) (users []User) {
 	return users
 }
 
-// Naming returns the jobs whose current versions have a local volume with a name, on whichever machine.
+// Naming returns the jobs whose current versions use a local volume with the given name, on any machine.
 func (vs *Volumes) Naming(name string) []*job.Job {
 	stem, _ := job.SplitVolumeName(name)
 	return step.Sorted(vs.users[stem])
@@ -53,7 +53,7 @@ func (vs *Volumes) NamesOn(m fleet.Machine) (names []string) {
 	return names
 }
 
-// HomeOf returns where an index of a job has a local volume. It's the zero Home if there is none yet.
+// HomeOf returns where a user's copy of a local volume is. It returns the zero Home if there is no copy yet.
 func (vs *Volumes) HomeOf(u User, v job.Volume) job.Home {
 	if homes := vs.homes[v.Stem()][u.Job]; u.Index >= 0 && u.Index < len(homes) {
 		return homes[u.Index]
@@ -61,14 +61,14 @@ func (vs *Volumes) HomeOf(u User, v job.Volume) job.Home {
 	return job.Home{}
 }
 
-// SetHome sends an index of a job to a machine for the volume with a name. The zero Home lets it go anywhere.
+// SetHome pins a user of the named volume to a machine. The zero Home unpins the user.
 func (vs *Volumes) SetHome(u User, name string, h job.Home) {
 	if stem, _ := job.SplitVolumeName(name); u.Index >= 0 { // a system job has no homes
 		vs.setHome(u.Job, stem, u.Index, h)
 	}
 }
 
-// AddUnused lets jobs find a volume that none has used.
+// AddUnused registers a volume that no job has used yet, so that jobs can find it.
 func (vs *Volumes) AddUnused(r *job.LocalVolume) {
 	stem, index := job.SplitVolumeName(r.Name)
 	if index < 0 {
@@ -88,8 +88,8 @@ func (vs *Volumes) RemoveUnused(r *job.LocalVolume) {
 	}
 }
 
-// Abandon forgets a job's local volumes on the agents with a host name. If the job was a volume's last writer, the volume's readers lose
-// it, too. A volume with no job left is retired. The result has the jobs that lost a volume. jobOf returns nil for a purged job.
+// Abandon forgets a job's local volumes on a host. If the job was a volume's last writer, the volume's readers lose it, too. A
+// volume with no users left is retired. Abandon returns the jobs that lost a volume. jobOf must return nil for a purged job.
 func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (losers map[string]bool) {
 	losers = map[string]bool{}
 	for _, stem := range slices.Sorted(maps.Keys(vs.homes)) {
@@ -114,8 +114,8 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the jobs that must give up a volume when the named job does. Otherwise, the named job would return
-// to the data that a purged job has left, and a reader would keep the old copy.
+// followers returns the jobs that must give up a volume when the named job does. Otherwise, the named job would be sent
+// back to a purged job's copy of the data, and a reader would keep using the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -162,8 +162,8 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 	return found
 }
 
-// Forget cleans up after a purged job, and deletes its anonymous volumes. Its other homes stay, as their data does,
-// unless the job only ran restic for an operation, or was a preview or a one-off job.
+// Forget cleans up after a purged job, and deletes its anonymous volumes. The job's other homes are kept, because their
+// data is kept. The exceptions are previews, one-off jobs, and the jobs that run restic for a volume operation.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
@@ -179,7 +179,7 @@ func (vs *Volumes) Forget(j *job.Job) {
 	}
 }
 
-// DeletedWith returns the anonymous volumes and the preview's volumes that Forget will delete, once all purged jobs have ended.
+// DeletedWith returns the anonymous and preview volumes that Forget will delete once all purged jobs have ended.
 func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {
@@ -196,7 +196,7 @@ func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	return names
 }
 
-// outlastsPreviews reports whether a job other than j and the purged previews has used a volume, or is about to.
+// outlastsPreviews reports whether a volume has a past or future user other than j and the purged previews.
 func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	others := maps.Clone(vs.homes[name])
 	delete(others, j.Name)
@@ -209,8 +209,8 @@ func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	return len(others) > 0
 }
 
-// forgetTemporary takes a purged preview or one-off job off a named volume. It deletes the volume unless another job has used it, even a
-// purged one, or is about to.
+// forgetTemporary removes a purged preview or one-off job from a named volume's users. It deletes the volume unless
+// another job is about to use it or has used it. Purged jobs count, too.
 func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
 	hasOthers := slices.ContainsFunc(slices.Collect(maps.Keys(vs.homes[v.Name])), func(name string) bool { return name != j.Name })
 	isWanted := slices.ContainsFunc(vs.Naming(v.Name), func(o *job.Job) bool { return !o.Purge || !o.Spec().Preview })
@@ -239,8 +239,8 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 	}
 }
 
-// LostAnonymous returns the records of an index's lost anonymous volumes. It returns none while another volume ties the
-// index to their machine, and that machine is away. A machine that is away after a drain isn't lost.
+// LostAnonymous returns the records of an index's lost anonymous volumes. It skips an absent machine if a named volume
+// ties the index to that machine anyway, or if the machine was drained before it left.
 func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
 	kept := map[fleet.Machine]bool{}
 	for _, v := range s.Task.Volumes {
