@@ -43,7 +43,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	return t.censorPlans(ctx, plans, len(runs), denied)
 }
 
-// foresee returns the policies' objections to running some jobs. blind is set if the caller may neither run nor view one of the jobs.
+// foresee returns the policies' objections to running the jobs. blind is set if the caller may neither run nor view one of the jobs.
 func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ denials, blind bool, _ error) {
 	verdicts, err := t.decideSteps(ctx, runs)
 	if err != nil {

@@ -30,7 +30,7 @@ type Team struct {
 	filtered time.Time
 }
 
-// Team returns a caller's view of a team. outside is the message for outsiders: that they don't belong to the team, and what to do.
+// Team returns a caller's view of a team. outside is the error message for non-members, which tells them what to do.
 func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string) *Team {
 	c.team = t.Name
 	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}

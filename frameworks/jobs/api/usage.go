@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// serveUsage answers with the recorded usage of the jobs that the caller may view, in all teams or in the one that the request names.
+// serveUsage responds with the recorded usage of the jobs that the caller may view. The request can limit it to one team.
 func (s *Server) serveUsage(w http.ResponseWriter, r *http.Request) error {
 	who, err := s.authenticate(r)
 	if err != nil {

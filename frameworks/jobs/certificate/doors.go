@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// doorPatience is how long an order waits for a door to get a new route or a new account.
+	// doorPatience is how long an order waits for a front door to pick up a new route or a new account.
 	doorPatience = 20 * time.Second
 	doorTimeout  = 3 * time.Second
 	doorPause    = 500 * time.Millisecond
@@ -45,7 +45,7 @@ func awaitDoors(ctx context.Context, doors []string, host, thumbprint string) er
 	return all.Wait()
 }
 
-// tryChallenge sends a door the request that an ACME server would send. It uses no proxy, and follows no redirect.
+// tryChallenge sends a front door the request that an ACME server would send. It uses no proxy, and follows no redirect.
 func tryChallenge(ctx context.Context, door, host string) (answer string, _ error) {
 	const longestAnswer = 256
 	ctx, cancel := context.WithTimeout(ctx, doorTimeout)

@@ -46,7 +46,7 @@ func newIssuer(settings job.ACME, key crypto.Signer) *issuer {
 	return &issuer{settings: settings, key: key, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
 }
 
-// order gets a certificate with a new key. The doors must already answer challenges for the account.
+// order gets a certificate with a new key. The front doors must already answer challenges for the account.
 func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()

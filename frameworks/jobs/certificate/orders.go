@@ -32,7 +32,7 @@ type orderScheduler struct {
 	// issuer is nil while ACME is off. settings is a hash of the issuer's settings.
 	issuer   *issuer
 	settings string
-	// thumbprint is what the doors should answer challenges with.
+	// thumbprint is the account key's thumbprint, which the front doors need to answer challenges.
 	thumbprint string
 	doors      []string
 	buckets    map[string]*rate.Limiter

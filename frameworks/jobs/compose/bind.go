@@ -28,8 +28,8 @@ func (s *service) claimFolders() {
 	}
 }
 
-// storageFor chooses a volume or a read-only copy for a mounted file. Most such files are settings that merely lack :ro, so it
-// avoids a volume that would tie replicas to one machine or drop requests during updates. Call it before the service is translated.
+// storageFor chooses a volume or a read-only copy for a mounted file. Most such files are settings that merely lack :ro. So a service
+// with replicas or routes gets a copy: a volume would pin it to one machine, and make updates drop requests. Call it before translate.
 func (s *service) storageFor(target string) Storage {
 	if storage, chosen := s.storage[Mount{s.spec.Name, target}]; chosen {
 		return storage

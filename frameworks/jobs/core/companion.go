@@ -58,8 +58,8 @@ func describeMember(i *job.Instance, n, main int) string {
 	return "task " + i.Containers[n].Name
 }
 
-// noteEnd sets the instance's message to why a member ended, unless an earlier failure caused that end. After a failure, the
-// agent kills the other members, and their statuses can arrive before the status of the member that failed.
+// noteEnd sets the instance's message to the reason why one of its tasks ended, unless an earlier failure was the cause.
+// After a failure, the agent kills the other tasks, and their statuses can arrive before the failed task's status.
 func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) {
 	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
@@ -71,8 +71,8 @@ func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) 
 	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
 }
 
-// outcome returns the index of the member that decides the instance's result: the main task if it succeeded, or else
-// the first member that failed by itself, or else the first lost member, or else the main task.
+// outcome returns the index of the task that decides the instance's result. In order of preference, that is the main
+// task if it succeeded, the first task that failed by itself, the first lost task, or the main task.
 func outcome(i *job.Instance, main int) int {
 	if i.Containers[main].Phase == job.Succeeded {
 		return main

@@ -17,8 +17,8 @@ func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	return slices.Concat(ran, ending, alive)
 }
 
-// renumberOld gives indexes below the count to the latest instances of a service that was stored without homes. Scaling down may have
-// left higher indexes, whose data no replacement would get. Call it before the job's first review, which would end those instances.
+// renumberOld moves the latest instances of a service that was stored without homes to indexes below its count. Otherwise, no replacement
+// would get the data of a high index left by scaling down. Call it before the job's first review, which would end those instances.
 func (c *Core) renumberOld(e *cache.Entry) {
 	if e.Settled || e.Spec().Type != job.Service {
 		return

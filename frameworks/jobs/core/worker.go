@@ -37,8 +37,8 @@ func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
 }
 
-// CheckHead returns an error unless the named head still needs dispatches of all the worker jobs. A request that a head
-// sent just before it ended must fail, because nothing would stop the worker that the request starts.
+// CheckHead returns an error unless the named head job is still active and dispatches all the given worker jobs. This
+// rejects a request that a head sent just before it ended, because nothing would ever stop the resulting worker.
 func (c *Core) CheckHead(name string, workers ...string) error {
 	e := c.cache.Jobs[name]
 	if e == nil || slices.ContainsFunc(workers, func(worker string) bool { return !slices.Contains(c.workerJobs(e), worker) }) {

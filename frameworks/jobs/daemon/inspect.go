@@ -86,7 +86,7 @@ func (w warningsOf) Handle(_ context.Context, record slog.Record) error {
 	return nil
 }
 
-// addSettings adds the fields of a struct that gohcl has decoded from a body, and those of the blocks in it.
+// addSettings adds the fields of a struct that gohcl has decoded from body, including the fields of nested blocks.
 func (r *Report) addSettings(prefix string, v reflect.Value, body hcl.Body, scope *hclfile.Scope) {
 	schema, _ := gohcl.ImpliedBodySchema(v.Interface())
 	content, _ := body.Content(schema) // decoding has checked it

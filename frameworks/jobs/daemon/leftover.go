@@ -31,7 +31,7 @@ func (t *teams) wasRemoved(name string) bool {
 	return err == nil && slices.Contains(shared.Removed, name)
 }
 
-// withoutHosts returns the change that revokes all of a team's routes. A team that is added again regains those that policies allow.
+// withoutHosts returns the change that revokes all of a team's routes. If the team is added again, it regains the allowed routes.
 func withoutHosts(state *job.State) (change job.Change) {
 	for _, j := range state.Jobs() {
 		if j.Claims == nil || len(j.Routes()) == 0 {

@@ -74,7 +74,7 @@ func (e *entry) addBackend(file, name, settings string, servers []netip.AddrPort
 	}
 }
 
-// addChallenges has the doors answer ACME's challenges for the hosts that need it.
+// addChallenges makes the front doors answer ACME challenges for the hosts that use ACME.
 func (e *entry) addChallenges(routes []job.Route, thumbprint string) {
 	hosts := map[string]bool{}
 	for _, r := range routes {

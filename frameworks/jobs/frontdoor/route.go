@@ -22,7 +22,7 @@ type Route struct {
 
 // TLS is what front doors need for HTTPS.
 type TLS struct {
-	// Thumbprint identifies the ACME account's key. The doors use it to answer HTTP-01 challenges for routes with TLSACME.
+	// Thumbprint identifies the ACME account's key. Front doors use it to answer HTTP-01 challenges for routes with TLSACME.
 	Thumbprint string
 	// Certificates maps each host to its certificate, chain and private key, in PEM. Never log or display the values.
 	Certificates map[string][]byte

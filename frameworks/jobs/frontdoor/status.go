@@ -61,7 +61,7 @@ func (t *Table) readyDoors() (_ []door, problem string) {
 	return nil, "no front door is installed; an administrator can run `mezzo install ingress`"
 }
 
-// addressOfPort returns the address of a TCP port at the first door that has the port, or "".
+// addressOfPort returns the address of a TCP port on the first front door that has the port, or "".
 func addressOfPort(doors []door, port int) string {
 	for _, d := range doors {
 		if slices.Contains(d.settings().RoutePorts(), port) {

@@ -32,7 +32,7 @@ func (t *Task) checkImageReady(p *problems) {
 // ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 
-// DropDefaults unsets image_user and image_health_check if they equal their defaults, so spelling out a default replaces no instances.
+// DropDefaults unsets image_user and image_health_check if they equal their defaults. That way, writing out a default restarts nothing.
 func (s *Spec) DropDefaults(imageDefaults bool) {
 	t := &s.Task
 	if t.ImageUser != nil && *t.ImageUser == imageDefaults {

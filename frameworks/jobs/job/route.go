@@ -218,7 +218,7 @@ func (r Route) Same(o Route) bool {
 	return r.Host == o.Host && r.Path == o.Path && r.TCPPort == o.TCPPort
 }
 
-// Routes returns the routes that a job holds: its WantedRoutes, except those for hosts and ports that its team has lost.
+// Routes returns the routes that a job holds: its WantedRoutes, minus the routes for hosts and ports that its team has lost.
 func (j *Job) Routes() []Route {
 	if j.Claims == nil || len(j.Claims.Lost) == 0 {
 		return j.WantedRoutes()
@@ -264,7 +264,7 @@ func (j *Job) HasHadRoutes() bool {
 }
 
 const (
-	// doorPatience is how long a draining instance waits for the front doors. A door that can't be reached must not hold up updates.
+	// doorPatience limits how long a draining instance waits for the front doors, so that an unreachable front door can't block updates.
 	doorPatience = 30 * time.Second
 	// doorReload is how long a front door may need to reload after it receives new files.
 	doorReload = 2 * time.Second

@@ -107,7 +107,7 @@ func (s *State) instance(job, id string) *Instance {
 // holds reports whether an instance is holding resources. Instances on an unreachable agent don't count.
 func holds(i *Instance) bool { return i.Phase.Active() && i.Phase != Unreachable && !OutOfTouch(i) }
 
-// useOf returns an instance's usage up to a time, minus what the ledger already has. The result can be empty.
+// useOf returns an instance's usage up to the time until, minus what the ledger already has. The result can be empty.
 func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	j := s.Job(i.Job)
 	if !holds(i) || j == nil || j.VersionOf(i) == nil {

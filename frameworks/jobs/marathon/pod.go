@@ -107,7 +107,7 @@ func (c *call) getPodVersions(j *job.Job) (any, error) {
 	return stamps, nil
 }
 
-// killPodInstances ends the instance in the URL, or those that the body lists.
+// killPodInstances kills the instance named in the URL, or the instances listed in the body.
 func (c *call) killPodInstances(j *job.Job) (any, error) {
 	ids := []string{c.item}
 	if c.item == "" {

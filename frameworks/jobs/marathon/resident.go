@@ -121,7 +121,7 @@ func (c *call) withSuspended(j *job.Job) []*job.Instance {
 	return all
 }
 
-// addWipes makes a change delete the persistent volumes of some instances, if the request has wipe=true.
+// addWipes makes a change delete the chosen instances' persistent volumes, if the request has wipe=true.
 func (c *call) addWipes(ch *change, chosen []*job.Instance) error {
 	if c.flag("wipe") && c.flag("scale") {
 		return refuse(http.StatusBadRequest, "scale and wipe can't be used together")

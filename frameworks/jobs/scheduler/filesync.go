@@ -138,7 +138,7 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 	}
 }
 
-// recordAttempt records an attempt's result, and reports whether to tell the core. A failed delivery is retried either way.
+// recordAttempt records a delivery attempt's result. final reports whether to tell the core. A failed delivery is retried either way.
 func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0

@@ -20,7 +20,7 @@ const (
 	endedSize = 1 << 10
 )
 
-// beginArray prepares a run that leaves Pending. The run keeps inherited progress, unless its dependencies have run again since.
+// beginArray prepares an array's run as it starts. The run keeps the previous run's progress, unless a dependency has run since then.
 func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
 	if count := *e.Spec().Count; stale || run.Array.Count != count {
@@ -76,8 +76,8 @@ func listFailed(a *job.Array) string {
 	return text
 }
 
-// ArraySize estimates the bytes used by the latest run's progress and by the ended instances kept for its indexes. This
-// memory stays in use after the run ends.
+// ArraySize estimates the memory used by the latest run's progress, and by the ended instances that are kept for its
+// indexes. This memory stays in use after the run ends.
 func ArraySize(e *cache.Entry) int {
 	a := &e.LastRun().Array
 	return retrySize*(len(a.Again)+len(a.Failed)) + endedSize*max(0, len(e.Ended)-job.RecentEnded)

@@ -62,8 +62,8 @@ func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version)
 	return fresh
 }
 
-// dropStoredHistory replaces the runs and ended instances that are already stored with a reference to them. They make up most of a
-// job, and one small request can change 1,000 jobs.
+// dropStoredHistory replaces the runs and ended instances that are already stored with a reference to them. This keeps
+// writes small: history is most of a job's size, and one small request can change 1,000 jobs.
 func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	h := job.History{Runs: overlap(stored.Runs, j.Runs), Ended: overlap(stored.Ended, j.Ended)}
 	if h != (job.History{}) {

@@ -33,7 +33,7 @@ func (c *Cache) Blocker(e *Entry) string {
 	return e.Unrendered(e.Current())
 }
 
-// phaseFor returns a job's phase as seen by a job that depends on it. With onlyStart, having started counts as success. e can be nil.
+// phaseFor returns the phase that a dependent job sees for e, which can be nil. If onlyStart is set, a started job counts as Succeeded.
 func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:

@@ -66,7 +66,7 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 // if both master and agent run 0.2.0 or later.
 const refusalTime = 30 * time.Second
 
-// refusal is why an agent refused a launch, and until when the agent gets no more launches.
+// refusal records why an agent refused a launch, and when it may get launches again.
 type refusal struct {
 	reason string
 	until  time.Time

@@ -88,7 +88,7 @@ type TakenPort struct {
 }
 
 // missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port
-// requires its preferred number if the candidate offers that number, or if the elsewhere list has it.
+// requires its preferred number if the candidate offers that number, or if the number is listed in elsewhere.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {

@@ -72,13 +72,13 @@ type Launch struct {
 	Version  *job.Version
 	// Size is about how many bytes the task's copy of the version takes.
 	Size int
-	// Pool is where the resources come from, except for those that the instance has reserved.
+	// Pool is the source of the instance's resources, other than its own reservation.
 	Pool fleet.Pool
 	// Peers has all instances of a gang, by index.
 	Peers []job.Instance
 	// HasPort53 is the agent's fleet.Agent.HasPort53.
 	HasPort53 bool
-	// VolumeIDs has the local volumes that the agent must not create, with their IDs where those are known.
+	// VolumeIDs maps each local volume that must already exist on the agent to its ID, or to "" if the ID is unknown.
 	VolumeIDs map[string]string
 }
 

@@ -121,7 +121,7 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	return f.try(d, d.Indexes, 0), true
 }
 
-// try places some indexes as if the instances in f.ending[:gone] had ended.
+// try places the indexes as if the instances in f.ending[:gone] had ended.
 func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
 	left := slices.Clip(f.staying)
 	for _, u := range f.ending[gone:] {

@@ -299,8 +299,8 @@ func (q *Queue) takeHeld() {
 	}), nil
 }
 
-// worthJoining reports, for each agent without loans, whether merging its offers would make room for more instances. The allocator repeats
-// the offer for a request only twice, so declining to merge every small leftover would lose the offer before the other agents have room.
+// worthJoining reports, for each agent without borrowed offers, whether merging its offers would fit more instances. Merging means
+// declining, and the allocator repeats a request's offer only twice. Needless merges could lose it before the other agents are ready.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	times := func(room fleet.Amounts) int {
 		most := math.MaxInt

@@ -46,7 +46,7 @@ func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []
 	}
 }
 
-// isHeldBack reports whether the guarantees of other teams leave too little for some instances of a job.
+// isHeldBack reports whether other teams' guarantees leave too few resources for the given number of a job's instances.
 func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 	if q.status.heldBackFrom(s) == (fleet.Amounts{}) {
 		return false

@@ -43,8 +43,8 @@ func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. The master decides at an instance's first init step whether all of its tasks
-// borrow. That step requests the instance's GPUs, so it's certain to borrow only if the ordinary offer has too few GPUs, or no CPUs.
+// loansFor returns the sites whose loans a job may use. The master decides whether an instance borrows when its first init step
+// launches. That step requests the GPUs, so a job with init steps gets a loan only if the ordinary offer lacks GPUs or has no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

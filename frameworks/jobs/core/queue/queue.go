@@ -36,8 +36,8 @@ type Queue struct {
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
-	// limit is the team's quota. others maps each agent to what other frameworks use there, and freed to what the team
-	// has just released there; see FindOthers.
+	// limit is the team's quota. others maps each agent to what other frameworks use there. freed maps each agent to
+	// what the team has just released there; see FindOthers.
 	limit         fleet.Amounts
 	others, freed map[string]fleet.Amounts
 	// unused is the quota that was left when the agents were last listed. share is the quota minus other frameworks' usage.
@@ -50,7 +50,7 @@ type Queue struct {
 	booking  *booking
 	validity validity
 	planned  time.Time
-	// ranked is set while any job has a negative priority, because jobs with the default priority then outrank that job.
+	// ranked is set while any job has a negative priority. Even jobs with the default priority can then outrank another job.
 	ranked bool
 
 	admission admission

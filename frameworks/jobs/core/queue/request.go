@@ -42,7 +42,7 @@ type request struct {
 	due time.Time
 	// since is when the pieces last changed, or when the allocator was last reclaiming room for them.
 	since time.Time
-	// most limits the instances in a divisible request, after a larger request made no progress. 0 means no limit.
+	// most caps the number of instances in a divisible request after a larger request has stalled. 0 means no limit.
 	most int
 	// passed has the jobs that the allocator refused because they exceed the fair share. Until an instance starts, the
 	// team requests room for the jobs behind them instead.

@@ -82,7 +82,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 }
 
 // replaceBeside starts a system job's new instances alongside the old instances. Each old instance serves until a new
-// instance on its agent has proven healthy. An agent that runs one of the instances in others gets no new instance.
+// instance on its agent has proven healthy. Agents that already run an instance from the others list get no new instance.
 func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
 	replaced := map[string]bool{}
 	for _, i := range proven {

@@ -42,8 +42,8 @@ type drain struct {
 	active bool
 	// moving is set while the agent has movable instances. The immovable instances keep running meanwhile, as others may depend on them.
 	moving bool
-	// stuck maps a job's name to the time since which the job has had no room on other agents. stopped maps a job's
-	// name to the reason why an instance was stopped before being replaced.
+	// stuck maps each job that has no room on other agents to the time at which that began. stopped maps a job's name
+	// to the reason why an instance was stopped before being replaced.
 	stuck   map[string]time.Time
 	stopped map[string]string
 	// held maps a job's name to the reason why its member can't leave the agent yet.

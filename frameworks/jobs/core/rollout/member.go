@@ -53,9 +53,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even
-// past the deadline, which makes the drain fail. Waiting is pointless if the agent has all members, or also has that peer's data.
-// In the second case, a job with member_env or peers still waits: it certainly needs a quorum, so the operator must decide.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. It stays even past
+// the deadline, which fails the drain. It doesn't wait if the agent runs all members, or holds the awaited peer's data. A job
+// with member_env or peers waits even in that last case, because it certainly needs a quorum, so the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

@@ -24,8 +24,8 @@ func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
 }
 
-// HeldFromTrial returns a volume that trial instances can't get by replacing old instances, because other old instances
-// write to it, too. stable can be nil.
+// HeldFromTrial returns a volume that trial instances can't take over, because old instances outside the trial also
+// write to it. stable can be nil.
 func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	size := ro.TrialSize(&next.Spec)
 	if stable == nil || size == 0 || size >= ro.cache.CountOf(&stable.Spec) {

@@ -42,7 +42,7 @@ type Transfers struct {
 	nextReview time.Time
 }
 
-// Run is an operation with all that the scheduler needs to carry it out.
+// Run is a volume operation, plus everything that the scheduler needs to carry it out.
 type Run struct {
 	job.Operation
 

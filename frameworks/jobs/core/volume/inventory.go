@@ -82,8 +82,8 @@ type sighting struct {
 	failure  string
 	// refused is set if a chore failed, and its Failure is Final.
 	refused bool
-	// vouchesUntil is how long launches may rely on this visit. It's zero if no launch was waiting, or if an instance
-	// that used the volume has ended since.
+	// vouchesUntil is the time until which launches may trust this visit's volume list. It's zero if no launch was
+	// waiting for the list, or if an instance that used the volume has ended since then.
 	vouchesUntil time.Time
 }
 
@@ -181,7 +181,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a new volume list, because an ended instance's volumes can be deleted at any time.
+// NoteEnded makes the next launch wait for a fresh volume list. Once an instance has ended, its volumes could be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Each index of a job with persistent volumes has a reservation, created by its first launch. The reservation's ID is stored as a home
-// before the launch, so the cluster never has a reservation that the store doesn't know. An unneeded reservation moves to the placeholder
-// job name released until its agent stops listing it. No other reservation is ever destroyed, so restoring a backup deletes no data.
+// Each index of a job with persistent volumes has a reservation, created by its first launch. The ID is stored as a home before the
+// launch, so the store knows every reservation. An unneeded reservation is filed under the placeholder job name in the constant
+// released until its agent stops listing it. No other reservation is ever destroyed, so restoring a backup deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""
