@@ -15,12 +15,12 @@ import (
 type QueuedJob struct {
 	Team string `json:"team"`
 	Name string `json:"name"`
-	// Position is the job's place in its team's queue, from 1. It's 0 for a job outside the queue, such as a service without a priority.
+	// Position is the job's place in its team's queue, starting at 1. It's 0 for an unqueued job, such as a service without a priority.
 	Position int `json:"position,omitempty"`
-	// Missing is how many instances wait, and Demand is what each of them asks for.
+	// Missing is the number of waiting instances. Demand is what each instance asks for.
 	Missing int    `json:"missing"`
 	Demand  Demand `json:"demand"`
-	// Waiting says why they wait.
+	// Waiting says why the instances are waiting.
 	Waiting string `json:"waiting,omitempty"`
 	// Start estimates the latest time at which the next instance will have room. It's left out if the jobs' timeouts allow no estimate.
 	Start time.Time `json:"estimated_start,omitzero"`

@@ -24,7 +24,7 @@ const maxCertificates = 10
 // bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable
 // file would make the proxy reject every new configuration.
 type bundle struct {
-	// PEM is empty in a host's entry if Digest names an entry that has it.
+	// PEM is empty in a host's entry if the PEM is stored in a separate entry, which Digest names.
 	PEM       string    `json:"pem,omitempty"`
 	Digest    string    `json:"digest,omitempty"`
 	Issuer    string    `json:"issuer,omitempty"`

@@ -31,14 +31,14 @@ const (
 
 // host is what is stored about a host name.
 type host struct {
-	// Team chooses the certificate. It's the team that has had routes for the host for the longest time.
+	// Team is the team that chooses the certificate: the team that has had routes for the host the longest.
 	Team string `json:"team"`
 	// Secret is the team's secret that should have the certificate, or "" for ACME.
 	Secret string `json:"secret,omitempty"`
 	// Own is the last good certificate from a secret, and OwnProblem says what is wrong with the secret now.
 	Own        bundle `json:"own,omitzero"`
 	OwnProblem string `json:"own_problem,omitempty"`
-	// Issued is the latest certificate from ACME, and Directory is the server that has issued it.
+	// Issued is the latest certificate from ACME. Directory is the server that issued it.
 	Issued    bundle `json:"issued,omitzero"`
 	Directory string `json:"directory,omitempty"`
 	// Attempts counts the attempts since the last success.

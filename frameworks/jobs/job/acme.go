@@ -19,9 +19,9 @@ var emailAddress = regexp.MustCompile(`^[^@\s<>,]+@[^@\s<>,]+$`)
 type ACME struct {
 	// Email is the address at which the certificate authority can reach you.
 	Email string `json:"email,omitempty" hcl:"email,optional"`
-	// Directory is the URL of the ACME server. By default, it's that of Let's Encrypt.
+	// Directory is the URL of the ACME server. By default, it's Let's Encrypt's URL.
 	Directory string `json:"directory,omitempty" hcl:"directory,optional"`
-	// CA has the certificates, in PEM, that the server's own certificate is checked with. By default, those of the scheduler's machine are used.
+	// CA holds the PEM certificates that verify the ACME server's own certificate. By default, the scheduler uses its machine's CAs.
 	CA string `json:"ca,omitempty" hcl:"ca,optional"`
 }
 

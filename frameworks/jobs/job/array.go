@@ -55,7 +55,7 @@ type Array struct {
 	Again []Retry `json:"again,omitempty"`
 	// Failed has the indexes that have used up their retries, in order.
 	Failed []int `json:"failed,omitempty"`
-	// Since is when the first run that contributed to this progress began.
+	// Since is the start time of the earliest run that this progress includes.
 	Since time.Time `json:"since,omitzero"`
 }
 

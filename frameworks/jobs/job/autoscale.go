@@ -7,17 +7,17 @@ import (
 
 // Autoscale adds and removes instances of a service, so that their average use stays near a target.
 type Autoscale struct {
-	// Min is the fewest instances. A new job starts with this many, unless it has a `count`.
+	// Min is the minimum number of instances. A new job starts with this many, unless it has a `count`.
 	Min int `json:"min,omitempty" hcl:"min,optional"`
-	// Max is the most instances. The team's limits count this many.
+	// Max is the maximum number of instances. The job counts toward the team's limits as if it had this many.
 	Max int `json:"max" hcl:"max"`
-	// CPU is the target, in percent of the task's `cpus`. Set this, `mem` or both; the one that needs more instances wins.
+	// CPU is the target, in percent of the task's `cpus`. Set `cpu`, `mem` or both. With both, the higher instance count wins.
 	CPU float64 `json:"cpu,omitempty" hcl:"cpu,optional"`
 	// Mem is the target, in percent of the task's `mem`. Cached files don't count.
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
 	// DownAfter is how long the load must stay low before instances are removed.
 	DownAfter Duration `json:"down_after,omitempty" hcl:"down_after,optional"`
-	// WarmUp is how long the use of a new instance is ignored, because a start can take much more than the work does. By default, it's one minute.
+	// WarmUp is how long a new instance's usage is ignored, because startup can use far more than normal work. By default, it's one minute.
 	WarmUp Duration `json:"warm_up,omitempty" hcl:"warm_up,optional"`
 }
 
@@ -25,13 +25,13 @@ type Autoscale struct {
 type Scaling struct {
 	// Count is the number of instances. It overrides the count of the versions that have Autoscale.
 	Count int `json:"count"`
-	// Decision says how and why Count last changed, and Decided when.
+	// Decision says how and why Count last changed. Decided is the time of that change.
 	Decision string    `json:"decision,omitempty"`
 	Decided  time.Time `json:"decided,omitzero"`
 	// CPU and Mem are the latest average use, in percent of what the task asks for. They are nil without data or a target.
 	CPU *int `json:"cpu,omitempty"`
 	Mem *int `json:"mem,omitempty"`
-	// Note says what keeps Count from following the use.
+	// Note says why Count isn't following the usage, if it isn't.
 	Note string `json:"note,omitempty"`
 }
 

@@ -16,17 +16,17 @@ import (
 
 // Backup copies a local volume to a repository of restic. Changing it restarts nothing. See docs/job-volumes.md#back-up-a-volume.
 type Backup struct {
-	// Schedule says when, as for `cron`. Without it, only `mezzo job volume backup` makes backups.
+	// Schedule says when to make backups, in the same syntax as `cron`. Without it, only `mezzo job volume backup` makes backups.
 	Schedule string `json:"schedule,omitempty" hcl:"schedule,optional"`
 	// TimeZone is the schedule's time zone. By default, it's UTC.
 	TimeZone string `json:"time_zone,omitempty" hcl:"time_zone,optional"`
-	// Keep is how many of the latest backups stay in the repository. By default, all do.
+	// Keep is how many of the latest backups to keep in the repository. By default, all backups are kept.
 	Keep int `json:"keep,omitempty" hcl:"keep,optional"`
 	// Secret is the team's secret with restic's variables, one NAME=VALUE in each line. It needs RESTIC_REPOSITORY and RESTIC_PASSWORD.
 	Secret string `json:"secret" hcl:"secret"`
 	// Live copies the files while they change, and never pauses the writers. A database may not start from such a copy.
 	Live bool `json:"live,omitempty" hcl:"live,optional"`
-	// Image has restic 0.14 or newer, and a shell. By default, it's restic's own image.
+	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell. By default, it's restic's own image.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
 	// CPUs is what restic gets on the volume's machine. By default, it's 0.25.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
@@ -88,20 +88,20 @@ const overdueAfter = time.Hour
 
 // Backups is how the backups of a volume are going.
 type Backups struct {
-	// Job has the backup block.
+	// Job is the name of the job that has the backup block.
 	Job string `json:"job"`
-	// Series is the host name in the volume's snapshots, without the team. It's the volume's job and index at its first backup or restore.
+	// Series is the snapshots' restic host name, without the team. It names the volume's job and index at its first backup or restore.
 	Series string `json:"series,omitempty"`
-	// Schedule is that block's schedule and time zone. It's empty while the job is stopped.
+	// Schedule is the backup block's schedule and time zone. It's empty while the job is stopped.
 	Schedule string `json:"schedule,omitempty"`
-	// Next is when the next one starts. Due is the earliest scheduled time since the last success.
+	// Next is when the next backup starts. Due is the earliest scheduled time since the last successful backup.
 	Next time.Time `json:"next,omitzero"`
 	Due  time.Time `json:"due,omitzero"`
 	// Last is the point in time that the latest successful backup captures.
 	Last time.Time `json:"last,omitzero"`
 	// Failure says why the latest backup has failed, if it has.
 	Failure string `json:"failure,omitempty"`
-	// Snapshots are the latest ones in the repository, the newest last.
+	// Snapshots lists the latest snapshots in the repository, with the newest last.
 	Snapshots []Snapshot `json:"snapshots,omitempty"`
 }
 

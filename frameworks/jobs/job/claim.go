@@ -14,11 +14,11 @@ const DoorClaim = "front_door"
 
 // Claims lists a job's claims that the policies deny its team. It's never modified.
 type Claims struct {
-	// Exempt has the claims that the job keeps, because somebody with more rights than the team made them, such as an administrator.
+	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`
 	// Lost has the claims that were revoked. Routes for a lost host aren't served, and a lost front door is stopped.
 	Lost []string `json:"lost,omitempty"`
-	// Reason is the policies' reason for the first of Lost.
+	// Reason is the policies' reason for revoking the first claim in Lost.
 	Reason string `json:"reason,omitempty"`
 }
 

@@ -23,9 +23,10 @@ var (
 
 // Dispatch asks for a run of a parameterized job.
 type Dispatch struct {
-	// ID is the end of the new job's name. If that job exists, the request changes nothing, so it's safe to repeat. By default, it's random.
+	// ID is the suffix of the new job's name. If that job exists, nothing changes, so the request is safe to repeat. By
+	// default, it's random.
 	ID string `json:"id,omitempty"`
-	// Parameters has values, by name.
+	// Parameters maps parameter names to values.
 	Parameters map[string]string `json:"parameters,omitempty"`
 }
 

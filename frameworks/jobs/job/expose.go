@@ -15,7 +15,7 @@ const AllTeams = "*"
 type Exposure struct {
 	// Port is the name of one of the task's ports, or the number of a port in its container.
 	Port string `json:"port" hcl:"port"`
-	// Protocol is "tcp", "udp" or "tcp,udp". By default, it's that of a named port, and "tcp" for a number.
+	// Protocol is "tcp", "udp" or "tcp,udp". By default, it's the named port's protocol, or "tcp" if `port` is a number.
 	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`
 	// Teams are the teams that may connect. By default, it's ["*"], which means all teams and all other frameworks.
 	Teams []string `json:"teams,omitzero" hcl:"teams,optional"`

@@ -40,9 +40,9 @@ type FrontDoor struct {
 	HTTPPort int `json:"http_port,omitempty" hcl:"http_port,optional"`
 	// HTTPSPort is the port of the machine for HTTPS. By default, it's 443.
 	HTTPSPort int `json:"https_port,omitempty" hcl:"https_port,optional"`
-	// RedirectPort is the port in redirects to HTTPS, for a door behind a router or a load balancer. By default, it's `https_port`.
+	// RedirectPort is the port in redirects to HTTPS, for a front door behind a router or a load balancer. By default, it's `https_port`.
 	RedirectPort int `json:"redirect_port,omitempty" hcl:"redirect_port,optional"`
-	// TCPPorts lists the ports of the machine that TCP routes can take, such as "5432,7000-7009". There can be 1,000.
+	// TCPPorts lists the machine's ports that TCP routes can use, such as "5432,7000-7009". The limit is 1,000 ports.
 	TCPPorts string `json:"tcp_ports,omitempty" hcl:"tcp_ports,optional"`
 	// ACME gets certificates for routes that name no secret.
 	ACME *ACME `json:"acme,omitempty" hcl:"acme,block"`

@@ -18,7 +18,7 @@ type Grantor struct {
 	Claims    map[string]string `json:"claims,omitempty"`
 	// IsMember is set for a member of the team, or an administrator.
 	IsMember bool `json:"is_member,omitempty"`
-	// IsUser is set for a user of the shared logins, where the user's current groups can be looked up.
+	// IsUser is set for a user with a shared login, whose current groups can be looked up.
 	IsUser bool `json:"is_user,omitempty"`
 }
 

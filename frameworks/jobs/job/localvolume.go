@@ -13,16 +13,16 @@ import (
 // LocalVolume is the scheduler's record of one local volume on one machine. State.Homes says which jobs use it. A stored record is never
 // modified.
 type LocalVolume struct {
-	// Key is its key in State.Volumes. It stays the same when the volume is moved or restored.
+	// Key is the record's key in State.Volumes. It stays the same when the volume is moved or restored.
 	Key  string `json:"key"`
 	Name string `json:"name"`
-	// ID is also stored with the data. It's empty until the agent has reported it, which agents of 0.2.0 never do.
+	// ID is the volume's ID, which is also stored with the data. It's empty until the agent reports it. Agents of 0.2.0 never report it.
 	ID    string      `json:"id,omitempty"`
 	At    Home        `json:"at"`
 	State VolumeState `json:"state"`
-	// Listed is set once its agent has listed it. Some drivers and policies never show a volume.
+	// Listed is set once the agent has listed the volume. With some drivers and policies, a volume is never listed.
 	Listed bool `json:"listed,omitempty"`
-	// Written is set if a job of the team has written to it. Otherwise, the data is somebody else's.
+	// Written is set if one of the team's jobs has written to the volume. Otherwise, the data belongs to someone else.
 	Written bool `json:"written,omitempty"`
 	// Drained is set for an anonymous volume whose agent was last seen drained or deactivated. That machine is expected back.
 	Drained bool `json:"drained,omitempty"`
@@ -33,7 +33,7 @@ type LocalVolume struct {
 	Size uint64 `json:"size,omitempty"`
 	// Staged is the name that the data has on its machine while the state is VolumeArriving.
 	Staged string `json:"staged,omitempty"`
-	// Operation is the latest one. It can be nil.
+	// Operation is the volume's latest operation, or nil.
 	Operation *Operation `json:"operation,omitempty"`
 	Backups   Backups    `json:"backups,omitzero"`
 }
@@ -155,14 +155,14 @@ type Hold struct {
 // VolumeStatus is how a local volume is doing.
 type VolumeStatus struct {
 	Name string `json:"name"`
-	// ID is stored with the data. Agents of version 0.2.0 give none.
+	// ID is the volume's ID, which is stored with the data. Agents of version 0.2.0 don't report it.
 	ID string `json:"id,omitempty"`
 	// Host is the machine where the data is, or was last seen.
 	Host string `json:"host"`
 	// State is "new" until an instance has run with the volume, and then "present". A copy that was replaced is "retired". The states
 	// "arriving", "retiring" and "deleting" last until the machine has done its part.
 	State VolumeState `json:"state"`
-	// Jobs are those that use the volume.
+	// Jobs lists the jobs that use the volume.
 	Jobs []string `json:"jobs,omitempty"`
 	// SizeBytes is 0 if nothing limits the volume. UsedBytes is 0 if it isn't known.
 	SizeBytes uint64 `json:"size_bytes"`
@@ -171,7 +171,7 @@ type VolumeStatus struct {
 	Problem string `json:"problem,omitempty"`
 	// Backups is set if a job has a backup block for the volume.
 	Backups Backups `json:"backups,omitzero"`
-	// Operation is the latest one.
+	// Operation is the volume's latest operation.
 	Operation *Operation `json:"operation,omitempty"`
 	// Progress is set while an operation copies data.
 	Progress Progress `json:"progress,omitzero"`

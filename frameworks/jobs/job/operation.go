@@ -45,11 +45,11 @@ type Operation struct {
 	Kind OperationKind `json:"kind"`
 	// Phase is "running", "succeeded" or "failed".
 	Phase Phase `json:"phase"`
-	// Step is set while it runs: "queued", "freezing", "copying", "stopping", "moving" or "switching".
+	// Step is set while the operation runs. It's "queued", "freezing", "copying", "stopping", "moving" or "switching".
 	Step OperationStep `json:"step,omitempty"`
-	// Message says why it has failed, or what there is to know about its result.
+	// Message says why the operation failed, or has remarks about its result.
 	Message string `json:"message,omitempty"`
-	// Volumes are those that it concerns. A move also takes the other volumes of the same instances.
+	// Volumes lists the affected volumes. A move also includes the other volumes of the same instances.
 	Volumes []string `json:"volumes"`
 	// To is the machine that gets the new copy.
 	To string `json:"to,omitempty"`
@@ -72,25 +72,26 @@ type Progress struct {
 
 // VolumeRequest asks for something to be done with a local volume.
 type VolumeRequest struct {
-	// ID becomes that of the operation, so that a repeated request starts only one. It has up to 20 lowercase letters and digits, and is
-	// optional.
+	// ID is an optional ID for the operation, so that a repeated request doesn't start a second operation. It can have
+	// up to 20 lowercase letters and digits.
 	ID string `json:"id,omitempty"`
 	// Volume is the volume's name.
 	Volume string `json:"volume"`
 	// On is the volume's machine. It's needed only if several machines have a volume of that name.
 	On string `json:"on,omitempty"`
-	// To is the machine for the new copy. A move and an adoption need it. Otherwise, it's the volume's own machine if that works, or any that suits its job.
+	// To is the machine for the new copy. A move or an adoption requires it. For other operations, the default is the
+	// volume's own machine if that is working, or else any machine that suits the volume's job.
 	To string `json:"to,omitempty"`
 	// Snapshot is restic's ID of the backup to restore. By default, it's the latest.
 	Snapshot string `json:"snapshot,omitempty"`
-	// Size is that of an imported volume, as in "20GiB". By default, the volume keeps its size.
+	// Size is the size of an imported volume, as in "20GiB". By default, the volume keeps its size.
 	Size string `json:"size,omitempty"`
 	// Live exports the files while they change, without pausing the writers.
 	Live bool `json:"live,omitempty"`
 
 	Kind   OperationKind `json:"-"`
 	Author string        `json:"-"`
-	// Scheduled is set for a backup that the schedule has started, and not a user.
+	// Scheduled is set if the backup was started by the schedule, not by a user.
 	Scheduled bool `json:"-"`
 }
 

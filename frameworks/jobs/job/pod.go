@@ -12,14 +12,14 @@ import (
 type Container struct {
 	Name string `json:"name"`
 	Task Task   `json:"task"`
-	// Lifecycle makes it a companion of a main task, instead of a part of a pod. It then has none of the following fields.
+	// Lifecycle makes the container an init step or a sidecar of a main task, not part of a pod. The fields below are then unset.
 	Lifecycle Lifecycle `json:"lifecycle,omitempty"`
-	// Ports names those of the pod's ports that the container listens on.
+	// Ports names the pod's ports that this container listens on.
 	Ports  []string `json:"ports,omitempty"`
 	Mounts []Mount  `json:"mounts,omitempty"`
 	// Entrypoint makes Task.Args replace the image's ENTRYPOINT, too.
 	Entrypoint bool `json:"entrypoint,omitempty"`
-	// ShareCgroups gives the pod one limit for CPUs and memory, instead of one for each container. All of them must agree.
+	// ShareCgroups gives the pod one CPU and memory limit, instead of one per container. All containers must have the same value.
 	ShareCgroups bool `json:"share_cgroups,omitempty"`
 }
 
@@ -33,9 +33,9 @@ type Mount struct {
 // ContainerState is what has become of a Container in an instance.
 type ContainerState struct {
 	Name string `json:"name"`
-	// Lifecycle is that of the Container.
+	// Lifecycle is a copy of Container.Lifecycle.
 	Lifecycle Lifecycle `json:"lifecycle,omitempty"`
-	// TaskState is the latest state that the cluster has reported, and Since when it began.
+	// TaskState is the latest state that the cluster has reported. Since is when the task entered that state.
 	TaskState string    `json:"task_state"`
 	Since     time.Time `json:"since"`
 	// Phase follows from TaskState.

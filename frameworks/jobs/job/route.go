@@ -26,8 +26,8 @@ type Route struct {
 	// Host is the name that clients ask for, such as "shop.example.com". It's stored in lowercase ASCII, without a dot at the end.
 	// "*.example.com" stands for all names with one more label that have no route of their own. A route needs a host or a `tcp_port`.
 	Host string `json:"host" hcl:"host,optional"`
-	// TCPPort makes it a TCP route, which gets all connections to this port of the front doors. It must be among their `tcp_ports`.
-	// Such a route has no host, path or certificate.
+	// TCPPort makes this a TCP route, which gets all connections to that port of the front doors. The port must be in
+	// the front doors' `tcp_ports`. A TCP route has no host, path or certificate.
 	TCPPort int `json:"tcp_port,omitempty" hcl:"tcp_port,optional"`
 	// Path limits the route to a path and everything below it: "/api" matches /api and /api/cart, but not /apix. The longest path wins,
 	// and the service gets the whole path. By default, it's "/".
@@ -290,9 +290,9 @@ type RouteStatus struct {
 	Port string `json:"port"`
 	// TCPPort is set instead of Host and Path for a TCP route.
 	TCPPort int `json:"tcp_port,omitempty"`
-	// URL has the scheme https once the route has a certificate. That of a TCP route has the scheme tcp, and one door's address.
+	// URL starts with https once the route has a certificate. A TCP route's URL starts with tcp, and has one front door's address.
 	URL string `json:"url"`
-	// Instances counts those that can get its requests.
+	// Instances is the number of instances that can receive the route's requests.
 	Instances int `json:"instances"`
 	// Problem says why the route isn't served.
 	Problem string `json:"problem,omitempty"`

@@ -18,16 +18,16 @@ const (
 type Rendering struct {
 	Revision int            `json:"revision"`
 	Files    []RenderedFile `json:"files"`
-	// Generation counts the changes of Files, and Changed is the time of the latest.
+	// Generation counts the changes to Files. Changed is the time of the latest change.
 	Generation int       `json:"generation,omitempty"`
 	Changed    time.Time `json:"changed,omitzero"`
 	// Round is the generation at which the latest round of replacements began. A round replaces the instances launched
 	// before that generation, if they need the new files. Rounds counts the recent rounds.
 	Round  int `json:"round,omitempty"`
 	Rounds int `json:"rounds,omitempty"`
-	// Loop is set once rounds have stopped because two jobs keep restarting each other. It names the other job, or this one if it restarts itself.
+	// Loop is set once rounds have stopped because of a restart cycle. It names the other job in the cycle, which may be this job itself.
 	Loop string `json:"loop,omitempty"`
-	// Undelivered says why an instance couldn't get its files, until another one does.
+	// Undelivered says why an instance couldn't receive its files. The next successful delivery clears it.
 	Undelivered string `json:"undelivered,omitempty"`
 }
 
@@ -39,21 +39,21 @@ type RenderedFile struct {
 	Since   int    `json:"since,omitempty"`
 	// Problem says why the template fails now.
 	Problem string `json:"problem,omitempty"`
-	// Jobs are those whose endpoints the template reads, and Missing is one of them that doesn't exist.
+	// Jobs lists the jobs whose endpoints the template reads. Missing names one of those jobs if it doesn't exist.
 	Jobs    []string `json:"jobs,omitempty"`
 	Missing string   `json:"missing,omitempty"`
 }
 
 // Templated says which content of its templates an instance has.
 type Templated struct {
-	// Launched is the Rendering's generation at the instance's launch. Delivered is the latest generation that it has received.
+	// Launched is the Rendering's generation at the instance's launch. Delivered is the latest generation that the instance received.
 	Launched  int `json:"launched"`
 	Delivered int `json:"delivered"`
 	// Undelivered is set while the instance can't receive a later generation.
 	Undelivered bool `json:"undelivered,omitempty"`
-	// Container is the ID of its container, once it runs.
+	// Container is the ID of the instance's container, once the instance is running.
 	Container string `json:"container,omitempty"`
-	// Parent is the container around that one, if the job has several tasks.
+	// Parent is the ID of the parent container, if the job has several tasks.
 	Parent string `json:"parent,omitempty"`
 }
 

@@ -12,7 +12,7 @@ import (
 
 // UsageReport is what jobs have used in some time.
 type UsageReport struct {
-	// Since and Until are the time that the records cover. It can be longer than what was asked for, because records aren't split.
+	// Since and Until are the period that the records cover. It can be longer than the requested period, because records aren't split.
 	Since   time.Time     `json:"since"`
 	Until   time.Time     `json:"until"`
 	Records []UsageRecord `json:"records"`
@@ -23,7 +23,7 @@ type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 	Team  string    `json:"team"`
-	// Job is the parameterized job for a dispatch. It's empty for the remaining jobs of a period that has too many.
+	// Job is the job's name, or for a dispatch, its parameterized job. If a period has too many jobs, the rest share an empty name.
 	Job string `json:"job"`
 	// Person is the principal that submitted the instances' version. It's empty if that was an anonymous client.
 	Person string `json:"person"`

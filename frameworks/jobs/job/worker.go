@@ -19,25 +19,25 @@ const (
 
 // DispatchStatus is how a dispatch is doing, in the terms of a head that uses it as a worker.
 type DispatchStatus struct {
-	// ID is that of the Dispatch, and Job is the name of the job that it has started.
+	// ID is the dispatch's ID. Job is the name of the job that the dispatch started.
 	ID  string `json:"id"`
 	Job string `json:"job"`
 	// Parameters has the values, including defaults.
 	Parameters map[string]string `json:"parameters"`
 	State      DispatchState     `json:"state"`
-	// Message says why the dispatch waits, stops or has ended.
+	// Message says why the dispatch is waiting, is stopping, or has ended.
 	Message string `json:"message"`
-	// Address is the IP address of its container, or else of its agent. It's empty unless the dispatch is running or stopping.
+	// Address is the IP address of the dispatch's container, or else of its agent. It's empty unless the dispatch is running or stopping.
 	Address string `json:"address"`
-	// Borrowing is set if it uses room that another role can take back.
+	// Borrowing is set if the dispatch uses resources that another role can take back.
 	Borrowing bool `json:"borrowing"`
-	// Idle is set if the latest IdleDispatches has named it, and its instance hasn't been replaced since.
+	// Idle is set if the latest IdleDispatches named this dispatch, and its instance hasn't been replaced since.
 	Idle bool `json:"idle"`
 }
 
 // IdleDispatches says which dispatches of a job have no work. They go first when borrowed room is taken back.
 type IdleDispatches struct {
-	// Idle has their IDs. All other dispatches of the job are busy. IDs without a running dispatch are ignored.
+	// Idle lists the IDs of the idle dispatches. The job's other dispatches count as busy. IDs without a running dispatch are ignored.
 	Idle []string `json:"idle"`
 }
 

@@ -13,7 +13,7 @@ import (
 
 // warning is about a field that was accepted, but has no effect, or a different effect than in Marathon.
 type warning struct {
-	// ID is that of the app, the pod or the group.
+	// ID is the ID of the app, pod or group.
 	ID      string `json:"id"`
 	Path    string `json:"path"`
 	Message string `json:"message"`

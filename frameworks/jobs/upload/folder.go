@@ -230,8 +230,7 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	return err
 }
 
-// reserve reserves quota for an upload. An upload that a stored job uses may exceed the quota, because other schedulers
-// already accepted it.
+// reserve reserves quota for an upload. An upload that a stored job uses may exceed the quota, since peers already accepted it.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()

@@ -89,8 +89,7 @@ func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	return back, nil
 }
 
-// undo reverts this job's part of the deployment at the given time, by adding it to the submission back. It fails if
-// the job has a later change, because the user may have meant to undo that change.
+// undo adds this job's rollback of the deployment at the given time to back. It fails if the user could have meant a later change.
 func (m member) undo(back *job.Submission, at time.Time) error {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
 	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {
