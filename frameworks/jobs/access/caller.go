@@ -21,7 +21,7 @@ type Caller struct {
 
 	// team is the team that the request is for, if any.
 	team string
-	// via is used to ask the masters if the scheduler doesn't have the caller's credentials. Otherwise, it's nil.
+	// via asks the masters on the caller's behalf. It's set only if the scheduler doesn't have the caller's credentials.
 	via Authorize
 }
 

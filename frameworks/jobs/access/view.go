@@ -109,7 +109,7 @@ func (t *Team) List(ctx context.Context) (View, error) {
 	return v, t.Admit(ctx, v, "")
 }
 
-// RecordHidden writes an audit record of a refusal if a request names a job that a view hides.
+// RecordHidden audits a denial if the named job exists, but is hidden from the caller's view.
 func (t *Team) RecordHidden(ctx context.Context, v View, name string) {
 	if v.Visible.Job(name) == nil && v.Whole.Job(name) != nil {
 		_ = t.refuse(ctx, "VIEW_JOB", jobID(name), "view "+jobID(name), verdict{revision: t.filter.Revision})

@@ -21,8 +21,8 @@ var likeInstance = regexp.MustCompile(`^[a-z2-7]{8}-[0-9]+\.`)
 
 var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnavailable)
 
-// instance returns the endpoint for an instance's own name. It waits while the instance has no address, because peers that
-// start together look each other up too early. It also waits for an unknown instance, because a follower's store can lag.
+// instance resolves an instance's own DNS name. Peers that start together may look each other up too early, so it waits
+// until the instance has an address. It also waits for an unknown instance, because a follower's store can lag.
 func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0

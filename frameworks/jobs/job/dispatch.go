@@ -23,8 +23,7 @@ var (
 
 // Dispatch asks for a run of a parameterized job.
 type Dispatch struct {
-	// ID is the suffix of the new job's name. If that job exists, nothing changes, so the request is safe to repeat. By
-	// default, it's random.
+	// ID is the suffix of the new job's name, and is random by default. Repeating a request with the same ID changes nothing.
 	ID string `json:"id,omitempty"`
 	// Parameters maps parameter names to values.
 	Parameters map[string]string `json:"parameters,omitempty"`

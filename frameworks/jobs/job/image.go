@@ -43,8 +43,8 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 	}
 }
 
-// lacksCheck reports whether a job needs a check that shows whether an instance works. The default ready check doesn't count,
-// because it only connects. It's false for a batch job, which often reuses a service's image and would fail that image's check.
+// lacksCheck reports whether a job has no real health or ready check. The default ready check doesn't count, because it only
+// connects. It's false for a batch job, which often reuses a service's image and would fail that image's check.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
 	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")

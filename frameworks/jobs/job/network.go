@@ -72,7 +72,7 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	if t.Hostname != "" && t.Image == "" && len(t.Networks) == 0 {
 		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
 	}
-	// The job's stored network counts, too, because a new leader hasn't listed the agents yet.
+	// A new leader hasn't listed the agents yet, so also check whether the stored job already uses the "cluster" network.
 	isMezzos := site.HasCluster || site.Default == clusternet.Name || site.TeamDefault == clusternet.Name || before.Task.OnCluster()
 	t.ClusterNetwork = t.needsCluster() || isMezzos && slices.Contains(t.Networks, clusternet.Name)
 	if t.ClusterNetwork && len(t.Networks) > 1 {

@@ -23,7 +23,7 @@ type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 	Team  string    `json:"team"`
-	// Job is the job's name, or for a dispatch, its parameterized job. If a period has too many jobs, the rest share an empty name.
+	// Job is the job's name. For a dispatch, it's the parameterized job. If a period has too many jobs, the excess is listed under "".
 	Job string `json:"job"`
 	// Person is the principal that submitted the instances' version. It's empty if that was an anonymous client.
 	Person string `json:"person"`

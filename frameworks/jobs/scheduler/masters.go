@@ -30,7 +30,7 @@ func (s *session) watchMasters(ctx context.Context) error {
 	}
 }
 
-// listMasters returns the sorted addresses of all masters, or nil if none answers. A lone master sends no list, so its own is used.
+// listMasters returns the sorted addresses of all masters, or nil if none answers. A lone master omits the Mezzo-Masters header.
 func listMasters(ctx context.Context, masters *leader.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, mastersInterval)
 	defer cancel()

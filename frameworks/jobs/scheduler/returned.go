@@ -79,7 +79,7 @@ func (s *session) askAbout(tasks []step.Task) {
 // instance that still writes, and the core must learn about that instance before starting another. An instance with
 // at_most_one counts as a writer. The zero value is ready to use.
 type goneFilter struct {
-	// searched has the IDs of the agents that a full reconciliation has covered. held has the IDs of the tasks whose status is delayed.
+	// searched is the set of agent IDs that a full reconciliation has covered. held is the set of task IDs whose status is delayed.
 	searched, held map[string]bool
 }
 

@@ -21,7 +21,7 @@ type architectures []string
 // imageArchitectures maps values of archAttribute to image architectures. Sites that set the attribute often use uname's spelling.
 var imageArchitectures = map[string]string{"amd64": "amd64", "x86_64": "amd64", "arm64": "arm64", "aarch64": "arm64"}
 
-// architecturesOf asks the masters for the agents' architectures. It's empty if the user may not list agents, or the agents are too old.
+// architecturesOf returns the agents' architectures. It returns none if the user may not list agents, or if the agents are too old.
 func architecturesOf(ctx context.Context, client *api.Client) architectures {
 	found := map[string]bool{}
 	_, err := client.Masters().EachAgent(ctx, func(a *master.Response_GetAgents_Agent) {

@@ -82,7 +82,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 	}
 }
 
-// borrowVolumes adapts the volumes that a one-off job copied from another job. While that job runs, its exclusive volumes are read-only.
+// borrowVolumes adapts the volumes copied from a job. If that job is running, the one-off job mounts its exclusive volumes read-only.
 func borrowVolumes(s *job.Spec, running bool) {
 	t := &s.Task
 	for n := range t.Volumes {

@@ -47,7 +47,7 @@ type Usage struct {
 type scaler struct {
 	// previous has the last round's measurements, by instance.
 	previous map[string]Usage
-	// asked lists the counts that recent rounds recommended, highest first. A later count that is at least as high replaces a count.
+	// asked lists recent recommended counts, highest first. A count is dropped once a later round recommends at least as many.
 	asked []askedCount
 }
 

@@ -48,7 +48,7 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	return e.LastRun().Phase
 }
 
-// lagsRollbackOf reports whether e's update is waiting for an update of the job before, and that update has been rolled back.
+// lagsRollbackOf reports whether e's update is waiting for a dependency's update that has been rolled back. before is the dependency.
 func (e *Entry) lagsRollbackOf(before *Entry) bool {
 	return before != nil && before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time)
 }

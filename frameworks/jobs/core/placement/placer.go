@@ -74,7 +74,7 @@ type Placer struct {
 type Candidate struct {
 	*Site
 
-	// Room and total are Pool's free and total resources. Need is what one instance uses. Reservation is set if an index returns to one.
+	// Room and total are Pool's free and total resources. Need is one instance's need. Reservation is the existing reservation to use.
 	Pool        fleet.Pool
 	Room, total *fleet.Room
 	Need        *fleet.Need

@@ -152,7 +152,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes a job's homes so that they don't outlive the job. It keeps any home that is the only one on its machine.
+// DropSpareHomes removes a job's homes so that they don't outlive the job. It keeps a home if no other job has one on that machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]
