@@ -49,6 +49,8 @@ type Team struct {
 	User string `json:"user,omitempty"`
 	// DefaultNetwork is the network of the jobs that name none, with or without an image. It replaces the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
+	// WorkspaceIdle is how long a workspace may be idle before it's stopped, such as "90m". "0s" means forever.
+	WorkspaceIdle string `json:"workspace_idle,omitempty"`
 
 	// In the rights, a nil list stands for a missing key, which doesn't always mean the same as an empty list.
 

@@ -38,6 +38,7 @@ func Data() *Schema {
 		"role":              {Type: String, Description: "in a shared team, the role of its jobs; it grants nothing, unlike roles"},
 		"user":              {Type: String, Description: "in a shared team, who runs the tasks that name no user; it grants nothing, unlike users"},
 		"default_network":   {Type: String, Description: "in a shared team, the network of the jobs that name none; it grants nothing"},
+		"workspace_idle":    {Type: String, Description: "in a shared team, how long a workspace may be idle; it grants nothing"},
 		"id":                {Type: String, Description: "in a shared team, what tells it from an earlier team of the same name"},
 	}}
 	return &Schema{Draft: draft, Title: "The data.json of Mezzo's shipped policies", Type: Object, Properties: map[string]*Schema{

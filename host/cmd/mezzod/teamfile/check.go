@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
@@ -74,6 +75,9 @@ func checkItem(key, item string) error {
 		return require(path.IsAbs(item) && path.Clean(item) == item || strings.Contains(item, `:\`), "%q must be an absolute path without a slash at its end", item)
 	case "limits":
 		return require(item == "cpus" || item == "mem", "%q must be cpus or mem", item)
+	case "workspace_idle":
+		idle, err := time.ParseDuration(item)
+		return require(err == nil && idle >= 0, `%q must be a duration, such as "90m" or "8h", or "0s" for no limit`, item)
 	case "route_ports":
 		return checkRoutePorts(item)
 	case "capabilities":
