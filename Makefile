@@ -23,11 +23,12 @@ COMMANDS = mezzo mezzod mezzo-fetch
 INIT     = ./plugins/isolator-linux/mezzo-init
 # Every task has a mezzo-init, which is 60 KiB smaller with Go's older collector. This is empty for a Go that doesn't have it.
 INITENV  = $(shell GOEXPERIMENT=nogreenteagc $(GO) env GOEXPERIMENT >/dev/null 2>&1 && echo GOEXPERIMENT=nogreenteagc)
+SSHD     = $(if $(filter linux,$(SYSTEM)),./plugins/isolator-linux/mezzo-sshd)
 PLUGINS  = allocator-drf authorizer-opa oversubscription-slack hook-cluster hook-zookeeper secret-vault logger-otlp
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 # What the demo runs. Only a cluster that keeps running has the job scheduler.
 DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-fetch) $(INIT) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
-           $(if $(filter 1,$(KEEP)),./frameworks/jobs/cmd/mezzo-jobs)
+           $(if $(filter 1,$(KEEP)),./frameworks/jobs/cmd/mezzo-jobs $(SSHD))
 ifeq ($(SYSTEM),linux)
 DEMO     += ./plugins/isolator-linux ./plugins/isolator-cgroups ./plugins/isolator-disk ./plugins/volume-local
 COMMANDS += mezzo-bench
@@ -55,7 +56,7 @@ build: programs exe ## build every binary into bin/
 .PHONY: programs
 programs: ## build only those for this machine (GOARCH=arm64 builds into bin/arm64/)
 	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
-		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS))
+		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS)) $(SSHD)
 	$(INITENV) $(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(INIT)
 ifeq ($(SYSTEM),linux)
 	@if $(HAVE_CC); then \

@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
@@ -44,7 +45,8 @@ type Isolator struct {
 	system *system
 	names  *resolver.Service
 	// masters are for the resolvers that an agent of 0.1.0 asks for.
-	masters []string
+	masters  []string
+	programs string // the folder of mezzo-init and mezzo-sshd
 }
 
 // system implements initclient.System.
@@ -68,11 +70,15 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 		return nil, err
 	}
 	s := &system{programs: map[string]string{}, mappings: map[uint32]*os.File{}, mounted: map[string]*remount.Changes{}}
+	initPath := cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName))
 	s.runtime, err = initclient.New(initclient.Config{
-		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
+		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: initPath, System: s, Log: host.Logger,
 	})
 	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Log: host.Logger}
-	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names, masters: strings.Split(c.Masters, ",")}, initclient.Final(err)
+	return &Isolator{
+		Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names,
+		masters: strings.Split(c.Masters, ","), programs: filepath.Dir(initPath),
+	}, initclient.Final(err)
 }
 
 // Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.
@@ -85,6 +91,7 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if cwd := r.Confinement.Cwd; len(r.Plan.RootFS) == 0 && cwd != "" && cwd != r.Spec.Sandbox {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "a container without its own root filesystem can only work in its sandbox, not in %s", cwd)
 	}
+	sshmount.Add(&r, i.programs)
 	return i.launchWithNames(ctx, r)
 }
 

@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -104,6 +105,8 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if err != nil {
 		return 0, err
 	}
+	self, _ := os.Executable() // without it, the task has no SSH server
+	sshmount.Add(&r, filepath.Dir(self))
 	record, err := i.names.Prepare(&r)
 	if err != nil {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)

@@ -1,0 +1,36 @@
+// Package sshmount is how mezzo-sshd gets into a container: a task asks for the program with a label, and the runtime mounts the agent's
+// own copy. So the program fits the agent's architecture, whatever the image and the client are. The package imports only the SDK.
+package sshmount
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+const (
+	// Label names the task's label that, if "true", asks for the program.
+	Label = "ssh_server"
+	// File is the program's name in the task's sandbox.
+	File = ".mezzo-sshd"
+)
+
+// Add adds the program's mount to a request that asks for it. programs is the folder with Mezzo's programs. If mezzo-sshd isn't installed
+// there, the task runs without it.
+func Add(r *isolator.LaunchRequest, programs string) {
+	if r.Spec.Labels[Label] != "true" {
+		return
+	}
+	source := filepath.Join(programs, "mezzo-sshd")
+	if _, err := os.Stat(source); err != nil {
+		return
+	}
+	sandbox := r.Spec.Sandbox
+	if len(r.Plan.RootFS) > 0 {
+		sandbox = r.Confinement.SandboxAt
+	}
+	mount := isolator.Mount{Destination: filepath.Join(sandbox, File), Type: "bind", Source: source, Options: []string{"ro", "nosuid", "nodev"}}
+	r.Plan.Mounts = append(slices.Clip(r.Plan.Mounts), mount)
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+// Command mezzo-sshd serves one SSH connection on its standard input and output, inside a container. The ProxyCommand that
+// `mezzo workspace ssh-config` writes starts the server through `mezzo exec`, which has already authenticated both sides. So the
+// server asks for no credentials, has a new host key each time, and runs everything as its own user.
+package main
+
+import (
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"sync"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/sys/unix"
+)
+
+func main() {
+	// When its client goes away, exec kills the command's process group. The server must survive that to hang up on its own commands.
+	_, _ = unix.Setsid()
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // commands would inherit signal.Ignore
+	_ = os.Chdir(os.Getenv("HOME"))                      // without a home, commands start where exec does
+	if err := serve(standardStreams{}); err != nil {
+		fmt.Fprintln(os.Stderr, "mezzo-sshd:", err)
+		os.Exit(1)
+	}
+}
+
+// serve returns when the connection has ended, and all of its sessions have been hung up.
+func serve(conn net.Conn) error {
+	_, key, _ := ed25519.GenerateKey(nil) // can't fail
+	signer, err := ssh.NewSignerFromKey(key)
+	if err != nil {
+		return err
+	}
+	config := &ssh.ServerConfig{NoClientAuth: true}
+	config.AddHostKey(signer)
+	_, channels, requests, err := ssh.NewServerConn(conn, config)
+	if err != nil {
+		return fmt.Errorf("shake hands with the SSH client: %w", err)
+	}
+	go ssh.DiscardRequests(requests)
+	var sessions sync.WaitGroup
+	for c := range channels {
+		switch c.ChannelType() {
+		case "session":
+			sessions.Go(func() { serveSession(c) })
+		case "direct-tcpip":
+			go forward(c)
+		default:
+			_ = c.Reject(ssh.UnknownChannelType, "not supported in a workspace")
+		}
+	}
+	sessions.Wait()
+	return nil
+}
+
+// forward serves one connection of `ssh -L` or `ssh -D`.
+func forward(c ssh.NewChannel) {
+	var address struct {
+		Host   string
+		Port   uint32
+		Origin []byte `ssh:"rest"`
+	}
+	_ = ssh.Unmarshal(c.ExtraData(), &address) // Dial refuses the port 0
+	target, err := net.Dial("tcp", net.JoinHostPort(address.Host, fmt.Sprint(address.Port)))
+	if err != nil {
+		_ = c.Reject(ssh.ConnectionFailed, err.Error())
+		return
+	}
+	defer target.Close()
+	channel, requests, err := c.Accept()
+	if err != nil {
+		return
+	}
+	defer channel.Close()
+	go ssh.DiscardRequests(requests)
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		_, _ = io.Copy(target, channel)
+		_ = target.(*net.TCPConn).CloseWrite()
+	})
+	_, _ = io.Copy(channel, target)
+	_ = channel.CloseWrite()
+	sending.Wait()
+}
+
+// standardStreams is the connection to the client. It has only the methods that package ssh calls.
+type standardStreams struct{ net.Conn }
+
+func (standardStreams) Read(p []byte) (int, error)  { return os.Stdin.Read(p) }
+func (standardStreams) Write(p []byte) (int, error) { return os.Stdout.Write(p) }
+func (standardStreams) Close() error                { return nil }
+func (standardStreams) LocalAddr() net.Addr         { return &net.UnixAddr{} }
+func (standardStreams) RemoteAddr() net.Addr        { return &net.UnixAddr{} }
