@@ -31,7 +31,7 @@ func (c Caller) Name() string { return cmp.Or(c.Principal, "an anonymous client"
 // author returns the principal to record as the author of the caller's jobs.
 func (c Caller) author() string {
 	if c.HeadOf != nil {
-		return c.HeadOf.Author()
+		return c.HeadOf.Owner()
 	}
 	return c.Principal
 }
@@ -41,6 +41,8 @@ type Standing struct {
 	// Membership is the value of the "membership" field in the policies' input.
 	Membership string
 	Viewer     bool
+	// Owner is set for the team's owners and for admins, who may change other people's personal jobs.
+	Owner bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
 	// Workers has the jobs that a head may dispatch. A head has no other standing.

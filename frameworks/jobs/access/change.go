@@ -119,6 +119,9 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 	if err := decideGPUParts(ctx, t, steps, all); err != nil {
 		return nil, err
 	}
+	if err := decidePersonal(ctx, t, steps, all); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 
@@ -151,6 +154,7 @@ func (t *Team) isVisible(ctx context.Context, j *job.Job) (bool, error) {
 // Check returns the authorization error that Submit would return. The jobs must be normalized.
 func (t *Team) Check(ctx context.Context, ch Change) error {
 	state := t.state()
+	ch.Jobs = markPersonal(t, ch.Jobs)
 	steps := t.stepsOf(state, ch)
 	if len(steps) == 0 && len(ch.Unchanged) > 0 {
 		return t.checkUnchanged(ctx, state, ch.Unchanged)
@@ -199,6 +203,7 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
 		return err
 	}
+	ch.Jobs = markPersonal(t, ch.Jobs)
 	if err := t.team.ChooseNetworks(&ch.Submission); err != nil || len(ch.Expect) == 0 {
 		return err
 	}

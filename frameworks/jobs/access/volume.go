@@ -85,6 +85,9 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 		if len(steps) == 0 {
 			steps = []step{{operation: op, object: t.unstored(op.name, ""), target: "any job", detail: ", volume " + audit.ID(r.Volume)}}
 		}
+		for n := range steps {
+			steps[n].volume = r.Volume
+		}
 		return steps
 	}
 	return commit(ctx, t, describe, func(ctx context.Context) (T, error) { return apply(ctx, r) })

@@ -13,6 +13,8 @@ import (
 
 // QueuedJob is a job that waits for instances.
 type QueuedJob struct {
+	Ownership
+
 	Team string `json:"team"`
 	Name string `json:"name"`
 	// Position is the job's place in its team's queue, starting at 1. It's 0 for an unqueued job, such as a service without a priority.
@@ -56,6 +58,6 @@ func describeQueued(t *access.Team, j access.WaitingJob) QueuedJob {
 	present, _ := job.Split(j.Instances, func(i *job.Instance) bool { return job.Live(i) && i.Revision == revision })
 	return QueuedJob{
 		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(j.Launching, j.Wanted-len(present)), Demand: *needsOf(j.Job),
-		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start,
+		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start, Ownership: ownershipOf(t, j.Job),
 	}
 }

@@ -18,8 +18,8 @@ import (
 type Team struct {
 	*scheduler.Team
 
-	// These lists hold principals, and groups written as "group:NAME". The team's own principal is also a member.
-	Members, Viewers, Balancers []string
+	// These lists hold principals, and groups written as "group:NAME". The team's own principal is also an owner and a member.
+	Owners, Members, Viewers, Balancers []string
 	// Deployers maps each deployer to the patterns of the jobs that it may deploy.
 	Deployers map[string][]string
 	Directory *discovery.Directory
@@ -34,7 +34,7 @@ func (t *Team) admits(who access.Caller) bool {
 
 // standing returns the caller's roles according to the team's own lists. The balancer role counts only in a request for endpoints.
 func (t *Team) standing(who access.Caller, endpoints bool) access.Standing {
-	s := access.Standing{Viewer: who.In(t.Viewers)}
+	s := access.Standing{Viewer: who.In(t.Viewers), Owner: who.Principal == t.Principal || who.In(t.Owners)}
 	for deployer, patterns := range t.Deployers {
 		if who.In([]string{deployer}) {
 			s.Deploys = append(s.Deploys, patterns...)
@@ -96,7 +96,7 @@ func (r *Roster) isMonitor(who access.Caller) bool {
 // standing is like Team.standing, but also recognizes admins.
 func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Standing {
 	if who.In(r.Admins) {
-		return access.Standing{Membership: authorizer.MembershipAdmin}
+		return access.Standing{Membership: authorizer.MembershipAdmin, Owner: true}
 	}
 	return t.standing(who, endpoints)
 }

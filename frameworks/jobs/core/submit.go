@@ -164,8 +164,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		} else if e := c.cache.Jobs[spec.Name]; e != nil {
 			v.Revision = e.RevisionOf(v)
 		}
+		v.Owner = cmp.Or(spec.Person, s.Author)
 		if n >= len(s.Jobs) {
-			v.Reason = "a secret has changed"
+			v.Reason, v.Owner = "a secret has changed", c.cache.Jobs[spec.Name].Owner()
 		}
 		versions = append(versions, v)
 	}
@@ -257,6 +258,7 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	}
 	v := *earlier
 	v.Spec, v.Author = c.cache.WithoutPurged(v.Spec), r.Author
+	v.Owner = cmp.Or(v.Spec.Person, r.Author)
 	note, err := c.Rollouts.ChooseSecrets(e, &v, r.OldSecrets)
 	if err != nil {
 		return job.Receipt{}, err

@@ -59,7 +59,8 @@ type wanted struct {
 
 	// id is empty for a team that comes from a team block in the config file.
 	id string
-	// Only a shared team has viewers and deployers.
+	// Only a shared team has owners, viewers and deployers.
+	owners    []string
 	viewers   []string
 	deployers map[string][]string
 }
@@ -132,6 +133,7 @@ func (t *teams) update() error {
 		}
 		open[w.Name] = o
 		served := &api.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Viewers: w.viewers, Deployers: w.deployers, Directory: o.directory}
+		served.Owners = w.owners
 		served.Routes.Handle("/v2/", o.marathon)
 		served.Routes.Handle("GET /ping", o.marathon)
 		roster.Teams = append(roster.Teams, served)
@@ -166,9 +168,9 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 	return all
 }
 
-// wantedOf converts a shared team. The scheduler treats the team's owners as members.
+// wantedOf converts a shared team. The team's owners are members, too.
 func wantedOf(name string, s team.Team) wanted {
-	w := wanted{id: cmp.Or(s.ID, name), viewers: slices.Clone(s.Viewers), deployers: s.Deployers, Team: Team{
+	w := wanted{id: cmp.Or(s.ID, name), owners: s.Owners, viewers: slices.Clone(s.Viewers), deployers: s.Deployers, Team: Team{
 		Name: name, Principal: name, Role: s.Role, User: s.User, LocalUser: usualUser(s.Users), DNS: s.DNS,
 		Members: slices.Concat(s.Owners, s.Members), Balancers: s.Balancers,
 	}}
@@ -216,6 +218,10 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		s.OwnNetwork = func() string {
 			shared, _ := t.documents.teams.Get() // see above
 			return shared.Teams[w.Name].DefaultNetwork
+		}
+		s.PersonalUsers = func() ([]string, bool) {
+			shared, _ := t.documents.teams.Get() // see above
+			return shared.Teams[w.Name].Users, shared.Teams[w.Name].PersonalUsers
 		}
 		s.LacksLowPorts = func() bool {
 			shared, _ := t.documents.teams.Get() // see above

@@ -117,6 +117,8 @@ type Version struct {
 	Time   time.Time `json:"time"`
 	Author string    `json:"author,omitempty"`
 	Reason string    `json:"reason"`
+	// Owner is who has started the job. Unlike Author, it stays when somebody changes a secret or restarts a dependency.
+	Owner string `json:"owner,omitempty"`
 	// Previous is the stable version that this one has replaced, or 0.
 	Previous int `json:"previous,omitempty"`
 	// Revision is the same for versions that can keep each other's instances. It's the number of the first of them.

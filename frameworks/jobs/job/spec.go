@@ -103,6 +103,8 @@ type Spec struct {
 	DispatchOf string `json:"dispatch_of,omitempty"`
 	// PreviewBy is who has made the preview. The scheduler sets it.
 	PreviewBy string `json:"preview_by,omitempty"`
+	// Person is set for a personal job, which only this person and the team's owners may change or enter. The scheduler sets it.
+	Person string `json:"person,omitempty"`
 	// OneOff marks a batch job that somebody waits for, as with `mezzo job exec-once`. Its command never starts twice, and the scheduler
 	// purges it some minutes after its end, together with the local volumes whose names end with the last part of the job's name.
 	OneOff bool `json:"one_off,omitempty"`

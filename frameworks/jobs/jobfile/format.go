@@ -54,7 +54,7 @@ func undoScheduler(s *job.Spec) {
 		s.Task.Networks = []string{"host"}
 	}
 	s.DispatchOf, s.ReserveIn, s.HostNetwork, s.Task.ClusterNetwork = "", "", false, false
-	s.ImageVolumePrefix, s.PreviewBy = "", ""
+	s.ImageVolumePrefix, s.PreviewBy, s.Person = "", "", ""
 }
 
 // differencesFrom parses a job's block, and lists where the result differs from want.

@@ -17,6 +17,7 @@ var withoutForm = map[string]string{
 	"Spec.ReserveIn":         "the scheduler sets it",
 	"Spec.DispatchOf":        "the scheduler sets it",
 	"Spec.PreviewBy":         "the scheduler sets it",
+	"Spec.Person":            "the scheduler sets it",
 	"Spec.OneOff":            "only commands that wait for the job set it",
 	"Spec.HostNetwork":       `it's written as networks = ["host"]`,
 	"Task.Name":              "it's the label of the task block",

@@ -47,6 +47,7 @@ func Job(team string, run transfer.Run, repository job.Repository, taken time.Ti
 			"MEZZO_SNAPSHOT": cmp.Or(run.Request.Snapshot, "latest"), "MEZZO_TAKEN": taken.UTC().Format(time.DateTime), "TZ": "UTC",
 		},
 	}}
+	s.Person = series.Owner.Person     // the task can read the volume
 	if c.Volume.Backups.Series == "" { // any snapshots are those of an earlier volume, as in a new cluster
 		s.Task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
 	}

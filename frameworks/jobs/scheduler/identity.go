@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -11,15 +12,20 @@ import (
 // withClaims labels a task with its team and job. The master copies these labels into identity tokens, and loggers copy
 // them into log records. A job can't set these labels itself.
 func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
-	info.Labels = withoutClaims(info.GetLabels())
+	info.Labels = withPeople(l, info.GetLabels())
 	claims := labelsOf(map[string]string{team.TeamLabel: t.Name, team.JobLabel: l.Instance.Job})
 	info.Labels = &mesos.Labels{Labels: slices.Concat(info.GetLabels().GetLabels(), claims.GetLabels())}
 	return info
 }
 
-// withoutClaims removes the labels that name a team or a job. labels may be nil.
-func withoutClaims(labels *mesos.Labels) *mesos.Labels {
-	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == team.TeamLabel || l.GetKey() == team.JobLabel })
+// withPeople removes the labels that only the scheduler may set, and adds those that name the job's owner and person. An executor
+// needs them, too, because policies see its labels when somebody enters one of its tasks. labels may be nil.
+func withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
+	reserved := []string{team.TeamLabel, team.JobLabel, team.OwnerLabel, team.PersonLabel}
+	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool { return slices.Contains(reserved, l.GetKey()) })
+	people := map[string]string{team.OwnerLabel: l.Version.Owner, team.PersonLabel: l.Version.Spec.Person}
+	maps.DeleteFunc(people, func(_, name string) bool { return name == "" })
+	rest = append(rest, labelsOf(people).GetLabels()...)
 	if len(rest) == 0 {
 		return nil
 	}

@@ -50,6 +50,8 @@ type Team struct {
 	OwnNetwork func() string
 	// LacksLowPorts reports whether a shared team has low_ports = false. It's nil for a team block.
 	LacksLowPorts func() bool
+	// PersonalUsers is nil for a team block.
+	PersonalUsers PersonalUsers
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client
@@ -92,6 +94,17 @@ type Team struct {
 	noNames sync.Once
 
 	listeners listeners
+}
+
+// PersonalUsers returns the users of a shared team, and whether the team has personal_users.
+type PersonalUsers func() (users []string, enabled bool)
+
+// List calls p, which may be nil.
+func (p PersonalUsers) List() (users []string, enabled bool) {
+	if p == nil {
+		return nil, false
+	}
+	return p()
 }
 
 // State returns what is stored. On the leader, it has the result of every request that has returned.

@@ -47,6 +47,8 @@ type Team struct {
 	Role string `json:"role,omitempty"`
 	// User runs the tasks that name no user.
 	User string `json:"user,omitempty"`
+	// PersonalUsers runs each job as the machine's user with the name of the person who starts the job.
+	PersonalUsers bool `json:"personal_users,omitempty"`
 	// DefaultNetwork is the network of the jobs that name none, with or without an image. It replaces the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
 	// WorkspaceIdle is how long a workspace may be idle before it's stopped, such as "90m". "0s" means forever.

@@ -37,6 +37,7 @@ func Data() *Schema {
 		"dns":               flag("in a shared team, whether all teams can resolve its jobs' names"),
 		"role":              {Type: String, Description: "in a shared team, the role of its jobs; it grants nothing, unlike roles"},
 		"user":              {Type: String, Description: "in a shared team, who runs the tasks that name no user; it grants nothing, unlike users"},
+		"personal_users":    flag("in a shared team, whether each job runs as the user with the name of the person who starts it"),
 		"default_network":   {Type: String, Description: "in a shared team, the network of the jobs that name none; it grants nothing"},
 		"workspace_idle":    {Type: String, Description: "in a shared team, how long a workspace may be idle; it grants nothing"},
 		"id":                {Type: String, Description: "in a shared team, what tells it from an earlier team of the same name"},

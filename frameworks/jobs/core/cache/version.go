@@ -64,7 +64,7 @@ func (e *Entry) RevisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task.WithoutBackups(), v.Spec.Task.WithoutBackups()) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
 			o.ImageDefaults == v.ImageDefaults && o.ChecksAtAddress == v.ChecksAtAddress && slices.Equal(o.Spec.OnlyRoles(), v.Spec.OnlyRoles()) &&
-			o.Spec.ListedPeers() == v.Spec.ListedPeers() {
+			o.Spec.ListedPeers() == v.Spec.ListedPeers() && o.Spec.Person == v.Spec.Person {
 			return o.Revision
 		}
 	}

@@ -1,0 +1,194 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// A personal job belongs to one person, and so does a home volume. Only that person and the team's owners may change or use
+// them. The scheduler enforces that for its own API, whatever the policies allow. The policies enforce it for the job's tasks.
+
+const (
+	// personalProbe is the operation with which the scheduler asks whether the policies protect the tasks of personal jobs.
+	// Policies that do so deny the operation to everybody, with the reason personalProof.
+	personalProbe = "probe_personal"
+	personalProof = "these policies protect personal tasks"
+)
+
+// person returns whose personal jobs the caller may use. Teammates can take the token of a head that isn't personal, so such a
+// head stands for nobody.
+func (c Caller) person() string {
+	if c.HeadOf != nil {
+		return c.HeadOf.Spec().Person
+	}
+	return c.Principal
+}
+
+// Owns reports whether the caller of t is the owner of a job.
+func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
+
+// markPersonal returns copies of some jobs with Spec.Person set, and with their person as the user if the team asks for that.
+// A job gets a person other than the caller only if the stored job already has that person, as when an owner restarts the job.
+func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
+	state, marked := t.state(), slices.Clone(jobs)
+	_, personalUsers := t.team.PersonalUsers.List()
+	for n := range marked {
+		s := &marked[n]
+		switch current := personOf(state.Job(s.Name)); {
+		case current != "" && s.Person == current:
+		case current != "" || personalUsers || len(job.WorkspaceKeys(s.Name))+len(s.HomeKeys()) > 0:
+			s.Person = t.caller.person()
+		default:
+			s.Person = ""
+		}
+		if personalUsers {
+			runAsPerson(s)
+		}
+	}
+	return marked
+}
+
+// runAsPerson makes a job's person the user of the tasks that name no user.
+func runAsPerson(s *job.Spec) {
+	s.Task.Containers = slices.Clone(s.Task.Containers)
+	for _, task := range s.Task.AllTasks() {
+		if !task.NamesUser() {
+			task.User = s.Person
+		}
+	}
+}
+
+// personOf returns the person of a job, or "" if the job is nil or isn't personal.
+func personOf(j *job.Job) string {
+	if j == nil {
+		return ""
+	}
+	return j.Spec().Person
+}
+
+// decidePersonal denies each allowed step that touches what belongs to another person. It updates all in place.
+func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) error {
+	state := t.state()
+	var launches []int
+	for n, s := range steps {
+		if !all[n].allowed {
+			continue
+		}
+		if why := personalRefusal(t, state, s); why != "" {
+			all[n].allowed, all[n].reason = false, why
+		} else if spec := s.launching(); spec != nil && spec.Person != "" {
+			launches = append(launches, n)
+		}
+	}
+	if len(launches) == 0 || t.caller.HeadOf != nil { // the policies were asked when the head's workers were submitted
+		return nil
+	}
+	protected, err := protectsPersonalTasks(ctx, t)
+	if err != nil || protected {
+		return err
+	}
+	for _, n := range launches {
+		all[n].allowed = false
+		all[n].reason = "the job is personal, but the cluster's policies wouldn't keep teammates out of its tasks; " +
+			"an administrator can add personal.rego, as docs/reference/teams.md#personal-jobs explains"
+	}
+	return nil
+}
+
+func protectsPersonalTasks(ctx context.Context, t *Team) (bool, error) {
+	probe := fieldsOf(t.unstored(personalProbe, ""))
+	answer, err := t.policies.ask(ctx, t.caller, remoteauth.Question{Action: authorizer.RunJob, Objects: []map[string]any{probe}})
+	return err == nil && strings.Contains(answer.Decisions[0].Reason, personalProof), err
+}
+
+// launching returns the spec of which a step can start instances, or nil.
+func (s step) launching() *job.Spec {
+	o, isJob := s.object.(*jobObject)
+	if isJob && (s.running() != nil || s.operation == opScale || s.operation == opDispatch) {
+		return &o.version.Spec
+	}
+	return nil
+}
+
+// personalRefusal returns why the caller may not take a step, or "".
+func personalRefusal(t *Team, state *job.State, s step) string {
+	stored, spec := state.Job(s.job), s.launching()
+	if key := foreignKey(t.caller.person(), keysOf(state, s)); key != "" && !t.standing.Owner {
+		return fmt.Sprintf("it belongs to %.100s, or uses that person's home volume; only that person and the team's owners may do this", key)
+	}
+	if spec == nil {
+		return ""
+	}
+	if person := personOf(stored); person != "" && person != spec.Person {
+		return fmt.Sprintf("it stays the personal job of %s until it's purged; use another name", person)
+	}
+	if key := foreignKey(spec.Person, job.WorkspaceKeys(strings.Join(append([]string{spec.Name}, spec.Aliases...), " "))); key != "" {
+		return fmt.Sprintf("its name or an alias is reserved for the workspace of %.100s; use another name", key)
+	}
+	if setsPersonLabel(spec) {
+		return "only the scheduler sets the label " + team.PersonLabel
+	}
+	if users, personalUsers := t.team.PersonalUsers.List(); personalUsers {
+		return userRefusal(spec, users)
+	}
+	return ""
+}
+
+// keysOf returns the job.WorkspaceKey of each person whose job or home volume a step touches.
+func keysOf(state *job.State, s step) []string {
+	keys := job.WorkspaceKeys(s.volume)
+	if person := personOf(state.Job(s.job)); person != "" {
+		keys = append(keys, job.WorkspaceKey(person))
+	}
+	if spec := s.launching(); spec != nil && spec.Person != "" {
+		keys = append(append(keys, job.WorkspaceKey(spec.Person)), spec.HomeKeys()...)
+	}
+	if s.operation == opAbandonHost { // this also gives up the volumes of a purged job with the same name
+		for home := range state.Homes {
+			if volume, found := strings.CutPrefix(home, s.job+" "); found {
+				keys = append(keys, job.WorkspaceKeys(volume)...)
+			}
+		}
+	}
+	return keys
+}
+
+// foreignKey returns the first key that isn't that of a person, or "".
+func foreignKey(person string, keys []string) string {
+	for _, key := range keys {
+		if key != job.WorkspaceKey(person) {
+			return key
+		}
+	}
+	return ""
+}
+
+// setsPersonLabel looks at Docker parameters, which become labels only after the scheduler has dropped the task's reserved labels.
+func setsPersonLabel(s *job.Spec) bool {
+	return slices.ContainsFunc(s.Task.AllTasks(), func(t *job.Task) bool {
+		return slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.Contains(p, "="+team.PersonLabel) })
+	})
+}
+
+// userRefusal returns why a job can't run in a team with personal_users, or "". users has the team's users.
+func userRefusal(s *job.Spec, users []string) string {
+	if s.Person == "" {
+		return "the team has personal_users, and this version is from before that; run the job's file again"
+	}
+	if !slices.Contains(users, s.Person) {
+		return fmt.Sprintf("the team's tasks run as the person who starts them, but %s isn't among its users in teams.hcl", s.Person)
+	}
+	for _, task := range s.Task.AllTasks() {
+		if task.User != s.Person { // a Docker parameter that names a different user than Task.User is invalid
+			return fmt.Sprintf("the team's tasks run as the person who starts them, so this job can only run as %s; remove its user", s.Person)
+		}
+	}
+	return ""
+}

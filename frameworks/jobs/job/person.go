@@ -1,0 +1,73 @@
+package job
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// workspaceMark reserves the name of a job or a volume for one person. The person's key follows the mark.
+const workspaceMark = "workspace-of-"
+
+// maxPlainKey keeps a workspace's name within the 63 characters that a part of a job's name can have.
+const maxPlainKey = 40
+
+var (
+	workspaceName = regexp.MustCompile(workspaceMark + `([a-z0-9-]+)`)
+	notPlain      = regexp.MustCompile(`[^a-z0-9]+`)
+)
+
+// Owner returns who has started the job. It's empty in a cluster without authentication.
+func (j *Job) Owner() string { return cmp.Or(j.Current().Owner, j.Author()) }
+
+// WorkspaceName returns the name of a person's workspace, and of its home volume. The name is reserved for that person.
+func WorkspaceName(principal string) string { return workspaceMark + WorkspaceKey(principal) }
+
+// WorkspaceKey returns what stands for a person in the names of jobs and volumes. A principal that such a name can't hold gets
+// two dashes and a hash. No other key has two dashes in a row, so similar principals never have the same key.
+func WorkspaceKey(principal string) string {
+	if principal == "" {
+		return "anonymous"
+	}
+	plain := strings.Trim(notPlain.ReplaceAllString(strings.ToLower(principal), "-"), "-")
+	if plain == principal && len(plain) <= maxPlainKey {
+		return plain
+	}
+	hash := sha256.Sum256([]byte(principal))
+	return fmt.Sprintf("%.24s--%x", cmp.Or(plain, "user"), hash[:10])
+}
+
+// WorkspaceKeys returns the keys of the people for whom a name is reserved. It ignores case, as some file systems do.
+func WorkspaceKeys(name string) (keys []string) {
+	for _, match := range workspaceName.FindAllStringSubmatch(strings.ToLower(name), -1) {
+		keys = append(keys, match[1])
+	}
+	return keys
+}
+
+// AllTasks returns pointers to a task and to the tasks of its containers.
+func (t *Task) AllTasks() []*Task {
+	all := []*Task{t}
+	for n := range t.Containers {
+		all = append(all, &t.Containers[n].Task)
+	}
+	return all
+}
+
+// HomeKeys returns the keys of the people whose home volumes a job mounts.
+func (s *Spec) HomeKeys() (keys []string) {
+	for _, t := range s.Task.AllTasks() {
+		for _, v := range t.Volumes {
+			keys = append(keys, WorkspaceKeys(v.Name)...)
+		}
+		for _, parameter := range t.DockerParameters {
+			if option, value, _ := strings.Cut(parameter, "="); option == "volume" || option == "v" {
+				name, _, _ := strings.Cut(value, ":")
+				keys = append(keys, WorkspaceKeys(name)...)
+			}
+		}
+	}
+	return keys
+}
