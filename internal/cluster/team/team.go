@@ -54,6 +54,13 @@ type Team struct {
 	// WorkspaceIdle is how long a workspace may be idle before it's stopped, such as "90m". "0s" means forever.
 	WorkspaceIdle string `json:"workspace_idle,omitempty"`
 
+	// MaxPriority is the highest priority that members and deployers may give a job. Nil means no limit.
+	MaxPriority *int `json:"max_priority,omitempty"`
+	// PersonLimit is the most that one person's jobs may use at once, by resource name.
+	PersonLimit map[string]float64 `json:"person_limit,omitempty"`
+	// Budget has the resource-hours that the team's jobs may use in a calendar month, by resource name.
+	Budget map[string]float64 `json:"budget,omitempty"`
+
 	// In the rights, a nil list stands for a missing key, which doesn't always mean the same as an empty list.
 
 	Roles            []string `json:"roles,omitzero"`

@@ -5,6 +5,7 @@ func Data() *Schema {
 	profiles := list("the seccomp profiles that it may ask for, or unconfined")
 	profiles.Items.Examples = []string{"unconfined"}
 	deployed := list("the names of jobs; one that ends with * is a prefix")
+	amount := &Schema{Type: Number, Description: "the amount of a resource"}
 	team := &Schema{Type: Object, Description: "a team", Properties: map[string]*Schema{
 		"roles":             list("the roles that it may use, with those below them"),
 		"users":             list("the users of the machine that its tasks may run as; never root"),
@@ -40,6 +41,9 @@ func Data() *Schema {
 		"personal_users":    flag("in a shared team, whether each job runs as the user with the name of the person who starts it"),
 		"default_network":   {Type: String, Description: "in a shared team, the network of the jobs that name none; it grants nothing"},
 		"workspace_idle":    {Type: String, Description: "in a shared team, how long a workspace may be idle; it grants nothing"},
+		"max_priority":      {Type: Number, Description: "in a shared team, the highest priority that its members may give a job"},
+		"person_limit":      {Type: Object, Description: "in a shared team, the most that one person's jobs may use at once", Additional: amount},
+		"budget":            {Type: Object, Description: "in a shared team, the resource-hours that its jobs may use in a month", Additional: amount},
 		"id":                {Type: String, Description: "in a shared team, what tells it from an earlier team of the same name"},
 	}}
 	return &Schema{Draft: draft, Title: "The data.json of Mezzo's shipped policies", Type: Object, Properties: map[string]*Schema{

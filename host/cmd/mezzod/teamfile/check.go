@@ -30,6 +30,12 @@ func checkValue(key string, value any) []error {
 		for _, item := range *v {
 			problems = append(problems, checkItem(key, item))
 		}
+	case *map[string]float64:
+		for _, name := range slices.Sorted(maps.Keys(*v)) {
+			known, amount := slices.Contains([]string{"cpus", "gpus", "mem", "disk"}, name), (*v)[name]
+			problems = append(problems, require(known, "%q must be cpus, gpus, mem or disk", name))
+			problems = append(problems, require(amount >= 0 && amount <= 1e12, "%s must be between 0 and 1e12", name))
+		}
 	case *map[string][]string:
 		for _, deployer := range slices.Sorted(maps.Keys(*v)) {
 			problems = append(problems, checkItem(key, deployer), checkJobPatterns(deployer, (*v)[deployer]))

@@ -47,6 +47,12 @@ func literal(value any) string {
 		if v != nil {
 			return strconv.FormatBool(*v)
 		}
+	case *int:
+		if v != nil {
+			return strconv.Itoa(*v)
+		}
+	case map[string]float64:
+		return Amounts(v).String()
 	case []string:
 		if v != nil {
 			return list(v)

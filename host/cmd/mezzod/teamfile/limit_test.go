@@ -35,3 +35,18 @@ func TestLimitsOfTeams(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitsOfPeopleAndBudgets(t *testing.T) {
+	t.Parallel()
+	c := newCluster()
+	apply(t, c, `team "a" {;max_priority = 0;person_limit = { gpus = 0.5 };budget = { cpus = 1000, gpus = 0 };}`)
+	if got := c.Teams.Teams["a"]; got.MaxPriority == nil || got.PersonLimit["gpus"] != 0.5 || len(got.Budget) != 2 {
+		t.Errorf("got %+v", got)
+	}
+	if p := apply(t, c, string(Format(*c))); len(p.Changes) > 0 {
+		t.Errorf("the exported file changes %v", p.Changes)
+	}
+	if p := apply(t, c, `team "a" {}`); len(p.Changes) != 1 || len(p.Changes[0].Keys) != 3 {
+		t.Errorf("removing the keys changes %v", p.Changes)
+	}
+}

@@ -103,6 +103,9 @@ func (p *parser) reportUnreadable(a *hcl.Attribute, into any, problem *hcl.Diagn
 		case *[]string:
 			p.report(a.Range, `%s must be a list of strings, such as ["one", "two"]`, a.Name)
 			return
+		case *map[string]float64:
+			p.report(a.Range, "%s must have a number for each resource, such as { gpus = 100 }", a.Name)
+			return
 		case *map[string][]string:
 			p.report(a.Range, `%s must have a list of jobs for each principal, such as { ci = ["shop", "shop-*"] }`, a.Name)
 			return
