@@ -30,9 +30,14 @@ const usualStart = 5 * time.Second
 // Status is how a job is doing. It has no Versions.
 type Status struct {
 	job.Job
-	Ownership
 
 	Type job.Type `json:"type"`
+	// Owner is who has started the job. It's left out in a cluster without authentication.
+	Owner string `json:"owner,omitempty"`
+	// Mine is set if you are the job's owner.
+	Mine bool `json:"mine,omitempty"`
+	// Person is set for a personal job, which only this person and the team's owners may change or enter.
+	Person string `json:"person,omitempty"`
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
@@ -72,20 +77,6 @@ type Status struct {
 	// OldServing counts the old instances that still get requests.
 	OldServing int             `json:"old_serving,omitempty"`
 	Instances  []*job.Instance `json:"instances,omitempty"`
-}
-
-// Ownership says whose a job is.
-type Ownership struct {
-	// Owner is who has started the job. It's left out in a cluster without authentication.
-	Owner string `json:"owner,omitempty"`
-	// Mine is set if you are the job's owner.
-	Mine bool `json:"mine,omitempty"`
-	// Person is set for a personal job, which only this person and the team's owners may change or enter.
-	Person string `json:"person,omitempty"`
-}
-
-func ownershipOf(t *access.Team, j *job.Job) Ownership {
-	return Ownership{Owner: j.Owner(), Mine: access.Owns(t, j), Person: j.Spec().Person}
 }
 
 // Revision is a version without its secrets, and how it differs from the one before.
@@ -225,7 +216,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	}
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
-	s.Ownership = ownershipOf(t, j)
+	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person
 	s.Volumes = state.VolumeNotes(j, time.Now())
 	s.Framework, s.MainTask, s.OneOff = state.Framework, v.Spec.Task.Name, v.Spec.OneOff
 	if s.FrontDoor = v.Spec.Task.FrontDoor != nil; s.FrontDoor {

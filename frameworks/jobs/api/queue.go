@@ -13,10 +13,12 @@ import (
 
 // QueuedJob is a job that waits for instances.
 type QueuedJob struct {
-	Ownership
-
 	Team string `json:"team"`
 	Name string `json:"name"`
+	// Owner is who has started the job. It's left out in a cluster without authentication.
+	Owner string `json:"owner,omitempty"`
+	// Mine is set if you are the job's owner.
+	Mine bool `json:"mine,omitempty"`
 	// Position is the job's place in its team's queue, starting at 1. It's 0 for an unqueued job, such as a service without a priority.
 	Position int `json:"position,omitempty"`
 	// Missing is the number of waiting instances. Demand is what each instance asks for.
@@ -58,6 +60,6 @@ func describeQueued(t *access.Team, j access.WaitingJob) QueuedJob {
 	present, _ := job.Split(j.Instances, func(i *job.Instance) bool { return job.Live(i) && i.Revision == revision })
 	return QueuedJob{
 		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(j.Launching, j.Wanted-len(present)), Demand: *needsOf(j.Job),
-		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start, Ownership: ownershipOf(t, j.Job),
+		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start, Owner: j.Owner(), Mine: access.Owns(t, j.Job),
 	}
 }
