@@ -1,5 +1,5 @@
-// Package sshmount is how mezzo-sshd gets into a container: a task asks for the program with a label, and the runtime mounts the agent's
-// own copy. So the program fits the agent's architecture, whatever the image and the client are. The package imports only the SDK.
+// Package sshmount is how mezzo-sshd gets into a container: a task asks for the program with a variable, and the runtime mounts the
+// agent's own copy. So the program fits the agent's architecture, whatever the image and the client are. The package imports only the SDK.
 package sshmount
 
 import (
@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// Label names the task's label that, if "true", asks for the program.
-	Label = "ssh_server"
+	// Variable asks for the program if it's "true". A label wouldn't do, because the agent sends none to its built-in runtime.
+	Variable = "MEZZO_SSH_SERVER"
 	// File is the program's name in the task's sandbox.
 	File = ".mezzo-sshd"
 )
@@ -20,7 +20,7 @@ const (
 // Add adds the program's mount to a request that asks for it. programs is the folder with Mezzo's programs. If mezzo-sshd isn't installed
 // there, the task runs without it.
 func Add(r *isolator.LaunchRequest, programs string) {
-	if r.Spec.Labels[Label] != "true" {
+	if r.Command == nil || !slices.Contains(r.Command.Env, Variable+"=true") {
 		return
 	}
 	source := filepath.Join(programs, "mezzo-sshd")

@@ -9,22 +9,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-func TestMountNeedsTheLabelAndTheProgram(t *testing.T) {
+func TestMountNeedsTheVariableAndTheProgram(t *testing.T) {
 	installed := t.TempDir()
 	if err := os.WriteFile(filepath.Join(installed, "mezzo-sshd"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name, label, programs, want string
+		name, value, programs, want string
 		root                        []isolator.Mount
 	}{
-		{name: "no label", programs: installed},
-		{name: "no program", label: "true", programs: t.TempDir()},
-		{name: "no image", label: "true", programs: installed, want: "/machine/.mezzo-sshd"},
-		{name: "image", label: "true", programs: installed, root: []isolator.Mount{{}}, want: "/image/.mezzo-sshd"},
+		{name: "no variable", programs: installed},
+		{name: "no program", value: "true", programs: t.TempDir()},
+		{name: "no image", value: "true", programs: installed, want: "/machine/.mezzo-sshd"},
+		{name: "image", value: "true", programs: installed, root: []isolator.Mount{{}}, want: "/image/.mezzo-sshd"},
 	} {
 		var r isolator.LaunchRequest
-		r.Spec.Labels, r.Spec.Sandbox = map[string]string{Label: c.label}, "/machine"
+		r.Command, r.Spec.Sandbox = &isolator.Command{Env: []string{Variable + "=" + c.value}}, "/machine"
 		r.Plan.RootFS, r.Confinement.SandboxAt = c.root, "/image"
 		Add(&r, c.programs)
 		got := ""
