@@ -223,6 +223,10 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 			shared, _ := t.documents.teams.Get() // see above
 			return shared.Teams[w.Name].Users, shared.Teams[w.Name].PersonalUsers
 		}
+		s.WorkspaceIdle = func() string {
+			shared, _ := t.documents.teams.Get() // see above
+			return shared.Teams[w.Name].WorkspaceIdle
+		}
 		s.LacksLowPorts = func() bool {
 			shared, _ := t.documents.teams.Get() // see above
 			may := shared.Teams[w.Name].LowPorts

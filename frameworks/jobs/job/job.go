@@ -268,6 +268,8 @@ type Instance struct {
 	GPU GPUPart `json:"gpu,omitzero"`
 	// Idle is set while the instance belongs to a dispatch that its head has marked as idle.
 	Idle bool `json:"idle,omitempty"`
+	// IdleStop is when an idle workspace will be stopped, unless it's used. It's only set when that time is near.
+	IdleStop time.Time `json:"idle_stop,omitzero"`
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,
 	// and such an instance is never Starting or Running again.
 	Dismissed bool `json:"dismissed,omitempty"`

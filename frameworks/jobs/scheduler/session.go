@@ -121,7 +121,7 @@ func (s *session) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.watchRequest, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
-		s.watchMasters,
+		s.watchMasters, s.watchWorkspaces,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -47,12 +48,12 @@ func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Ta
 	asking.SetLimit(usageCalls)
 	for agent, instances := range withGPUs {
 		asking.Go(func() error {
-			busy, err := busyGPUs(ctx, t.Masters, state.Framework, agent)
+			reports, err := containersOn(ctx, t.Masters, state.Framework, agent)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, id := range instances {
 				s := samples[id]
-				s.GPUs = busy[id]
+				s.GPUs = reports[id].busyGPUs()
 				samples[id] = s
 			}
 			return err
@@ -62,34 +63,57 @@ func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Ta
 	return samples
 }
 
-// busyGPUs returns Sample.GPUs for each of a framework's executors on an agent. It uses /containers, as GET_CONTAINERS lacks GPU data.
-func busyGPUs(ctx context.Context, masters *leader.Client, framework, agent string) (map[string]*float64, error) {
+// containerReport is what an agent's /containers says about an executor. GET_CONTAINERS has no fields for GPUs and connections.
+// Pointers are nil for what the agent doesn't measure.
+type containerReport struct {
+	Framework  string `json:"framework_id"`
+	Executor   string `json:"executor_id"`
+	Statistics struct {
+		Timestamp     float64  `json:"timestamp"`
+		UserSeconds   *float64 `json:"cpus_user_time_secs"`
+		SystemSeconds float64  `json:"cpus_system_time_secs"`
+	} `json:"statistics"`
+	GPUs        []gpuReport `json:"gpus"`
+	Connections *int        `json:"connections"`
+}
+
+type gpuReport struct {
+	Utilization *float64 `json:"utilization"`
+}
+
+// busyGPUs returns Sample.GPUs. The report can be nil.
+func (c *containerReport) busyGPUs() (sum *float64) {
+	if c == nil {
+		return nil
+	}
+	for _, g := range c.GPUs {
+		if g.Utilization != nil {
+			sum = cmp.Or(sum, new(0.0))
+			*sum += *g.Utilization
+		}
+	}
+	return sum
+}
+
+// containersOn returns the reports about a framework's executors on an agent, by their IDs.
+func containersOn(ctx context.Context, masters *leader.Client, framework, agent string) (map[string]*containerReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()
-	response, err := masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: "/agents/" + url.PathEscape(agent) + "/containers"})
+	path := "/agents/" + url.PathEscape(agent) + "/containers?show_connections=true"
+	response, err := masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	var containers []struct {
-		Framework string `json:"framework_id"`
-		Executor  string `json:"executor_id"`
-		GPUs      []struct {
-			Utilization *float64 `json:"utilization"`
-		} `json:"gpus"`
-	}
+	var containers []containerReport
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxUsage)).Decode(&containers); err != nil {
 		return nil, fmt.Errorf("decode its containers: %w", err)
 	}
-	busy := map[string]*float64{}
+	reports := map[string]*containerReport{}
 	for _, c := range containers {
-		var sum float64
-		for _, g := range c.GPUs {
-			if c.Framework == framework && g.Utilization != nil {
-				sum += *g.Utilization
-				busy[c.Executor] = &sum
-			}
+		if c.Framework == framework {
+			reports[c.Executor] = &c
 		}
 	}
-	return busy, nil
+	return reports, nil
 }

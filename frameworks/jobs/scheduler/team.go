@@ -52,6 +52,8 @@ type Team struct {
 	LacksLowPorts func() bool
 	// PersonalUsers is nil for a team block.
 	PersonalUsers PersonalUsers
+	// WorkspaceIdle returns a shared team's workspace_idle. It's nil for a team block.
+	WorkspaceIdle func() string
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client

@@ -1,5 +1,5 @@
-// Command mezzo-jobs is the job scheduler and its command line. `mezzo job`, `mezzo install`, `mezzo image` and `mezzo queue`
-// run it.
+// Command mezzo-jobs is the job scheduler and its command line. `mezzo job`, `mezzo install`, `mezzo image`, `mezzo queue`
+// and `mezzo workspace` run it.
 package main
 
 import (
@@ -103,7 +103,7 @@ func (a *app) newRoot() *cobra.Command {
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
 		a.newTasks(), a.newUsageRecords())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
-	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue())
+	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue(), newWorkspace(a))
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
 	return root
 }

@@ -70,6 +70,8 @@ type Endpoints struct {
 	Config
 	calls  []call
 	owners owners
+	// connections lets a scheduler tell whether somebody is using a container.
+	connections connections
 }
 
 // New returns Endpoints.

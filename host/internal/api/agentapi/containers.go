@@ -121,6 +121,7 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 	if err != nil {
 		return err
 	}
+	withConnections := r.URL.Query().Get("show_connections") == "true"
 	return endpoint.Document(w, r, func(doc *document.Writer) {
 		doc.BeginList("")
 		for _, c := range all {
@@ -136,6 +137,9 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 				doc.Str("executor_name", x.Name)
 				doc.Str("framework_id", x.Framework)
 				doc.Str("source", x.Source)
+			}
+			if withConnections && c.own() != nil {
+				doc.Int("connections", int64(e.connections.count(c.Name)))
 			}
 			if c.usage != nil {
 				doc.Proto("statistics", c.usage)

@@ -61,6 +61,7 @@ func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Pri
 	case err != nil:
 		return endpoint.Errorf(http.StatusConflict, "Can't connect to port %d: %v", port, err)
 	}
+	defer e.connections.open(rootName)()
 	relay(w, r, conn)
 	return nil
 }

@@ -41,6 +41,7 @@ func (e *Endpoints) launchSession(w http.ResponseWriter, r *http.Request, who au
 	if err != nil {
 		return err
 	}
+	defer e.connections.open(c.Root())()
 	output, err := e.Agent.Attacher().Output(r.Context(), c.ID, true)
 	if err != nil {
 		return attachError(c.Name, err)

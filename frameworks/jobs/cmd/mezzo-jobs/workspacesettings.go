@@ -1,0 +1,96 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/spf13/pflag"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// keepAlive is a workspace's command. It survives a `killall sleep`, and fails in an image that has no sleep.
+const keepAlive = `while command -v sleep >/dev/null; do sleep 86400; done; exit 127`
+
+// imageKey is where a workspace's Meta has the image as the person has named it. The scheduler may add a digest to the task's image.
+const imageKey = "image"
+
+// workspaceSettings are what a person can choose about a workspace.
+type workspaceSettings struct {
+	image, homeSize string
+	cpus, mem, gpus float64
+}
+
+// defaultSettings are those of a new workspace.
+var defaultSettings = workspaceSettings{cpus: 1, mem: 2048}
+
+// addFlags adds a flag for each setting. The current values are the defaults.
+func (s *workspaceSettings) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&s.image, "image", s.image, "container `IMAGE`, which must have a shell")
+	f.Float64Var(&s.cpus, "cpus", s.cpus, "`NUMBER` of CPUs")
+	f.Float64Var(&s.mem, "mem", s.mem, "memory in `MB`")
+	f.Float64Var(&s.gpus, "gpus", s.gpus, "`NUMBER` of GPUs, or a part of one GPU, such as 0.25")
+	f.StringVar(&s.homeSize, "home-size", s.homeSize, "`SIZE` of the home folder, such as 50GiB; it never shrinks (default: a tenth of the disk)")
+}
+
+// with returns the settings, changed by the flags that a command line has.
+func (s workspaceSettings) with(given *pflag.FlagSet) workspaceSettings {
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	s.addFlags(own)
+	given.Visit(func(f *pflag.Flag) { _ = own.Set(f.Name, f.Value.String()) }) // it fails only for flags that aren't settings
+	return s
+}
+
+// settingsOf undoes workspaceSettings.spec.
+func settingsOf(spec job.Spec) workspaceSettings {
+	t := &spec.Task
+	s := workspaceSettings{image: cmp.Or(spec.Meta[imageKey], t.Image), cpus: t.CPUs, mem: t.Mem, gpus: t.Request().GPUAmount()}
+	if len(t.Volumes) > 0 {
+		s.homeSize = t.Volumes[0].Size
+	}
+	return s
+}
+
+// String returns the settings as flags.
+func (s workspaceSettings) String() string {
+	text := fmt.Sprintf("--image %s --cpus %g --mem %g --gpus %g", s.image, s.cpus, s.mem, s.gpus)
+	if s.homeSize != "" {
+		text += " --home-size " + s.homeSize
+	}
+	return text
+}
+
+// check returns the problems that the scheduler couldn't name by their flags.
+func (s workspaceSettings) check() error {
+	switch {
+	case s.image == "":
+		return errNoWorkspace
+	case s.gpus < 0 || s.gpus > 1 && s.gpus != math.Trunc(s.gpus):
+		return fmt.Errorf("--gpus must be a whole number, or a part of one GPU, such as 0.25, not %g", s.gpus)
+	case s.cpus <= 0 || s.mem <= 0:
+		return errors.New("--cpus and --mem must be above 0")
+	}
+	return nil
+}
+
+// homeOf returns the path of a person's home folder.
+func homeOf(person string) string { return "/home/" + job.WorkspaceKey(person) }
+
+// spec returns the job of a person's workspace.
+func (s workspaceSettings) spec(person string) job.Spec {
+	name, home := job.WorkspaceName(person), homeOf(person)
+	whole, fraction := math.Modf(s.gpus)
+	return job.Spec{
+		Name: name, Type: job.Batch, Update: &job.Update{Drain: "0s"}, Meta: map[string]string{imageKey: s.image},
+		Task: job.Task{
+			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home},
+			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
+			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true, Size: s.homeSize}},
+			// On the agent's network, only a task's own ports can be forwarded. The person's servers must not find this one in $PORT.
+			Ports: []job.Port{{Name: jupyterPort}}, NoPortCheck: true,
+			NoAddressEnv: true, EnvAliases: map[string]string{"MEZZO_JUPYTER_PORT": "PORT0"},
+		},
+	}
+}
