@@ -31,6 +31,8 @@ type market struct {
 	tasks  map[string]*simTask
 	offers map[string]*simOffer
 	serial int
+	// author is who submits jobs.
+	author string
 	// crashes is the chance that a scheduler is killed after a step that launches or kills, and failures that a task fails in a second.
 	crashes, failures float64
 	// seen counts what has happened, so that a test can tell that it has tried something.
@@ -154,7 +156,7 @@ func (m *market) submit(t *tenant, s job.Spec) {
 	}
 	m.now = m.now.Add(time.Millisecond) // the order of the queue
 	t.Advance(m.now)
-	if _, err := t.Submit(job.Submission{Jobs: []job.Spec{s}}); err != nil {
+	if _, err := t.Submit(job.Submission{Jobs: []job.Spec{s}, Author: m.author}); err != nil {
 		m.Fatal(err)
 	}
 	m.step(t)

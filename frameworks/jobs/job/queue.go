@@ -49,7 +49,7 @@ func (s *Spec) CanQueue() bool {
 // Queues reports whether the queue reserves room for the job as soon as the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
-// InOrder compares jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.
+// InOrder compares one person's jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.
 func InOrder(a, b *Job) int {
 	rank := func(j *Job) (priority, kind int, since time.Time) {
 		switch v := j.Current(); v.Spec.Type {
@@ -68,10 +68,14 @@ func InOrder(a, b *Job) int {
 
 // Positions returns the place in the queue of each job that waits for room, by name. The first is 1.
 func (s *State) Positions() map[string]int {
-	waiting := slices.DeleteFunc(s.Jobs(), func(j *Job) bool { return !j.Queued })
-	slices.SortFunc(waiting, InOrder)
-	positions := make(map[string]int, len(waiting))
-	for n, j := range waiting {
+	jobs := s.Jobs()
+	queued := NewFairQueue(slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return !j.Queued }))
+	for _, j := range jobs {
+		instances, _ := s.instances.Get([]byte(j.Name))
+		queued.Count(j, len(instances))
+	}
+	positions := map[string]int{}
+	for n, j := range queued.Drain() {
 		positions[j.Name] = n + 1
 	}
 	return positions

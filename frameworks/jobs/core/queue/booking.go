@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.InOrder. The head is the first gang,
+// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.FairQueue. The head is the first gang,
 // job with a priority or starving job that would fit once the team's batch instances have ended. It gets a booking, and the batch jobs
 // behind it start only if they don't delay that.
 
@@ -37,6 +37,8 @@ type booking struct {
 	spare *placement.Allowance
 	// soon is set if the head waits only for instances that are ending.
 	soon bool
+	// outranked has the people whose jobs stay behind the head; see outrank.
+	outranked map[string]bool
 }
 
 // explain says why a job that is behind the head waits.
@@ -66,11 +68,6 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// behind reports whether e is a batch job that is queued behind the head, and so must not delay the head.
-func (q *Queue) behind(e *cache.Entry) bool {
-	return q.booking != nil && e.Spec().Type == job.Batch && job.InOrder(&e.Job, &q.booking.head.Job) > 0
-}
-
 // NoteLaunch records a launch. Unless the job is behind the head, it may have taken booked room, so the booking becomes invalid.
 // A starving job's booking lasts until the job's next review, because planning again after each launch would slow down older arrays.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
@@ -79,16 +76,14 @@ func (q *Queue) NoteLaunch(e *cache.Entry) {
 	if b := q.booking; b != nil && !q.behind(e) && (q.ranked || b.head.Spec().Queues() || b.head == e) {
 		q.validity = overtaken
 	}
+	if b := q.booking; b != nil && b.head == e {
+		clear(b.outranked)
+	}
+	q.turns.Serve(&e.Job, 1)
 }
 
 func latestEnd(s *job.Spec, start time.Time) time.Time {
 	return start.Add(s.Restart.Timeout.Value() + s.Task.KillTimeout.Value())
-}
-
-func (q *Queue) waitingInOrder() []*cache.Entry {
-	waiting := q.cache.Find((*cache.Entry).Wanting)
-	slices.SortFunc(waiting, func(a, b *cache.Entry) int { return job.InOrder(&a.Job, &b.Job) })
-	return waiting
 }
 
 // starves reports whether a job has been first in the queue for starvationTime.
@@ -140,8 +135,13 @@ func (q *Queue) planQueue() {
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
 		return !q.keepsRoomFor(e, q.Now) || e.Demands[0].Admissibility == placement.Inadmissible || e.Spec().Gang && e.Stalled
 	})
-	for _, e := range waiting[:min(len(waiting), maxTried)] {
+	candidates := waiting
+	if before != nil && slices.Contains(waiting, before.head) {
+		candidates = slices.DeleteFunc(slices.Clone(waiting), before.outranks)
+	}
+	for _, e := range candidates[:min(len(candidates), maxTried)] {
 		if q.booking = q.book(e); q.booking != nil {
+			q.booking.outrank(countUsage(q.cache, nil), before)
 			break
 		}
 	}
@@ -248,7 +248,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	if gone > len(units) {
 		return nil
 	}
-	b := &booking{e, q.Now, after(gone).Spare(), gone > 0 && gone <= soon}
+	b := &booking{head: e, start: q.Now, spare: after(gone).Spare(), soon: gone > 0 && gone <= soon}
 	for _, u := range slices.Backward(units[:gone]) {
 		if u.victim && gone <= soon && !b.leaves(u) {
 			for _, o := range u.occupants {

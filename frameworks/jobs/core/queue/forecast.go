@@ -23,9 +23,19 @@ type forecast struct {
 	// at is the simulated time.
 	at time.Time
 	// ending has the instances with a known end time, soonest first. staying has the other instances.
-	ending  []unit
+	ending  []ending
 	staying []occupant
 	work    int
+	// fair has the jobs that have yet to start, and what each person uses at the simulated time.
+	fair *job.FairQueue
+}
+
+// ending is some instances of a job on one agent, and the time at which they end.
+type ending struct {
+	occupant
+
+	count int
+	ends  time.Time
 }
 
 // Forecast estimates the latest time at which each queued job's next instance will have room. It omits jobs whose start
@@ -36,16 +46,13 @@ func (q *Queue) Forecast() map[string]time.Time {
 		return starts
 	}
 	defer func(budget int) { q.Budget = budget }(q.Budget)
-	f := &forecast{Queue: q, at: q.Now}
+	f := &forecast{Queue: q, at: q.Now, fair: q.fairQueue()}
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
 		for _, o := range Occupants(e) {
-			f.add(o, endOf(o, q.Now))
+			f.add(o, 1)
 		}
 	}
-	for _, e := range q.waitingInOrder() {
-		if !e.Queued || !e.Spec().CanQueue() {
-			continue
-		}
+	for e := f.next(); e != nil; e = f.next() {
 		start, complete := f.play(e)
 		if start.Equal(q.Now) { // the job waits for something other than room, so later jobs can't be forecast
 			break
@@ -58,6 +65,24 @@ func (q *Queue) Forecast() map[string]time.Time {
 		}
 	}
 	return starts
+}
+
+// next removes and returns the job that starts next, or nil. Who comes first can change while the first job waits for instances to end.
+func (f *forecast) next() *cache.Entry {
+	advanced := false
+	for j := f.fair.First(); j != nil; j = f.fair.First() {
+		switch e := f.cache.Jobs[j.Name]; {
+		case !e.Queued || !e.Spec().CanQueue():
+			f.fair.Remove(j)
+		case !advanced && f.fair.Contested():
+			f.advance(firstDemand(e))
+			advanced = true
+		default:
+			f.fair.Remove(j)
+			return e
+		}
+	}
+	return nil
 }
 
 // endOf returns the latest time at which an instance frees its resources, or zero if that's unknown. An array's
@@ -75,27 +100,30 @@ func endOf(o occupant, now time.Time) time.Time {
 	}
 }
 
-func (f *forecast) add(o occupant, ends time.Time) {
+func (f *forecast) add(o occupant, count int) {
+	ends := endOf(o, f.at)
 	if ends.IsZero() {
 		f.staying = append(f.staying, o)
 		return
 	}
-	f.ending = append(f.ending, unit{occupants: []occupant{o}, ends: ends})
+	f.ending = append(f.ending, ending{o, count, ends})
 }
 
 // play simulates starting a job's missing instances as early as they fit. It returns the first instance's start time
 // (zero if none fits), and whether all instances have started.
 func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
-	d := *e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
+	d := *firstDemand(e)
 	s := &d.Version.Spec
 	for len(d.Indexes) > 0 && f.work <= forecastWork {
 		fit, found := f.advance(&d)
 		if !found {
 			break
 		}
+		counts := fit.Counts()
 		for agent, amounts := range fit.Taken() {
-			o := occupant{&job.Instance{Agent: agent, Phase: job.Starting}, s, &fleet.Need{Amounts: amounts, Ports: fleet.NeedOf(&s.Task).Ports}}
-			f.add(o, endOf(o, f.at))
+			i := &job.Instance{Job: e.Name, Agent: agent, Phase: job.Starting}
+			f.add(occupant{i, s, &fleet.Need{Amounts: amounts, Ports: fleet.NeedOf(&s.Task).Ports}}, counts[agent])
+			f.fair.Serve(&e.Job, counts[agent])
 		}
 		first, d.Indexes = cmp.Or(first, f.at), fit.Missing
 	}
@@ -105,7 +133,7 @@ func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 // advance moves the simulated time forward until a whole gang fits, or one instance of any other job. If that never
 // happens, the time is unchanged.
 func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
-	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
+	slices.SortStableFunc(f.ending, func(a, b ending) int { return a.ends.Compare(b.ends) })
 	needed := d.Indexes
 	if !d.Version.Spec.Gang {
 		needed = needed[:1]
@@ -117,7 +145,9 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	if gone > 0 && f.ending[gone-1].ends.After(f.at) {
 		f.at = f.ending[gone-1].ends
 	}
-	f.ending = slices.DeleteFunc(f.ending, func(u unit) bool { return !u.ends.After(f.at) })
+	for ; len(f.ending) > 0 && !f.ending[0].ends.After(f.at); f.ending = f.ending[1:] {
+		f.fair.Count(&f.cache.Jobs[f.ending[0].Job].Job, -f.ending[0].count)
+	}
 	return f.try(d, d.Indexes, 0), true
 }
 
@@ -125,7 +155,7 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
 	left := slices.Clip(f.staying)
 	for _, u := range f.ending[gone:] {
-		left = append(left, u.occupants...)
+		left = append(left, u.occupant)
 	}
 	sites, quota := f.project(left)
 	f.withoutHeldBack(&d.Version.Spec, sites, left, quota)

@@ -72,24 +72,18 @@ func (q *Queue) useOffers() {
 	if replanned || q.validity != fresh {
 		q.Budget = max(q.Budget, step.Limit/4)
 	}
-	if released := q.watchHold(); len(q.turns) == 0 && (len(q.offers) > 0 || len(q.admission.offers) > 0 && (replanned || released)) {
+	if released := q.watchHold(); q.turns.First() == nil && (len(q.offers) > 0 || len(q.admission.offers) > 0 && (replanned || released)) {
 		q.takeHeld()
 		q.joinLoans()
 		q.deliver()
-		q.turns = q.waitingInOrder()
+		q.turns = q.fairQueue()
 	}
 	addSharedGPUs(q.offers, &q.fleet.Holders)
-	for ; len(q.turns) > 0; q.turns = step.WithoutFirst(q.turns) {
-		e := q.turns[0]
-		if q.validity == overtaken && q.behind(e) {
-			q.planQueue()
-		}
-		for _, d := range e.Demands {
-			if d.Version.Spec.Gang && q.Budget > 0 {
-				q.placeGang(e, d)
-			} else if !q.placeAll(e, d) {
-				return
-			}
+	for j := q.turns.First(); j != nil; j = q.turns.First() {
+		if e := q.cache.Jobs[j.Name]; e == nil || q.placeJob(e) {
+			q.turns.Remove(j)
+		} else if q.Budget <= 0 {
+			return
 		}
 	}
 	q.collect()
@@ -97,6 +91,21 @@ func (q *Queue) useOffers() {
 		q.answer(s)
 	}
 	q.offers, q.launched = nil, 0
+}
+
+// placeJob lets a job choose from the offers. It returns false if the job must choose again later; see place.
+func (q *Queue) placeJob(e *cache.Entry) bool {
+	if q.validity == overtaken && q.behind(e) {
+		q.planQueue()
+	}
+	for _, d := range e.Demands {
+		if d.Version.Spec.Gang && q.Budget > 0 {
+			q.placeGang(e, d)
+		} else if !q.placeAll(e, d) {
+			return false
+		}
+	}
+	return true
 }
 
 func (q *Queue) answer(s *placement.Site) {
@@ -118,7 +127,8 @@ func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
 	return done
 }
 
-// place launches as many of a demand's indexes as fit. It returns false if the step's budget runs out first.
+// place launches as many of a demand's indexes as fit. It returns false if the step's budget runs out first, or if
+// another person's job must go next.
 func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 	if q.Budget <= 0 {
 		return false
@@ -131,6 +141,9 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 	var stuck []int
 	defer func() { d.Indexes = append(d.Indexes, stuck...) }()
 	for size, n := 0, 0; len(d.Indexes) > 0; {
+		if n > 0 && q.turns.MustYield(&e.Job) {
+			return false
+		}
 		at := p.BestFor(d.Indexes[0])
 		if at == nil && p.Uniform() {
 			break

@@ -1,5 +1,5 @@
-// Package queue decides which job gets an offer. It orders jobs by priority, books room for the first job, preempts
-// instances, and starts all instances of a gang together.
+// Package queue decides which job gets an offer. It orders jobs by priority and by their owners' usage, books room for the first job,
+// preempts instances, and starts all instances of a gang together.
 package queue
 
 import (
@@ -31,8 +31,8 @@ type Queue struct {
 
 	offers  []*placement.Site
 	answers []placement.Answer
-	// turns has the jobs that have yet to choose from the offers.
-	turns []*cache.Entry
+	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only says what each person uses.
+	turns *job.FairQueue
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
@@ -72,7 +72,7 @@ type Queue struct {
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, launch Launcher) *Queue {
 	return &Queue{
 		State: s, fleet: fl, volumes: vs, placers: ps, cache: c,
-		launch: launch, guarantee: fleet.Unlimited(), debts: map[string]debt{},
+		launch: launch, turns: job.NewFairQueue(nil), guarantee: fleet.Unlimited(), debts: map[string]debt{},
 		limit: fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
 	}
 }

@@ -1,0 +1,62 @@
+package queue
+
+import (
+	"maps"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// fairQueue returns the jobs that want offers.
+func (q *Queue) fairQueue() *job.FairQueue {
+	var waiting []*job.Job
+	for _, e := range q.cache.Jobs {
+		if e.Wanting() {
+			waiting = append(waiting, &e.Job)
+		}
+	}
+	return countUsage(q.cache, waiting)
+}
+
+// countUsage returns a queue of some waiting jobs, with what each person uses now.
+func countUsage(c *cache.Cache, waiting []*job.Job) *job.FairQueue {
+	fair := job.NewFairQueue(waiting)
+	for _, e := range c.Jobs {
+		active := len(e.Instances)
+		if e.InReview { // some of the instances may have ended
+			active = job.Count(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() })
+		}
+		fair.Count(&e.Job, active)
+	}
+	return fair
+}
+
+func (q *Queue) waitingInOrder() (waiting []*cache.Entry) {
+	for _, j := range q.fairQueue().Drain() {
+		waiting = append(waiting, q.cache.Jobs[j.Name])
+	}
+	return waiting
+}
+
+// behind reports whether e is a batch job that is queued behind the head, and so must not delay the head.
+func (q *Queue) behind(e *cache.Entry) bool {
+	b := q.booking
+	return b != nil && e.Spec().Type == job.Batch && (b.outranks(e) || q.turns.Compare(&e.Job, &b.head.Job) > 0)
+}
+
+// outranks reports whether the head stays ahead of another person's job, however little that person uses now.
+func (b *booking) outranks(e *cache.Entry) bool {
+	return b.outranked[e.Owner()] && job.Compete(&e.Job, &b.head.Job)
+}
+
+// outrank records who uses clearly more than the head's owner. Those people stay behind until the head starts an instance. Otherwise, they
+// would get ahead as soon as their instances had made room for the head, and a large job would never start. before can be nil.
+func (b *booking) outrank(fair *job.FairQueue, before *booking) {
+	b.outranked = map[string]bool{}
+	if before != nil && before.head == b.head {
+		maps.Copy(b.outranked, before.outranked)
+	}
+	for _, name := range fair.UsingMore(&b.head.Job) {
+		b.outranked[name] = true
+	}
+}

@@ -1,0 +1,142 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A person's usage is one number, in which a CPU counts as much as memPerCPU MB of memory, and a GPU as much as cpusPerGPU CPUs.
+const memPerCPU, cpusPerGPU = 8192, 16
+
+// lead is how many times another person's usage a person may reach before the other person is served. Switching between jobs
+// means looking at all offers again, so large arrays must not alternate after every instance.
+const lead = 1.05
+
+// FairQueue orders a team's waiting jobs like InOrder, except that among the batch jobs of one priority, the person who uses
+// the least comes first. If two people use the same amount, the person who was served longer ago comes first.
+type FairQueue struct {
+	people map[string]*person
+	// waiting has the people who have jobs in the queue.
+	waiting []*person
+	// latest is the highest value of person.served.
+	latest int64
+}
+
+// person is the owner of some jobs.
+type person struct {
+	// jobs has the person's waiting jobs, sorted by InOrder.
+	jobs []*Job
+	// usage is the total weight of the person's batch instances.
+	usage int64
+	// served is when one of those instances last started or ended, in Unix nanoseconds.
+	served int64
+}
+
+// NewFairQueue returns a queue of waiting jobs, in which nobody uses anything yet. Call Count for all of the team's jobs.
+func NewFairQueue(waiting []*Job) *FairQueue {
+	f := &FairQueue{people: map[string]*person{}}
+	slices.SortFunc(waiting, InOrder)
+	for _, j := range waiting {
+		p := f.ownerOf(j)
+		if len(p.jobs) == 0 {
+			f.waiting = append(f.waiting, p)
+		}
+		p.jobs = append(p.jobs, j)
+	}
+	return f
+}
+
+func (f *FairQueue) ownerOf(j *Job) *person {
+	name := j.Owner()
+	if f.people[name] == nil {
+		f.people[name] = &person{}
+	}
+	return f.people[name]
+}
+
+// Count adds some instances of a job to its owner's usage. instances can be negative. Services belong to the team, and don't count.
+func (f *FairQueue) Count(j *Job, instances int) {
+	if j.Spec().Type != Batch || instances == 0 && len(j.Ended) == 0 {
+		return
+	}
+	p, r := f.ownerOf(j), j.Spec().Task.Request()
+	p.usage += int64(instances) * int64(r.Mem+memPerCPU*(r.CPUs+cpusPerGPU*r.GPUAmount()))
+	if len(j.Ended) > 0 {
+		p.served = max(p.served, j.Ended[len(j.Ended)-1].Since.UnixNano())
+		f.latest = max(f.latest, p.served)
+	}
+}
+
+// Serve is like Count, for instances that start now.
+func (f *FairQueue) Serve(j *Job, instances int) {
+	f.Count(j, instances)
+	f.latest++
+	f.ownerOf(j).served = f.latest
+}
+
+// First returns the job that gets room next, or nil if the queue is empty.
+func (f *FairQueue) First() *Job {
+	if len(f.waiting) == 0 {
+		return nil
+	}
+	return slices.MinFunc(f.waiting, func(a, b *person) int { return inFairOrder(a.jobs[0], b.jobs[0], a, b) }).jobs[0]
+}
+
+// Contested reports whether several people have jobs in the queue.
+func (f *FairQueue) Contested() bool { return len(f.waiting) > 1 }
+
+// Remove removes a job that First has returned.
+func (f *FairQueue) Remove(j *Job) {
+	at := slices.IndexFunc(f.waiting, func(p *person) bool { return p.jobs[0] == j })
+	p := f.waiting[at]
+	p.jobs[0] = nil // so that a purged job can be freed
+	p.jobs = p.jobs[1:]
+	if len(p.jobs) == 0 {
+		f.waiting = slices.Delete(f.waiting, at, at+1)
+	}
+}
+
+// Drain removes all jobs, and returns them in the order in which they would start if no instance ended.
+func (f *FairQueue) Drain() (jobs []*Job) {
+	for j := f.First(); j != nil; j = f.First() {
+		f.Remove(j)
+		f.Serve(j, max(1, j.Wanted))
+		jobs = append(jobs, j)
+	}
+	return jobs
+}
+
+// Compare compares two jobs by which gets room first, given what their owners use now. The jobs needn't be in the queue.
+func (f *FairQueue) Compare(a, b *Job) int { return inFairOrder(a, b, f.ownerOf(a), f.ownerOf(b)) }
+
+func inFairOrder(a, b *Job, ownerA, ownerB *person) int {
+	if ownerA == ownerB || !Compete(a, b) {
+		return InOrder(a, b)
+	}
+	if order := cmp.Or(cmp.Compare(ownerA.usage, ownerB.usage), cmp.Compare(ownerA.served, ownerB.served)); order != 0 {
+		return order
+	}
+	return InOrder(a, b)
+}
+
+// Compete reports whether the order of two jobs depends on what their owners use.
+func Compete(a, b *Job) bool {
+	return a.Spec().Type == Batch && b.Spec().Type == Batch && a.Spec().Priority == b.Spec().Priority
+}
+
+// MustYield reports whether a job has to let another person's job go before it starts more instances.
+func (f *FairQueue) MustYield(j *Job) bool {
+	usage := float64(f.ownerOf(j).usage)
+	return slices.ContainsFunc(f.waiting, func(p *person) bool { return usage > lead*float64(p.usage) && Compete(j, p.jobs[0]) })
+}
+
+// UsingMore returns the people who use clearly more than a job's owner: over one and a half times as much.
+func (f *FairQueue) UsingMore(j *Job) (names []string) {
+	usage := f.ownerOf(j).usage
+	for name, p := range f.people {
+		if p.usage > usage+usage/2 {
+			names = append(names, name)
+		}
+	}
+	return names
+}
