@@ -1,6 +1,7 @@
 package core
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -61,6 +62,7 @@ func TestNoRoomIsKeptIfItWouldNotHelp(t *testing.T) {
 		"the job never fits":              {batchJob("big", 1, 9, 1)},
 		"a service is in the way":         {batchJob("web", 1, 1, 999, asService), batchJob("big", 1, 8, 1)},
 		"a head of workers is in the way": {worker, batchJob("driver", 1, 1, 999, dispatches), batchJob("big", 1, 8, 1)},
+		"a workspace is in the way":       {batchJob(job.WorkspaceName(""), 1, 1, 999), batchJob("big", 1, 8, 1)},
 		"the job is an array that flows":  {batchJob("big", 999, 5, 3, atOnce(999))},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,6 +75,40 @@ func TestNoRoomIsKeptIfItWouldNotHelp(t *testing.T) {
 			}
 			if m.submitAll(batchJob("small", 1, 1, 999)); m.running()["small"] != 1 {
 				t.Errorf("these run: %v", m.running())
+			}
+		})
+	}
+}
+
+// A head keeps its workers while it waits for more, so room that is kept from new workers would never become free.
+func TestAHeadGetsMoreWorkersWhileALargeJobWaits(t *testing.T) {
+	t.Parallel()
+	dispatches := func(s *job.Spec) { s.Task.Dispatches, s.Task.CPUs = []string{"worker"}, 1 }
+	parameterized := func(s *job.Spec) { s.Parameters = []job.Parameter{{Name: "N", Default: new("")}} }
+	driver, worker := batchJob("driver", 1, 0, 999, dispatches), batchJob("worker", 1, 1, 999, parameterized)
+	big := batchJob("big", 1, 8, 1, func(s *job.Spec) { s.Task.CPUs = 1 })
+	for name, jobs := range map[string][3]job.Spec{
+		"no timeouts":              {worker, driver, big},
+		"a gang waits":             {worker, driver, batchJob("big", 2, 4, 1, ganged, func(s *job.Spec) { s.Task.CPUs = 1 })},
+		"the workers have timeout": {batchJob("worker", 1, 1, 999, parameterized, timeout(2000)), driver, big},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMarket(t, 1, 1, 1)
+			dispatch := func(workers int) {
+				for range workers {
+					if _, err := m.teams[0].Dispatch("worker", job.Dispatch{ID: strconv.Itoa(len(m.teams[0].cache.Jobs))}, ""); err != nil {
+						t.Fatal(err)
+					}
+					m.step(m.teams[0])
+				}
+				m.pass(10)
+			}
+			m.submitAll(jobs[:2]...)
+			dispatch(4)
+			m.submitAll(jobs[2])
+			m.pass(30)
+			if dispatch(2); len(m.tasks) != 7 {
+				t.Errorf("room is kept for %q, and these run: %v", m.head(), m.running())
 			}
 		})
 	}

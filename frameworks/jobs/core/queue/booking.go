@@ -99,7 +99,8 @@ func (q *Queue) noteFirst() {
 		return
 	}
 	all, _ := q.ownOccupants()
-	staying := slices.DeleteFunc(all, func(o occupant) bool { return endsByItself(o.spec) })
+	workerJobs := workerJobsIn(q.cache)
+	staying := slices.DeleteFunc(all, func(o occupant) bool { return endsByItself(o.spec, workerJobs, true) })
 	sites, quota := q.project(staying)
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
 		d, allowed := firstDemand(e), quota.Clone()
@@ -117,9 +118,27 @@ func (q *Queue) noteFirst() {
 }
 
 // endsByItself reports whether the head of the queue can count on the end of a job's instances. A job that dispatches workers may be
-// waiting for them, so if the workers had to wait for the head of the queue, none of the three would ever go on.
-func endsByItself(s *job.Spec) bool {
-	return s.Type == job.Batch && (!s.IsHead() || s.Restart.Timeout.Value() > 0)
+// waiting for more of them, and keeps the workers that it has. If new workers had to wait for the head of the queue, nothing would go on
+// until a timeout ended the job. A starving job isn't urgent enough for that.
+func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
+	switch {
+	case s.Type != job.Batch, s.IsWorkspace():
+		return false
+	case s.IsHead(), workerJobs[s.DispatchOf]:
+		return !starving && s.Restart.Timeout.Value() > 0
+	}
+	return true
+}
+
+// workerJobsIn returns the names of the jobs that active heads dispatch.
+func workerJobsIn(c *cache.Cache) map[string]bool {
+	names := map[string]bool{}
+	for _, e := range c.Jobs {
+		for _, name := range e.WorkerJobs {
+			names[name] = true
+		}
+	}
+	return names
 }
 
 // keepsRoomFor reports whether a waiting job can become the head at a given time, and so block the jobs behind it.
@@ -174,6 +193,7 @@ type unit struct {
 
 // units returns the instances that will end, sorted by how soon head can have their resources. staying lists all other instances.
 func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
+	workerJobs, starving := workerJobsIn(q.cache), !q.ranked && !head.Spec().Queues()
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
 		s, gangAt := e.Spec(), -1
 		for _, o := range Occupants(e) {
@@ -185,7 +205,7 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 			case u.ending:
 				u.ends, u.victim = o.Since.Add(o.spec.Task.KillTimeout.Value()), false
 			case u.victim: // only a batch job can be preemptible
-			case !endsByItself(s):
+			case !endsByItself(s, workerJobs, starving):
 				staying = append(staying, o)
 				continue
 			case s.Restart.Timeout.Value() == 0:
