@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 const (
@@ -110,4 +111,29 @@ func TestJobWaitsBrieflyForTheBestAgentsOffer(t *testing.T) {
 	}
 	offer(1)
 	w.expectLayout(2, 1)
+}
+
+func TestServiceSaysThatItsGPUFailed(t *testing.T) {
+	w := newGPUWorld(t, gpuMachine, gpuMachine)
+	w.start("model", "service", 1, 4, 1, "")
+	id := w.state.Instances("model")[0].ID
+	delete(w.tasks, id)
+	w.Update(&mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: new(lostGPU),
+		Source: mesos.TaskStatus_SOURCE_AGENT.Enum(), Reason: mesos.TaskStatus_REASON_CONTAINER_LIMITATION.Enum(),
+	})
+	w.pass(3)
+	w.expectLayout(0, 1)
+	if f := w.state.Job("model").LastFailure; f == nil || f.Message != lostGPU {
+		t.Errorf("the last failure is %+v", f)
+	}
+}
+
+func TestServiceSaysThatTheQuotaIsUsedUp(t *testing.T) {
+	w := newGPUWorld(t, gpuMachine)
+	w.start("first", "service", 1, 4, 1, "")
+	w.Queue.SetLimit(map[string]float64{"gpus": 1}, map[string]float64{"gpus": 0})
+	w.SetAgents(w.list())
+	w.submit(`job "second" { task { command = "run"; gpus = 1 } }`)
+	w.contains(w.state.Job("second").Waiting, "quota limit")
 }

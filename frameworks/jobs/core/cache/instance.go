@@ -149,6 +149,9 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	if early {
 		e.Failures = min(e.Failures, maxEarlyFailures)
 	}
+	if i.Killed == job.GPUFailed && e.Spec().Type != job.Batch { // it uses no retry, but users need to see why the service restarted
+		e.LastFailure = kept
+	}
 	if phase == job.Failed || phase == job.Lost {
 		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
 		refused := c.fleet.HasRefused(i.Agent)

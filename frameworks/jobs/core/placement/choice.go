@@ -18,10 +18,10 @@ func (p *Placer) cost(at *Candidate) int64 {
 	if !p.batch && *at.own > 0 {
 		cost += 1 << 19
 	}
-	if at.hasGPUs() && p.size.GPUs == 0 {
+	if at.hasGPUs && p.size.GPUs == 0 {
 		cost += 1 << 18
 	}
-	if !p.gang && (!p.batch || !at.hasGPUs()) {
+	if !p.gang && (!p.batch || !at.hasGPUs) {
 		cost += int64(*at.own)
 	}
 	for n, t := range p.tallies {

@@ -20,8 +20,6 @@ func sizeOf(a fleet.Amounts) packing.Size {
 	return packing.Size{CPUs: int64(a[0]), Mem: int64(a[fleet.Mem]), GPUs: int64(a[fleet.GPUs])}
 }
 
-func (at *Candidate) hasGPUs() bool { return at.Agent.Total.Amounts[fleet.GPUs] > 0 }
-
 // growthOn returns how much an instance adds to a candidate's fragmentation. The result is cached until the candidate's room changes.
 func (p *Placer) growthOn(at *Candidate) float64 {
 	if at.growth == nil {
@@ -39,7 +37,7 @@ func (p *Placer) growthOn(at *Candidate) float64 {
 // comparePacking puts the candidate first that keeps borrowers apart from other instances, and then the one whose fragmentation grows
 // least. Ties go to the fuller machine and then to the smaller machine, so that large, empty machines stay free.
 func (p *Placer) comparePacking(a, b *Candidate) int {
-	if !a.hasGPUs() || !b.hasGPUs() {
+	if !a.hasGPUs || !b.hasGPUs {
 		return 0
 	}
 	return cmp.Or(
@@ -60,7 +58,7 @@ type Awaited struct {
 
 // Await wraps best as the agent to wait for. It returns nil if no candidate has GPUs, because then any offer is good enough.
 func (p *Placer) Await(best *Candidate) *Awaited {
-	if best == nil || p.system || !slices.ContainsFunc(p.candidates, (*Candidate).hasGPUs) {
+	if best == nil || p.system || !slices.ContainsFunc(p.candidates, func(at *Candidate) bool { return at.hasGPUs }) {
 		return nil
 	}
 	p.growthOn(best)

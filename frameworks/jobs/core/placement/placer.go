@@ -82,6 +82,7 @@ type Candidate struct {
 
 	// chosen is set once the candidate has received an instance.
 	full, chosen bool
+	hasGPUs      bool
 	affinity     int
 	// taken counts the instances that the placer has put on this candidate.
 	taken int
@@ -184,7 +185,7 @@ func (p *Placer) reject(a *fleet.Agent, many, one string) {
 }
 
 func (p *Placer) add(at *Candidate, own *int, affinities []fleet.Rule, leaving bool) {
-	at.own, at.earlier = own, len(at.Launches)
+	at.own, at.earlier, at.hasGPUs = own, len(at.Launches), at.Agent.Total.Amounts[fleet.GPUs] > 0
 	for _, r := range affinities {
 		if r.Matches(at.Agent) {
 			at.affinity += r.Weight

@@ -161,7 +161,7 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	switch {
-	case e.Queued && q.lacksQuota(&d.Version.Spec):
+	case q.lacksQuota(&d.Version.Spec):
 		e.Waiting = "the team's quota limit has no room for another instance"
 	case q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil:
 		e.Waiting = q.booking.explain(q.Now)
