@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -23,6 +24,7 @@ type psTask struct {
 	Name      string    `json:"name"`
 	Framework string    `json:"framework"`
 	Role      string    `json:"role"`
+	Owner     string    `json:"owner,omitempty"`
 	Agent     string    `json:"agent"`
 	Hostname  string    `json:"hostname,omitempty"`
 	State     string    `json:"state"`
@@ -34,22 +36,39 @@ type psTask struct {
 }
 
 func newPs(o *Options) *cobra.Command {
-	all, orphans := false, false
+	all, orphans, mine := false, false, false
 	cmd := &cobra.Command{
 		Use: "ps", Short: "List tasks", GroupID: "work", Args: Args(cobra.NoArgs),
 		Long: "Lists the tasks that haven't ended. Other commands accept a task's name, its ID, or the beginning of its ID.",
-		Example: "  mezzo ps\n  mezzo ps --all          # include tasks that have ended, and why\n  mezzo ps -o wide        # full IDs, CPUs and memory\n" +
+		Example: "  mezzo ps\n  mezzo ps --all          # include tasks that have ended, and why\n  mezzo ps -o wide        # full IDs, CPUs, memory and owners\n" +
 			"  mezzo ps --watch\n  mezzo ps -o json | jq -r '.[] | select(.state == \"TASK_RUNNING\") | .id'",
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "include tasks that have ended")
 	cmd.Flags().BoolVar(&orphans, "orphans", false, "list the tasks that belong to no framework instead")
+	cmd.Flags().BoolVar(&mine, "mine", false, "list only the tasks of the jobs that you have started")
 	return o.Listing(cmd, func(ctx context.Context, c *client.Client, _ []string) (Rows, error) {
 		if orphans {
 			return orphanRows(ctx, c)
 		}
 		tasks, agents, err := tasksAndAgents(ctx, c)
-		return psRows(tasks.All(), agents, all), err
+		listed := tasks.All()
+		if mine && err == nil {
+			var me client.Identity
+			me, err = c.Identity(ctx)
+			listed = slices.DeleteFunc(listed, func(t *mesos.Task) bool { return ownerOf(t) != me.Principal })
+		}
+		return psRows(listed, agents, all), err
 	})
+}
+
+// ownerOf returns who has started a task's job, or "".
+func ownerOf(t *mesos.Task) string {
+	for _, l := range t.GetLabels().GetLabels() {
+		if l.GetKey() == team.OwnerLabel {
+			return l.GetValue()
+		}
+	}
+	return ""
 }
 
 // tasksAndAgents reads both lists at the same time.
@@ -90,8 +109,8 @@ func psRows(tasks []*mesos.Task, agents *master.Response_GetAgents, all bool) Ro
 	})
 	short, shortAgent := shortIDs(ids), shortIDs(agentIDs)
 	r := Rows{
-		Header:  []string{"id", "name", "role", "state", "agent", "age", "message", "cpus", "mem (MB)", "task id", "framework id", "agent id"},
-		Details: 5, cut: []string{"name", "role", "agent", "message"}, Empty: "No tasks are running that you may see.", Value: list,
+		Header:  []string{"id", "name", "role", "state", "agent", "age", "message", "cpus", "mem (MB)", "task id", "framework id", "agent id", "owner"},
+		Details: 6, cut: []string{"name", "role", "agent", "message"}, Empty: "No tasks are running that you may see.", Value: list,
 	}
 	if all {
 		r.Empty = "No tasks that you may see."
@@ -103,7 +122,7 @@ func psRows(tasks []*mesos.Task, agents *master.Response_GetAgents, all bool) Ro
 	for _, t := range list {
 		r.Cells = append(r.Cells, []string{
 			short[t.ID], t.Name, t.Role, t.state(), cmp.Or(t.Hostname, shortAgent[t.Agent]), Age(t.Since),
-			FirstLine(t.Message), client.Amount(t.CPUs), client.Amount(t.Mem), t.ID, t.Framework, t.Agent,
+			FirstLine(t.Message), client.Amount(t.CPUs), client.Amount(t.Mem), t.ID, t.Framework, t.Agent, t.Owner,
 		})
 	}
 	return r
@@ -125,7 +144,7 @@ func psOf(t *mesos.Task) psTask {
 	amounts := scalars(t.GetResources())
 	p := psTask{
 		ID: t.GetTaskId().GetValue(), Name: t.GetName(), Framework: t.GetFrameworkId().GetValue(),
-		Agent: t.GetAgentId().GetValue(), State: t.GetState().String(), CPUs: amounts["cpus"], Mem: amounts["mem"],
+		Agent: t.GetAgentId().GetValue(), State: t.GetState().String(), CPUs: amounts["cpus"], Mem: amounts["mem"], Owner: ownerOf(t),
 	}
 	for _, r := range t.GetResources() {
 		p.Role = cmp.Or(p.Role, r.GetAllocationInfo().GetRole())

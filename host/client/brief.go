@@ -1,12 +1,14 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"runtime"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -15,17 +17,37 @@ import (
 // once they're decoded. So commands that list tasks cut out what they don't show, before they decode the rest.
 
 // cut says what to remove from a message, by field number. A nil value removes the whole field.
-type cut map[protofield.Number]cut
+type cut map[protofield.Number]trimmer
+
+// trimmer appends a part of an encoded message to out. If it returns nil, the whole message is removed.
+type trimmer interface {
+	apply(out, message []byte) ([]byte, error)
+}
+
+// onlyLabel trims a Labels message to the first label with this key.
+type onlyLabel string
+
+func (key onlyLabel) apply(out, labels []byte) ([]byte, error) {
+	encodedKey := protofield.AppendBytes(nil, 1, []byte(key))
+	f := protofield.Scan(labels)
+	for f.Next() {
+		if f.Type == protofield.BytesType && bytes.HasPrefix(f.Value, encodedKey) {
+			return append(out, f.Whole...), nil
+		}
+	}
+	return nil, f.Err()
+}
 
 var (
 	// statusDetails removes labels, network_infos and limitation from a TaskStatus.
-	statusDetails = cut{12: nil, 13: {1: nil}, 16: nil}
-	// taskDetails removes labels, discovery, container and health_check from a Task, and applies statusDetails to its statuses.
-	taskDetails = cut{8: statusDetails, 11: nil, 12: nil, 13: nil, 15: nil}
+	statusDetails = cut{12: nil, 13: cut{1: nil}, 16: nil}
+	// taskDetails removes discovery, container, health_check and all labels but the owner from a Task, and applies statusDetails to
+	// its statuses.
+	taskDetails = cut{8: statusDetails, 11: onlyLabel(team.OwnerLabel), 12: nil, 13: nil, 15: nil}
 	// listDetails applies taskDetails to the active, completed and unreachable tasks in a GetTasks.
 	listDetails = cut{2: taskDetails, 3: taskDetails, 5: taskDetails}
 	// snapshotDetails applies listDetails to a SUBSCRIBED event, and removes its executors.
-	snapshotDetails = cut{2: {1: {1: listDetails, 2: nil}}}
+	snapshotDetails = cut{2: cut{1: cut{1: listDetails, 2: nil}}}
 )
 
 // decode decodes a message without the fields in c.
@@ -49,7 +71,9 @@ func (c cut) apply(out, message []byte) ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			out = protofield.AppendBytes(out, f.Number, content)
+			if content != nil {
+				out = protofield.AppendBytes(out, f.Number, content)
+			}
 		}
 	}
 	return out, f.Err()

@@ -37,7 +37,8 @@ func (t Tasks) All() []*mesos.Task {
 	return append(all, t.Completed...)
 }
 
-// Tasks returns all tasks that the user may see, without details such as labels, containers and networks. FindTask returns a whole task.
+// Tasks returns all tasks that the user may see, without details such as containers and networks. Of the labels, a task keeps only
+// mezzo.owner. FindTask returns a whole task.
 func (c *Client) Tasks(ctx context.Context) (Tasks, error) {
 	data, err := c.encodedTasks(ctx)
 	if err != nil {

@@ -63,7 +63,7 @@ func (s *sharedSite) writeLogins(t *testing.T) string {
 	s.key = filepath.Join(dir, "cluster.key")
 	must(t, os.WriteFile(s.key, []byte(strings.Repeat("5a", 32)+"\n"), 0o600))
 	var entries []string
-	for _, name := range []string{"operator", "alice", "bob", "old", "ci", "vera", "haproxy", "auditor"} {
+	for _, name := range []string{"operator", "alice", "bob", "old", "ci", "vera", "haproxy", "auditor", "daemon", "bin"} {
 		entries = append(entries, fmt.Sprintf(`{"principal": %q, "secret": "%[1]s-secret"}`, name))
 	}
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [`+strings.Join(entries, ",")+`]}`)

@@ -120,11 +120,8 @@ func (s step) launching() *job.Spec {
 // personalRefusal returns why the caller may not take a step, or "".
 func personalRefusal(t *Team, state *job.State, s step) string {
 	stored, spec := state.Job(s.job), s.launching()
-	if key := foreignKey(t.caller.person(), keysOf(state, s)); key != "" && !t.standing.Owner {
-		return fmt.Sprintf("it belongs to %.100s, or uses that person's home volume; only that person and the team's owners may do this", key)
-	}
-	if spec == nil {
-		return ""
+	if why := ownershipRefusal(t, keysOf(state, s)); why != "" || spec == nil {
+		return why
 	}
 	if person := personOf(stored); person != "" && person != spec.Person {
 		return fmt.Sprintf("it stays the personal job of %s until it's purged; use another name", person)
@@ -141,9 +138,17 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	return ""
 }
 
+// ownershipRefusal returns why the caller may not touch the jobs and home volumes of the people with some keys, or "".
+func ownershipRefusal(t *Team, keys []string) string {
+	key := foreignKey(t.caller.person(), keys)
+	if key == "" || t.standing.Owner {
+		return ""
+	}
+	return fmt.Sprintf("only %.100s and the team's owners may use that person's personal jobs and home volumes", key)
+}
+
 // keysOf returns the job.WorkspaceKey of each person whose job or home volume a step touches.
-func keysOf(state *job.State, s step) []string {
-	keys := job.WorkspaceKeys(s.volume)
+func keysOf(state *job.State, s step) (keys []string) {
 	if person := personOf(state.Job(s.job)); person != "" {
 		keys = append(keys, job.WorkspaceKey(person))
 	}

@@ -55,8 +55,6 @@ type step struct {
 	target, detail string
 	// job is the name of the job that the decision depends on, if there is one.
 	job string
-	// volume is the name of the volume that the step is about, if there is one.
-	volume string
 	// missing is the error that the core returns if that job doesn't exist. It's nil if the step would create the job.
 	missing error
 	// relabeled is the stored job if the step would change its labels, or else nil. The policies are asked about the

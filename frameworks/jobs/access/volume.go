@@ -71,6 +71,10 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 	if err := r.Check(); err != nil {
 		return none, err
 	}
+	if why := ownershipRefusal(t, job.WorkspaceKeys(r.Volume)); why != "" {
+		volume := "volume " + audit.ID(r.Volume)
+		return none, t.refuse(ctx, op.record, volume, "use "+volume, verdict{reason: why})
+	}
 	r.Author = t.caller.Principal
 	names, err := vs.volumes.Jobs(ctx, r)
 	if err != nil {
@@ -84,9 +88,6 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 		}
 		if len(steps) == 0 {
 			steps = []step{{operation: op, object: t.unstored(op.name, ""), target: "any job", detail: ", volume " + audit.ID(r.Volume)}}
-		}
-		for n := range steps {
-			steps[n].volume = r.Volume
 		}
 		return steps
 	}

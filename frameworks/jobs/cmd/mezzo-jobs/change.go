@@ -37,6 +37,7 @@ func (a *app) newRollback() *cobra.Command {
 			current := all[len(all)-1]
 			args = append(args, strconv.Itoa(cmp.Or(current.Previous, current.Number-1)))
 			query := url.Values{"version": {args[1]}, "old_secrets": {strconv.FormatBool(oldSecrets)}}
+			warnOfOthersRuns(ctx, a, args[:1])
 			return a.change(ctx, "/v1/rollback/"+url.PathEscape(args[0])+"?"+query.Encode(), nil)
 		})
 	c.Flags().BoolVar(&oldSecrets, "old-secrets", false, "also bring back the values that the version's secrets had")
@@ -86,6 +87,7 @@ func (a *app) resubmit(ctx context.Context, name string, edit func(*job.Submissi
 	current := all[len(all)-1]
 	s := job.Submission{Jobs: []job.Spec{current.Spec}, Expect: map[string]int{name: current.Number}}
 	edit(&s)
+	warnOfOthersRuns(ctx, a, []string{name})
 	return a.submit(ctx, s)
 }
 

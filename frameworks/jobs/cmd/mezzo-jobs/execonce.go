@@ -74,6 +74,9 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 		t.FileBlocks[n].OnChange, t.FileBlocks[n].Signal = "", ""
 	}
 	group, name := path.Split(v.Spec.Name)
+	if len(job.WorkspaceKeys(name)) > 0 { // with a suffix, the name would be reserved for another person
+		name = "workspace"
+	}
 	return job.Spec{
 		Preview: v.Spec.Preview,
 		Name:    fmt.Sprintf("%s%.50s-once-%s", group, name, strings.ToLower(rand.Text()[:6])),

@@ -65,6 +65,7 @@ func (a *app) stop(ctx context.Context, args []string, s job.Submission) (err er
 			return cmp.Or(failed, err)
 		}
 		s.Stop = names
+		warnOfOthersRuns(ctx, a, names)
 		if err = a.submit(ctx, s); !leader.IsStatus(err, http.StatusNotFound) {
 			return err
 		}
@@ -89,11 +90,12 @@ func (a *app) statusOf(ctx context.Context, name string) (s api.Status, err erro
 }
 
 // listGroup shows the jobs of a group with their ports.
-func (a *app) listGroup(ctx context.Context, group string) error {
+func (a *app) listGroup(ctx context.Context, group string, filter ownerFilter) error {
 	members, err := a.jobsOf(ctx, group)
 	if err != nil {
 		return err
 	}
+	members = filter.apply(members)
 	for n, s := range members {
 		whole, err := a.statusOf(ctx, s.Name)
 		if err == nil {
@@ -103,7 +105,9 @@ func (a *app) listGroup(ctx context.Context, group string) error {
 		}
 	}
 	return a.show(members, func() {
-		table("JOB TYPE STATUS PORTS", members, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), portsOf(s)} })
+		table("JOB TYPE STATUS PORTS OWNER", members, func(s api.Status) []any {
+			return []any{s.Name, s.Type, listedSummary(s), portsOf(s), s.Owner}
+		})
 	})
 }
 

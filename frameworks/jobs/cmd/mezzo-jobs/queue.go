@@ -45,6 +45,7 @@ type waitingFramework struct {
 
 func (a *app) newQueue() *cobra.Command {
 	var cmd *cobra.Command
+	var filter ownerFilter
 	cmd = command("queue", "List who waits for resources, and why", "mezzo queue\nmezzo queue -o json", func(ctx context.Context, _ []string) error {
 		report, err := a.readQueue(ctx)
 		if err != nil {
@@ -58,9 +59,14 @@ func (a *app) newQueue() *cobra.Command {
 				}
 			}
 		}
+		if filter.isSet() {
+			report.Jobs = slices.DeleteFunc(report.Jobs, func(j api.QueuedJob) bool { return filter.hides(j.Owner, j.Mine) })
+			report.Frameworks = []waitingFramework{}
+		}
 		return a.show(report, func() { report.print(time.Now()) })
 	})
 	cmd.Long = queueHelp
+	filter.addFlags(cmd)
 	return cmd
 }
 
@@ -123,7 +129,7 @@ func (a *app) waitingFrameworks(ctx context.Context) (all []waitingFramework, _ 
 }
 
 func (r *queueReport) print(now time.Time) {
-	table("TEAM PLACE JOB PRIORITY NEEDS WAITED START WHY", r.Jobs, func(j api.QueuedJob) []any {
+	table("TEAM PLACE JOB PRIORITY NEEDS WAITED START OWNER WHY", r.Jobs, func(j api.QueuedJob) []any {
 		d, place := j.Demand, "-"
 		if j.Position > 0 {
 			place = strconv.Itoa(j.Position)
@@ -133,7 +139,8 @@ func (r *queueReport) print(now time.Time) {
 			amounts := map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs) + d.GPUFraction}
 			needs = fmt.Sprintf("%d x %s", j.Missing, amountsText(amounts))
 		}
-		return []any{j.Team, place, j.Name, d.Priority, needs, timeSpan(now.Sub(d.Since)), startText(j.Start, now), cmp.Or(j.Waiting, "-")}
+		waited, start := timeSpan(now.Sub(d.Since)), startText(j.Start, now)
+		return []any{j.Team, place, j.Name, d.Priority, needs, waited, start, cmp.Or(j.Owner, "-"), cmp.Or(j.Waiting, "-")}
 	})
 	if len(r.Jobs) > 0 && len(r.Frameworks) > 0 {
 		say("")

@@ -91,6 +91,7 @@ func deniedJobs(ctx context.Context, a *app, l *loaded, words string) (names []s
 }
 
 func (a *app) newRun() *cobra.Command {
+	var force bool
 	d := a.newDeployment()
 	c := command("run FILE...", "Start or update the jobs in a file",
 		"mezzo job run web.hcl\nmezzo job run web.hcl --set count=5 --detach\nmezzo job run compose.yaml compose.prod.yaml --project-name shop",
@@ -100,6 +101,9 @@ func (a *app) newRun() *cobra.Command {
 				return err
 			}
 			if err := sendFiles(ctx, a, l.Dir, s.Jobs); err != nil {
+				return err
+			}
+			if err := guardOthersRuns(ctx, a, s, force); err != nil {
 				return err
 			}
 			if err := a.submit(ctx, s); err != nil {
@@ -112,6 +116,7 @@ func (a *app) newRun() *cobra.Command {
 			return nil
 		})
 	c.Long = c.Short + ". Waits until services are deployed and batch jobs have ended,\nand exits with 1 if one fails. Jobs that haven't changed stay as they are.\n\n" + sourceHelp
+	c.Flags().BoolVar(&force, "force", false, "replace a batch job even if another person's run of it hasn't ended")
 	return a.waiting(d.addFlags(c))
 }
 

@@ -17,14 +17,16 @@ import (
 )
 
 func (a *app) newStatus() *cobra.Command {
+	var filter ownerFilter
 	c := command("status [JOB]", "List the jobs, or the instances of one",
-		"mezzo job status\nmezzo job status shop/          # the jobs of a group, with their ports\nmezzo job status web -o wide    # with instances that have ended",
+		"mezzo job status\nmezzo job status --mine\n"+
+			"mezzo job status shop/          # the jobs of a group, with their ports\nmezzo job status web -o wide    # with instances that have ended",
 		func(ctx context.Context, args []string) error {
 			if len(args) == 0 {
-				return a.list(ctx)
+				return a.list(ctx, filter)
 			}
 			if isGroup(args[0]) {
-				return a.listGroup(ctx, args[0])
+				return a.listGroup(ctx, args[0], filter)
 			}
 			return a.suggestGroup(ctx, args[0], fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), func(s api.Status) {
 				a.printStatus(s)
@@ -32,16 +34,24 @@ func (a *app) newStatus() *cobra.Command {
 			}))
 		})
 	c.Aliases = []string{"list"}
+	filter.addFlags(c)
 	return c
 }
 
-func (a *app) list(ctx context.Context) error {
-	return fetch(ctx, a, "/v1/jobs", func(all []api.Status) {
-		if len(all) == 0 {
+func (a *app) list(ctx context.Context, filter ownerFilter) error {
+	var all []api.Status
+	if err := a.client.Get(ctx, "/v1/jobs", &all); err != nil {
+		return err
+	}
+	all = filter.apply(all)
+	return a.show(all, func() {
+		if len(all) == 0 && filter.isSet() {
+			say("No jobs match.")
+		} else if len(all) == 0 {
 			say("No jobs. Start one with `mezzo job run FILE` or `mezzo install NAME`.")
 			a.mentionTeams(ctx)
 		}
-		table("JOB TYPE STATUS", all, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s)} })
+		table("JOB TYPE STATUS OWNER", all, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), s.Owner} })
 	})
 }
 
@@ -57,6 +67,11 @@ func (a *app) mentionTeams(ctx context.Context) {
 
 func (a *app) printStatus(s api.Status) {
 	say("%s: %s", s.Name, summary(s))
+	if s.Person != "" {
+		say("Personal job of %s", s.Person)
+	} else if s.Owner != "" {
+		say("Started by %s", s.Owner)
+	}
 	if s.Deployment.Rollback {
 		say("It went %s", s.Reason)
 	}

@@ -172,3 +172,14 @@ func TestNameOfRemovedTeamNeedsConsent(t *testing.T) {
 		t.Errorf("the same file again: got %v, %v", p.CheckReuse(nil), p.AddsNeighbor())
 	}
 }
+
+func TestWarningsAboutPeople(t *testing.T) {
+	t.Parallel()
+	c := newCluster()
+	apply(t, c, `team "a" { members = ["alice", "admin", "group:x"] }`)
+	p := apply(t, c, `team "a" {;owners = ["admin"];personal_users = true;}`)
+	want := []string{"alice leaves team a", "admin can't run jobs in team a", "the jobs that team a already has keep their users"}
+	if !slices.EqualFunc(p.Warnings, want, strings.HasPrefix) {
+		t.Errorf("got %q, want %q", p.Warnings, want)
+	}
+}

@@ -25,6 +25,7 @@ func (p *Plan) warn(f *File, c Cluster) {
 		p.warnOfLogins(slices.Concat(t.People(), t.Balancers), c.Users)
 		p.warnOfOverlaps(name, c.Teams.Teams[name])
 		p.warnOfNetworkRights(name, c.Teams.Teams[name])
+		p.warnOfPeople(name, c.Teams.Teams[name])
 		if slices.Contains(c.Users, name) {
 			p.Warnf("the user %s has the name of a team, and so has all of that team's rights; unless a framework needs that login, rename the team or remove the user", name)
 		}
@@ -49,6 +50,29 @@ func (p *Plan) warnOfLogins(principals, users []string) {
 			p.Warnf("%s has no login, unless it's by single sign-on or in a file; add one with `mezzo user add %[1]s`%s", name, display.Suggest(name, users))
 		}
 	}
+}
+
+// warnOfPeople notes what stays when people leave a team, and who can't run jobs because of personal_users.
+func (p *Plan) warnOfPeople(name string, before team.Team) {
+	t := p.Teams.Teams[name]
+	people := slices.Concat(t.Owners, t.Members, slices.Sorted(maps.Keys(t.Deployers)))
+	for _, person := range withoutGroups(added(people, slices.Concat(before.Owners, before.Members))) {
+		p.Warnf("%s leaves team %s, but that person's jobs keep running and their volumes stay; see `mezzo job status --team %[2]s --owner %[1]s`",
+			person, name)
+	}
+	if !t.PersonalUsers {
+		return
+	}
+	for _, person := range withoutGroups(added(t.Users, people)) {
+		p.Warnf("%s can't run jobs in team %s, because the team has personal_users, and %[1]s isn't among its users", person, name)
+	}
+	if !before.PersonalUsers && before.ID != "" {
+		p.Warnf("the jobs that team %s already has keep their users until somebody runs them again", name)
+	}
+}
+
+func withoutGroups(people []string) []string {
+	return slices.DeleteFunc(people, func(name string) bool { return strings.HasPrefix(name, groupPrefix) })
 }
 
 // warnOfOverlaps notes the roles and volumes that a team is about to share with another team, or to take from it. Among all teams, the

@@ -76,6 +76,7 @@ function autoscaling({ autoscale: a, scaling: s = {} }) {
 }
 
 const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"><${Facts} of=${{
+  Owner: job.owner && `${brief(job.owner)}${job.person ? ' (personal job)' : ''}`,
   Image: code(brief(task.image)), Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
   Resources: resourcesOf(task), Priority: spec.priority, Scheduling: chips(traitsOf(spec)), ...autoscaling(job),
   'At once': spec.max_parallel && count(spec.max_parallel, 'instance'), 'Dispatched from': spec.dispatch_of && jobLink({ name: spec.dispatch_of }),

@@ -22,6 +22,14 @@ export function matches(...texts) {
 
 export const note = text => html`<span title=${brief(text, 1000)}>${brief(text)}</span>`;
 
+export const ownerColumn = { title: 'Owner', from: 'medium', cell: j => brief(j.owner ?? '–', 40) };
+
+// OwnerChoice lets people limit a list to their own jobs. Without authentication, jobs have no owners.
+export const OwnerChoice = ({ jobs }) => (route().params.owner || jobs?.some(j => j.owner))
+  && html`<${Choice} label="Owner" param="owner" options=${{ '': 'Everyone', me: 'Mine' }} />`;
+
+export const isChosen = j => route().params.owner !== 'me' || j.mine;
+
 const byGroup = (a, b) => groupOf(a) === groupOf(b) ? 0 : groupOf(a) < groupOf(b) ? -1 : 1;
 
 function Heading({ group, jobs }) {
@@ -38,11 +46,13 @@ const withHeadings = (shown, all) => shown.map((j, n) => {
 
 function List({ select, arrange, columns, states, empty, children }) {
   const { data, error } = useData('/v1/jobs');
-  const { q, state } = route().params;
-  const rows = data && select(data).filter(j => matches(j.name, j.type, stateOf(j))).map(j => ({ ...j, key: j.name, note: columns.includes(message) && brief(noteOf(j), 200) }));
+  const { q, state, owner } = route().params;
+  const rows = data && select(data).filter(j => isChosen(j) && matches(j.name, j.type, stateOf(j), j.owner))
+    .map(j => ({ ...j, key: j.name, note: columns.includes(message) && brief(noteOf(j), 200) }));
   return html`${data && children?.(data)}<${Card}>
-    <div class="tools"><${Search} label="Search jobs" />${states && html`<${Choice} label="State" param="state" options=${states} />`}</div>
-    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} arrange=${arrange} empty=${q || state ? 'No jobs match.' : empty} />` : html`<${Waiting} error=${error} />`}
+    <div class="tools"><${Search} label="Search jobs" />${states && html`<${Choice} label="State" param="state" options=${states} />`}
+      <${OwnerChoice} jobs=${data} /></div>
+    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} arrange=${arrange} empty=${q || state || owner ? 'No jobs match.' : empty} />` : html`<${Waiting} error=${error} />`}
   <//>`;
 }
 
@@ -70,7 +80,7 @@ function OwnerOf({ task, jobs }) {
 export const Jobs = ({ params }) => html`<${Head} title="Jobs" about="The team's services and batch jobs." />
   <${List} select=${all => all.filter(Object.hasOwn(filters, params.state) ? filters[params.state] : () => true).sort(byGroup)} arrange=${withHeadings}
     states=${{ '': 'All', active: 'Active', waiting: 'Waiting', failed: 'Failed', ended: 'Ended' }}
-    columns=${[name, state, { title: 'Type', from: 'medium', cell: j => j.type }, progress, version, message]}
+    columns=${[name, state, { title: 'Type', from: 'medium', cell: j => j.type }, progress, version, ownerColumn, message]}
     empty=${html`No jobs yet. To start one: <code>mezzo job run FILE</code>`}
     children=${jobs => params.task && html`<${OwnerOf} task=${params.task} jobs=${jobs} />`} />`;
 

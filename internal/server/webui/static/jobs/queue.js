@@ -4,7 +4,7 @@ import { html } from '../html.js';
 import { Ago, Card, Head, Search, Waiting, chips } from '../parts.js';
 import { link, route } from '../route.js';
 import { atMaster, useData } from './data.js';
-import { Paged, matches, note, traitsOf } from './jobs.js';
+import { OwnerChoice, Paged, isChosen, matches, note, ownerColumn, traitsOf } from './jobs.js';
 import { resourcesOf } from './status.js';
 import { atTeam } from './team.js';
 
@@ -28,6 +28,7 @@ const columns = [
   { title: 'Needs', from: 'medium', cell: j => html`${number(j.missing)} × ${resourcesOf(j.demand)} ${chips(traitsOf(j.demand))}` },
   { title: 'Since', from: 'wide', cell: j => html`<${Ago} at=${j.demand.since} />` },
   { title: 'Start', from: 'medium', cell: j => startOf(j.estimated_start) },
+  ownerColumn,
   { title: 'Waits for', kind: 'prose', cell: j => note(j.waiting ?? '') },
 ];
 
@@ -35,10 +36,10 @@ export const QueueHead = () => html`<${Head} title="Queue" about="Who waits for 
 
 export function QueuedJobs() {
   const { data, error } = useData('/v1/queue');
-  const rows = data?.filter(j => matches(j.team, j.name)).map(j => ({ ...j, key: `${j.team} ${j.name}` }));
+  const rows = data?.filter(j => isChosen(j) && matches(j.team, j.name, j.owner)).map(j => ({ ...j, key: `${j.team} ${j.name}` }));
   return html`<${Card} title="Jobs">
-    <div class="tools"><${Search} label="Search teams and jobs" /></div>
-    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} empty=${route().params.q ? 'No jobs match.' : 'No job waits for room.'} />`
+    <div class="tools"><${Search} label="Search teams and jobs" /><${OwnerChoice} jobs=${data} /></div>
+    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} empty=${data.length > 0 ? 'No jobs match.' : 'No job waits for room.'} />`
       : html`<${Waiting} error=${error} />`}
     ${data?.length > 0 && html`<p class="hint">A start is estimated from the timeouts of the team's other jobs.</p>`}
   <//>`;

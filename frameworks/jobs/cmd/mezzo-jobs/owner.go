@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// ownerFilter limits a list to the jobs of one person.
+type ownerFilter struct {
+	mine  bool
+	owner string
+}
+
+func (f *ownerFilter) addFlags(c *cobra.Command) {
+	c.Flags().BoolVar(&f.mine, "mine", false, "list only the jobs that you have started")
+	c.Flags().StringVar(&f.owner, "owner", "", "list only the jobs that this `PERSON` has started")
+	c.MarkFlagsMutuallyExclusive("mine", "owner")
+}
+
+func (f *ownerFilter) isSet() bool { return f.mine || f.owner != "" }
+
+func (f *ownerFilter) hides(owner string, mine bool) bool {
+	return f.mine && !mine || f.owner != "" && f.owner != owner
+}
+
+func (f *ownerFilter) apply(all []api.Status) []api.Status {
+	return slices.DeleteFunc(all, func(s api.Status) bool { return f.hides(s.Owner, s.Mine) })
+}
+
+// othersRuns returns those of some jobs that another person has started, and that are batch jobs with an active run. It ignores
+// errors, because whoever may not view jobs can still run them, and the change itself reports any other problem.
+func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
+	var all []api.Status
+	if len(names) == 1 { // a script that submits many jobs must not list all of them each time
+		all = make([]api.Status, 1)
+		_ = a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(names[0])+"?brief", &all[0])
+	} else if len(names) > 1 {
+		_ = a.client.Get(ctx, "/v1/jobs", &all)
+	}
+	return slices.DeleteFunc(all, func(s api.Status) bool {
+		isRunning := s.Type == job.Batch && s.LastRun().Phase.Active()
+		return !isRunning || s.Mine || s.Owner == "" || !slices.Contains(names, s.Name)
+	})
+}
+
+// warnOfOthersRuns says whose runs a change of some jobs concerns.
+func warnOfOthersRuns(ctx context.Context, a *app, names []string) {
+	for _, s := range othersRuns(ctx, a, names) {
+		warnOfRun(s)
+	}
+}
+
+func warnOfRun(s api.Status) {
+	warn("warning: %s has started job %s, and its run hasn't ended", s.Owner, s.Name)
+}
+
+// guardOthersRuns returns an error if a submission would end another person's run, unless force is set. Cron jobs, groups and
+// the jobs of deployers are often shared on purpose, so for those it only warns.
+func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
+	var names []string
+	for _, spec := range submission.Jobs {
+		if spec.Type == job.Batch {
+			names = append(names, spec.Name)
+		}
+	}
+	for _, s := range othersRuns(ctx, a, names) {
+		switch {
+		case s.Person != "": // the scheduler refuses, even with --force
+		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || isDeployer(ctx, a, s.Name):
+			warnOfRun(s)
+		default:
+			return fmt.Errorf("%s has started job %s, and its run hasn't ended; give your job another name, or pass --force to replace that run",
+				s.Owner, s.Name)
+		}
+	}
+	warnOfOthersRuns(ctx, a, submission.Stop)
+	return nil
+}
+
+// isDeployer reports whether the caller lacks the right to stop a job, which tells a deployer from a member.
+func isDeployer(ctx context.Context, a *app, name string) bool {
+	var refusals map[string]string
+	return a.client.Get(ctx, "/v1/refusals/"+url.PathEscape(name), &refusals) == nil && refusals["stop"] != ""
+}
