@@ -38,7 +38,7 @@ refused 'no workspace.*--image' as alice workspace start
 refused 'no workspace' as alice workspace stop
 refused 'whole number' as alice workspace start --image box --gpus 1.5
 refused 'must be a duration' lab "$everybody" soon
-refused 'must have /bin/sh' as alice workspace start --image bare --mem 64
+refused 'has /bin/sh and sleep' as alice workspace start --image bare --mem 64
 
 echo == the first start
 shell alice 'echo notes >$HOME/kept; touch /lost; echo "first shell in $PWD"' $small

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"time"
 
 	"github.com/moby/term"
 	"github.com/spf13/cobra"
@@ -43,7 +45,7 @@ func newWorkspaceStart(a *app) (c *cobra.Command) {
 		case jupyter:
 			return w.serveJupyter(ctx, s)
 		}
-		return w.openShell(s)
+		return w.openShell(ctx, s)
 	})
 	c.Long = c.Short + workspaceStartHelp
 	new(defaultSettings).addFlags(c.Flags())
@@ -88,10 +90,25 @@ func (w workspace) start(ctx context.Context, flags *pflag.FlagSet) (api.Status,
 		warn("Your workspace was %s.", workspaceState(s))
 	}
 	warn("Starting your workspace with %s", wanted)
-	if s, err = w.awaitRunning(ctx); err == nil {
-		warn("It runs on %s, and keeps the files in %s. %s", runningIn(s).Host, homeOf(w.person), howItStops(s))
+	return w.confirmStart(ctx)
+}
+
+// confirmStart waits for a new instance, and tries its shell. Even an instance without a shell can be running for a moment.
+func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
+	s, err := w.awaitRunning(ctx)
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	if output, err := w.exec(s, nil, "/bin/sh", "-c", "command -v sleep").CombinedOutput(); err != nil {
+		return s, startFailure(cmp.Or(string(output), err.Error()))
+	}
+	warn("It runs on %s, and keeps the files in %s. %s", runningIn(s).Host, homeOf(w.person), howItStops(s))
+	return s, nil
+}
+
+func startFailure(why string) error {
+	const advice = "Check that its image exists, and has /bin/sh and sleep. To use another one, pass --image."
+	return fmt.Errorf("your workspace didn't start: %s\n"+advice, job.OneLine(why))
 }
 
 func howItStops(s api.Status) string {
@@ -113,14 +130,13 @@ func (w workspace) awaitRunning(ctx context.Context) (api.Status, error) {
 	case s.Person != w.person:
 		return s, w.notPrivate()
 	case !isStarted(s):
-		return s, fmt.Errorf("your workspace didn't start: %s\nIts image must have /bin/sh and sleep. To use another one, pass --image",
-			job.OneLine(s.LastRun().Message))
+		return s, startFailure(s.LastRun().Message)
 	}
 	return s, nil
 }
 
 // openShell connects the terminal to a new shell. Without a terminal, the shell reads its commands from standard input.
-func (w workspace) openShell(s api.Status) error {
+func (w workspace) openShell(ctx context.Context, s api.Status) error {
 	flags := []string{"-i"}
 	if term.IsTerminal(os.Stdin.Fd()) {
 		flags = []string{"-it", "--detach-keys="} // shells and editors need Ctrl-P
@@ -133,7 +149,17 @@ func (w workspace) openShell(s api.Status) error {
 	case !exited:
 		return err
 	case exit.ExitCode() == exitNotRun:
-		return exitError{exitNotRun, errors.New("a lost connection doesn't stop your workspace; to return to it: mezzo workspace start")}
+		return exitError{exitNotRun, errors.New(w.afterLostShell(ctx))}
 	}
 	return exitError{code: exit.ExitCode()}
+}
+
+// afterLostShell says whether the workspace has ended together with the connection to a shell.
+func (w workspace) afterLostShell(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // the network may be down
+	defer cancel()
+	if s, err := w.app.statusOf(ctx, w.name); err == nil && !isStarted(s) {
+		return "your workspace was " + workspaceState(s)
+	}
+	return "a lost connection doesn't stop your workspace; to return to it: mezzo workspace start"
 }
