@@ -22,7 +22,7 @@ import (
 )
 
 const usageHelp = `Shows how many resource-hours were used: a task with 2 CPUs uses 2 CPU-hours in an hour, however busy it is. If the operator has
-set prices, it also shows the cost. You see only what the policies let you see.
+set prices, it also shows the cost. If your team has a monthly budget, it shows what is left. You see only what the policies let you see.
 
 The masters record roles, principals and frameworks. The job scheduler records jobs and people. Both keep whole hours, and whole days
 or months for older usage, in UTC. So the report can cover more time than you asked for.
@@ -89,6 +89,12 @@ func (u *usageCommand) run(cmd *cobra.Command, o *Options) error {
 	report.addUp(usageColumns(u.by))
 	if o.Output == "csv" {
 		return report.writeCSV(cmd.OutOrStdout(), usageColumns(u.by))
+	}
+	if !u.ofJobs() {
+		ctx, cancel := context.WithTimeout(cmd.Context(), 3*time.Second)
+		defer cancel()
+		jobs, _ := u.readJobUsage(ctx, c, allocator.UsageRequest{Since: time.Now().UTC()}) // a cluster needn't have a job scheduler
+		report.Budgets = jobs.Budgets
 	}
 	return o.Print(cmd.OutOrStdout(), report.rows(usageColumns(u.by), q.Step > 0))
 }

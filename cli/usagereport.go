@@ -19,6 +19,22 @@ type usageReport struct {
 	Records  []usageRecord      `json:"records"`
 	Prices   map[string]float64 `json:"prices,omitempty"`
 	Currency string             `json:"currency,omitempty"`
+	Budgets  []usageBudget      `json:"budgets,omitempty"`
+}
+
+// usageBudget is how many hours of a resource a team's jobs may use in the current month, which ends at Until.
+type usageBudget struct {
+	Team     string    `json:"team"`
+	Resource string    `json:"resource"`
+	Hours    float64   `json:"hours"`
+	Left     float64   `json:"left"`
+	Until    time.Time `json:"until"`
+}
+
+func (b usageBudget) String() string {
+	unit := cmp.Or(map[string]string{"cpus": "CPU-hours", "gpus": "GPU-hours"}[b.Resource], "MB-hours of "+b.Resource)
+	return fmt.Sprintf("team %s has %s of %s %s left until %s",
+		b.Team, twoDecimals(b.Left), strconv.FormatFloat(b.Hours, 'f', -1, 64), unit, b.Until.Format(time.DateOnly))
 }
 
 type usageRecord struct {
@@ -100,6 +116,9 @@ func (r *usageReport) rows(columns []string, stepped bool) Rows {
 	const minute = "2006-01-02 15:04"
 	rows := Rows{Header: slices.Clone(columns), Empty: "No usage that you may see was recorded in this time.", Value: r, cut: []string{"framework"}}
 	rows.Fact("Period", fmt.Sprintf("%s to %s UTC", r.Since.UTC().Format(minute), r.Until.UTC().Format(minute)))
+	for _, b := range r.Budgets {
+		rows.Fact("Budget", b.String())
+	}
 	resources, total := r.resources(), usageRecord{Hours: map[string]float64{}}
 	if stepped {
 		rows.Header = slices.Insert(rows.Header, 0, "start")

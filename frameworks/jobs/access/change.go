@@ -110,6 +110,7 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 			}
 		}
 	}
+	decidePriorities(t, steps, all)
 	if err := t.decideSharedRights(ctx, steps, all); err != nil {
 		return nil, err
 	}

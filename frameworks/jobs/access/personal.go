@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -38,7 +39,7 @@ func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
 // A job gets a person other than the caller only if the stored job already has that person, as when an owner restarts the job.
 func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
-	_, personalUsers := t.team.PersonalUsers.List()
+	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
 	for n := range marked {
 		s := &marked[n]
 		switch current := personOf(state.Job(s.Name)); {
@@ -132,8 +133,8 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	if setsPersonLabel(spec) {
 		return "only the scheduler sets the label " + team.PersonLabel
 	}
-	if users, personalUsers := t.team.PersonalUsers.List(); personalUsers {
-		return userRefusal(spec, users)
+	if settings := scheduler.SettingsOf(t.team); settings.PersonalUsers {
+		return userRefusal(spec, settings.Users)
 	}
 	return ""
 }

@@ -211,26 +211,9 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		Monitoring: t.monitoring,
 	}
 	if w.id != "" {
-		s.ListedVolumes = func() []string {
+		s.Shared = func() team.Team {
 			shared, _ := t.documents.teams.Get() // the team is only open because the document could be read
-			return shared.Teams[w.Name].Volumes
-		}
-		s.OwnNetwork = func() string {
-			shared, _ := t.documents.teams.Get() // see above
-			return shared.Teams[w.Name].DefaultNetwork
-		}
-		s.PersonalUsers = func() ([]string, bool) {
-			shared, _ := t.documents.teams.Get() // see above
-			return shared.Teams[w.Name].Users, shared.Teams[w.Name].PersonalUsers
-		}
-		s.WorkspaceIdle = func() string {
-			shared, _ := t.documents.teams.Get() // see above
-			return shared.Teams[w.Name].WorkspaceIdle
-		}
-		s.LacksLowPorts = func() bool {
-			shared, _ := t.documents.teams.Get() // see above
-			may := shared.Teams[w.Name].LowPorts
-			return may != nil && !*may
+			return shared.Teams[w.Name]
 		}
 	}
 	if t.tasks != nil {

@@ -113,10 +113,7 @@ func inFairOrder(a, b *Job, ownerA, ownerB *person) int {
 	if ownerA == ownerB || !Compete(a, b) {
 		return InOrder(a, b)
 	}
-	if order := cmp.Or(cmp.Compare(ownerA.usage, ownerB.usage), cmp.Compare(ownerA.served, ownerB.served)); order != 0 {
-		return order
-	}
-	return InOrder(a, b)
+	return cmp.Or(cmp.Compare(ownerA.usage, ownerB.usage), cmp.Compare(ownerA.served, ownerB.served), InOrder(a, b))
 }
 
 // Compete reports whether the order of two jobs depends on what their owners use.

@@ -16,6 +16,19 @@ type UsageReport struct {
 	Since   time.Time     `json:"since"`
 	Until   time.Time     `json:"until"`
 	Records []UsageRecord `json:"records"`
+	// Budgets has the current month's budgets of the caller's teams, whatever time the records cover.
+	Budgets []Budget `json:"budgets,omitempty"`
+}
+
+// Budget is how many hours of a resource a team's jobs may use in the current month.
+type Budget struct {
+	Team     string  `json:"team"`
+	Resource string  `json:"resource"`
+	Hours    float64 `json:"hours"`
+	// Left is the hours that the jobs haven't used yet. It's never negative.
+	Left float64 `json:"left"`
+	// Until is the start of the next month, in UTC.
+	Until time.Time `json:"until"`
 }
 
 // UsageRecord is the resources that one person's instances of one job held from Start to End.
@@ -66,6 +79,28 @@ func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
 		uses = append(uses, s.useOf(i, now))
 	}
 	return s.meter.ledger.Add(now, uses...)
+}
+
+// Budgets returns what is left of a team's monthly budgets. hours has the budget for each resource.
+func (s *State) Budgets(team string, hours map[string]float64, now time.Time) (budgets []Budget) {
+	if len(hours) == 0 {
+		return nil
+	}
+	month := ledger.MonthOf(now)
+	for _, name := range slices.Sorted(maps.Keys(hours)) {
+		budgets = append(budgets, Budget{team, name, hours[name], hours[name], month.AddDate(0, 1, 0)})
+	}
+	for _, period := range s.Ledger(now) {
+		if period.Start.Before(month) {
+			continue
+		}
+		for _, row := range period.Rows {
+			for n, b := range budgets {
+				budgets[n].Left = max(0, b.Left-row.Hours[b.Resource])
+			}
+		}
+	}
+	return budgets
 }
 
 func (s *State) meterAfter(c Change) usageMeter {

@@ -80,3 +80,18 @@ func cpuHours(s *State) string {
 	}
 	return strings.Join(all, ", ")
 }
+
+func TestBudgetsCountTheCurrentMonth(t *testing.T) {
+	t.Parallel()
+	s := NewState().Apply(Change{Jobs: []*Job{trainer("a", "")}}).Apply(Change{Metered: atHour(0)}).Apply(enters("a", 1, Starting, 1))
+	july := time.Date(2030, 7, 1, 0, 0, 0, 0, time.UTC)
+	for now, want := range map[time.Time]Budget{
+		atHour(11):              {"ml", "cpus", 50, 30, july},
+		july.Add(-time.Second):  {"ml", "cpus", 50, 0, july},
+		july.Add(3 * time.Hour): {"ml", "cpus", 50, 44, july.AddDate(0, 1, 0)},
+	} {
+		if got := restore(t, s).Budgets("ml", map[string]float64{"cpus": 50}, now); len(got) != 1 || got[0] != want {
+			t.Errorf("at %v: got %v, want %v", now, got, want)
+		}
+	}
+}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	teams "github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 // preparedOnCluster returns the jobs that a definition changes in a team whose default network is cluster.
 func preparedOnCluster(t *testing.T, s *job.State, id, text string, read func(object) (*definition, error)) []job.Spec {
 	t.Helper()
 	c, ch := dryRun(s, http.MethodPut, id, text), newChange()
-	team := &scheduler.Team{Role: "*", OwnNetwork: func() string { return "cluster" }}
+	team := &scheduler.Team{Role: "*", Shared: func() teams.Team { return teams.Team{DefaultNetwork: "cluster"} }}
 	c.team = team
 	var fields object
 	must(t, c.read(&fields))

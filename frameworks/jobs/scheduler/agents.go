@@ -35,7 +35,9 @@ func (s *session) watchAgents(ctx context.Context) error {
 				s.framework.Send(reconcile())
 			}
 			reopened := returned.reopened(agents)
+			applyLimits := readLimits(s.team, s.core)
 			s.post(func() {
+				applyLimits()
 				s.askAbout(s.core.TasksOn(reopened))
 				s.core.Fleet.SetRights(portRights(s.team))
 				s.core.SetAgents(agents)

@@ -44,7 +44,8 @@ func (c *holdCache) current(s *store.Store) []fleet.Hold {
 
 // portRights returns which ports a team's jobs currently may not use.
 func portRights(t *Team) fleet.PortRights {
-	r := fleet.PortRights{Team: t.Name, Unprivileged: t.LacksLowPorts != nil && t.LacksLowPorts()}
+	lowPorts := SettingsOf(t).LowPorts
+	r := fleet.PortRights{Team: t.Name, Unprivileged: lowPorts != nil && !*lowPorts}
 	if t.Doors != nil {
 		r.Holds = t.Doors.holds.current(t.Doors.Store)
 	}

@@ -14,11 +14,7 @@ import (
 
 // Site returns the settings that determine the default network of the team's jobs.
 func (t *Team) Site() job.Site {
-	site := job.Site{Default: t.DefaultNetwork, HasCluster: t.hasCluster.Load()}
-	if t.OwnNetwork != nil {
-		site.TeamDefault = t.OwnNetwork()
-	}
-	return site
+	return job.Site{Default: t.DefaultNetwork, TeamDefault: SettingsOf(t).DefaultNetwork, HasCluster: t.hasCluster.Load()}
 }
 
 // ChooseNetworks applies the default network to the jobs of a submission, after Normalize.

@@ -94,6 +94,7 @@ func newSession(t *Team, commit store.Commit) *session {
 	}
 	c := core.New(state, strings.ToLower(rand.Text()[:8]))
 	c.Quota, c.ReserveIn = t.Quota, t.reserveIn()
+	readLimits(t, c)() // offers can arrive before the first list of agents
 	return &session{
 		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true, roles: slices.Clone(info.Roles[1:]),
 		core: c, offers: map[string]resource.Resources{}, unwanted: map[string]bool{},

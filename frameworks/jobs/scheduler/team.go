@@ -22,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -46,14 +47,8 @@ type Team struct {
 	Names  Names
 	// DefaultNetwork is job.Site.Default.
 	DefaultNetwork string
-	// OwnNetwork returns job.Site.TeamDefault. It's nil for a team block.
-	OwnNetwork func() string
-	// LacksLowPorts reports whether a shared team has low_ports = false. It's nil for a team block.
-	LacksLowPorts func() bool
-	// PersonalUsers is nil for a team block.
-	PersonalUsers PersonalUsers
-	// WorkspaceIdle returns a shared team's workspace_idle. It's nil for a team block.
-	WorkspaceIdle func() string
+	// Shared returns a shared team's current settings. It's nil for a team block; see SettingsOf.
+	Shared func() team.Team
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client
@@ -61,8 +56,6 @@ type Team struct {
 	Log       *slog.Logger
 	// PrincipalOf returns the principal of a team, and whether the team exists. It may be nil if there are no others.
 	PrincipalOf func(team string) (principal string, found bool)
-	// ListedVolumes returns the prefixes, as DRIVER/NAME, that a shared team's volumes can have. It's nil for a team block.
-	ListedVolumes func() []string
 	// WebUI is the URL of the team's pages, for the master's links. It may be empty.
 	WebUI string
 	// Doors is the same for all teams. It can be nil if no job has routes, and none is a front door.
@@ -98,15 +91,12 @@ type Team struct {
 	listeners listeners
 }
 
-// PersonalUsers returns the users of a shared team, and whether the team has personal_users.
-type PersonalUsers func() (users []string, enabled bool)
-
-// List calls p, which may be nil.
-func (p PersonalUsers) List() (users []string, enabled bool) {
-	if p == nil {
-		return nil, false
+// SettingsOf returns what teams.hcl says about a team. For a team block, it returns the zero value.
+func SettingsOf(t *Team) team.Team {
+	if t.Shared == nil {
+		return team.Team{}
 	}
-	return p()
+	return t.Shared()
 }
 
 // State returns what is stored. On the leader, it has the result of every request that has returned.

@@ -64,10 +64,7 @@ func (t *Team) fullName(name, prefix string, used map[string]bool) string {
 
 // listedPrefixes returns the prefixes of a shared team's local volumes.
 func (t *Team) listedPrefixes() (all []string) {
-	if t.ListedVolumes == nil {
-		return nil
-	}
-	for _, listed := range t.ListedVolumes() {
+	for _, listed := range SettingsOf(t).Volumes {
 		if prefix, local := strings.CutPrefix(listed, job.LocalDriver+"/"); local {
 			all = append(all, prefix)
 		}

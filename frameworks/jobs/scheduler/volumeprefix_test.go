@@ -1,10 +1,14 @@
 package scheduler
 
-import "testing"
+import (
+	"testing"
+
+	teams "github.com/mezzo-cluster/mezzo/internal/cluster/team"
+)
 
 func TestFullNameOfVolume(t *testing.T) {
 	t.Parallel()
-	team := &Team{Principal: "web", ListedVolumes: func() []string { return []string{"ebs/x-", "local/new_", "local/old_"} }}
+	team := &Team{Principal: "web", Shared: func() teams.Team { return teams.Team{Volumes: []string{"ebs/x-", "local/new_", "local/old_"}} }}
 	prefix, _, err := team.volumePrefix(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)

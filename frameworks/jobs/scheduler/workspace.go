@@ -20,10 +20,10 @@ const (
 
 // IdleTimeout returns how long a team's workspaces may be idle. 0 means forever.
 func IdleTimeout(t *Team) time.Duration {
-	if t.WorkspaceIdle == nil || t.WorkspaceIdle() == "" {
+	if SettingsOf(t).WorkspaceIdle == "" {
 		return defaultIdleTimeout
 	}
-	return job.Duration(t.WorkspaceIdle()).Value()
+	return job.Duration(SettingsOf(t).WorkspaceIdle).Value()
 }
 
 // activity tracks for how long a workspace's instance has been idle. It isn't stored, so a new leader starts to count from zero.

@@ -80,6 +80,7 @@ func (q *Queue) NoteLaunch(e *cache.Entry) {
 		clear(b.outranked)
 	}
 	q.turns.Serve(&e.Job, 1)
+	q.Limiter.count(e, e.TaskOf(e.Instances[len(e.Instances)-1]), 1)
 }
 
 func latestEnd(s *job.Spec, start time.Time) time.Time {
@@ -160,7 +161,7 @@ func (q *Queue) planQueue() {
 	}
 	for _, e := range candidates[:min(len(candidates), maxTried)] {
 		if q.booking = q.book(e); q.booking != nil {
-			q.booking.outrank(countUsage(q.cache, nil), before)
+			q.booking.outrank(q.turns, before)
 			break
 		}
 	}
@@ -189,6 +190,8 @@ type unit struct {
 	ends time.Time
 	// ending is set if the unit is already ending. victim is set if it can be preempted.
 	ending, victim bool
+	// count is how many instances a unit stands for in a forecast.
+	count int
 }
 
 // units returns the instances that will end, sorted by how soon head can have their resources. staying lists all other instances.
@@ -197,7 +200,7 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
 		s, gangAt := e.Spec(), -1
 		for _, o := range Occupants(e) {
-			u := unit{[]occupant{o}, q.Now, !job.Live(o.Instance), s.Preemptible && s.Priority < head.Spec().Priority}
+			u := unit{[]occupant{o}, q.Now, !job.Live(o.Instance), s.Preemptible && s.Priority < head.Spec().Priority, 1}
 			switch {
 			case q.returnsToLender(o, head.Spec()):
 				staying = append(staying, o)
@@ -257,7 +260,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	}
 	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })
 	if !d.Version.Spec.Gang { // book the instances that fit soon, or else just one
-		indexes = indexes[:min(len(indexes), maxBooked)]
+		indexes = indexes[:min(q.Limiter.admits(e, d), maxBooked)]
 		d.Present, _ = job.Split(e.Instances, job.Live)
 		missing := after(soon).Missing
 		if indexes = slices.DeleteFunc(slices.Clone(indexes), func(n int) bool { return slices.Contains(missing, n) }); len(indexes) == 0 {

@@ -23,19 +23,11 @@ type forecast struct {
 	// at is the simulated time.
 	at time.Time
 	// ending has the instances with a known end time, soonest first. staying has the other instances.
-	ending  []ending
+	ending  []unit
 	staying []occupant
 	work    int
 	// fair has the jobs that have yet to start, and what each person uses at the simulated time.
 	fair *job.FairQueue
-}
-
-// ending is some instances of a job on one agent, and the time at which they end.
-type ending struct {
-	occupant
-
-	count int
-	ends  time.Time
 }
 
 // Forecast estimates the latest time at which each queued job's next instance will have room. It omits jobs whose start
@@ -106,7 +98,7 @@ func (f *forecast) add(o occupant, count int) {
 		f.staying = append(f.staying, o)
 		return
 	}
-	f.ending = append(f.ending, ending{o, count, ends})
+	f.ending = append(f.ending, unit{occupants: []occupant{o}, ends: ends, count: count})
 }
 
 // play simulates starting a job's missing instances as early as they fit. It returns the first instance's start time
@@ -133,7 +125,7 @@ func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 // advance moves the simulated time forward until a whole gang fits, or one instance of any other job. If that never
 // happens, the time is unchanged.
 func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
-	slices.SortStableFunc(f.ending, func(a, b ending) int { return a.ends.Compare(b.ends) })
+	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
 	needed := d.Indexes
 	if !d.Version.Spec.Gang {
 		needed = needed[:1]
@@ -146,7 +138,7 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 		f.at = f.ending[gone-1].ends
 	}
 	for ; len(f.ending) > 0 && !f.ending[0].ends.After(f.at); f.ending = f.ending[1:] {
-		f.fair.Count(&f.cache.Jobs[f.ending[0].Job].Job, -f.ending[0].count)
+		f.fair.Count(&f.cache.Jobs[f.ending[0].occupants[0].Job].Job, -f.ending[0].count)
 	}
 	return f.try(d, d.Indexes, 0), true
 }
@@ -155,7 +147,7 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
 	left := slices.Clip(f.staying)
 	for _, u := range f.ending[gone:] {
-		left = append(left, u.occupant)
+		left = append(left, u.occupants...)
 	}
 	sites, quota := f.project(left)
 	f.withoutHeldBack(&d.Version.Spec, sites, left, quota)

@@ -102,7 +102,7 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placement.Site) bool {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	f := q.placers.Try(d, d.Indexes, sites, allowed)
-	if len(f.Missing) > 0 || q.unsent+q.launched >= maxLaunched {
+	if len(f.Missing) > 0 || q.Limiter.admits(e, d) == 0 || q.unsent+q.launched >= maxLaunched {
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
@@ -302,20 +302,11 @@ func (q *Queue) takeHeld() {
 // worthJoining reports, for each agent without borrowed offers, whether merging its offers would fit more instances. Merging means
 // declining, and the allocator repeats a request's offer only twice. Needless merges could lose it before the other agents are ready.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
-	times := func(room fleet.Amounts) int {
-		most := math.MaxInt
-		for n, amount := range need {
-			if amount > 0 {
-				most = min(most, int(room[n]/amount))
-			}
-		}
-		return most
-	}
 	sums, best, worth := map[string]fleet.Amounts{}, map[string]int{}, map[string]bool{}
 	for _, s := range offers {
 		id := s.Agent.ID
-		sums[id], best[id] = sums[id].Plus(s.Room.Amounts), max(best[id], times(s.Room.Amounts))
-		worth[id] = times(sums[id]) > best[id]
+		sums[id], best[id] = sums[id].Plus(s.Room.Amounts), max(best[id], timesIn(s.Room.Amounts, need))
+		worth[id] = timesIn(sums[id], need) > best[id]
 	}
 	for _, s := range offers {
 		if s.LoanOffer != "" {
@@ -323,4 +314,15 @@ func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool 
 		}
 	}
 	return worth
+}
+
+// timesIn returns how many times a need fits into some room.
+func timesIn(room, need fleet.Amounts) int {
+	most := math.MaxInt
+	for n, amount := range need {
+		if amount > 0 {
+			most = min(most, int(room[n]/amount))
+		}
+	}
+	return most
 }

@@ -133,14 +133,14 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 	if q.Budget <= 0 {
 		return false
 	}
-	sites := d.Acceptable(q.offers)
+	sites, admitted := d.Acceptable(q.offers), q.Limiter.admits(e, d)
 	if q.cache.Instances[e.Move.Instance] != nil && q.Now.Before(e.Move.Until) && len(d.Indexes) == 1 {
 		sites = slices.DeleteFunc(slices.Clone(sites), func(s *placement.Site) bool { return s.Agent.ID != e.Move.Agent })
 	}
 	p := q.placers.ForDemand(d, sites, e.Instances).Within(q.allowanceOf(e, &d.Version.Spec))
 	var stuck []int
 	defer func() { d.Indexes = append(d.Indexes, stuck...) }()
-	for size, n := 0, 0; len(d.Indexes) > 0; {
+	for size, n := 0, 0; len(d.Indexes) > 0 && n < admitted; {
 		if n > 0 && q.turns.MustYield(&e.Job) {
 			return false
 		}

@@ -2,26 +2,23 @@ package queue
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// fairQueue returns the jobs that want offers.
+// fairQueue returns the jobs that want offers, and that the limiter admits, with what each person uses now.
 func (q *Queue) fairQueue() *job.FairQueue {
 	var waiting []*job.Job
 	for _, e := range q.cache.Jobs {
-		if e.Wanting() {
+		if slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return q.Limiter.admits(e, d) > 0 }) {
 			waiting = append(waiting, &e.Job)
 		}
 	}
-	return countUsage(q.cache, waiting)
-}
-
-// countUsage returns a queue of some waiting jobs, with what each person uses now.
-func countUsage(c *cache.Cache, waiting []*job.Job) *job.FairQueue {
 	fair := job.NewFairQueue(waiting)
-	for _, e := range c.Jobs {
+	for _, e := range q.cache.Jobs {
 		active := len(e.Instances)
 		if e.InReview { // some of the instances may have ended
 			active = job.Count(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() })

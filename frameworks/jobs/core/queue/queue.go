@@ -29,6 +29,8 @@ type Queue struct {
 
 	launch Launcher
 
+	Limiter Limiter
+
 	offers  []*placement.Site
 	answers []placement.Answer
 	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only says what each person uses.
@@ -72,7 +74,8 @@ type Queue struct {
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, launch Launcher) *Queue {
 	return &Queue{
 		State: s, fleet: fl, volumes: vs, placers: ps, cache: c,
-		launch: launch, turns: job.NewFairQueue(nil), guarantee: fleet.Unlimited(), debts: map[string]debt{},
+		Limiter: Limiter{cache: c, limit: fleet.Unlimited()}, turns: job.NewFairQueue(nil),
+		launch: launch, guarantee: fleet.Unlimited(), debts: map[string]debt{},
 		limit: fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
 	}
 }
@@ -117,6 +120,9 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 		e.Waiting = e.Unrendered(d.Version)
 	case !q.cache.Due(e, e.NotBefore):
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
+	case q.Limiter.admits(e, d) == 0:
+		e.Demands = append(e.Demands, d) // so that the job can start as soon as another instance ends, without a review
+		q.Limiter.holdBack(e, d)
 	case d.Version.Spec.Gang:
 		e.Demands, e.Waiting = append(e.Demands, d), q.judgeGang(e, d)
 		e.Queued = d.Admissibility != placement.Inadmissible

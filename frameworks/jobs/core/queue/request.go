@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -143,16 +144,19 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 	unmet, room, left := q.guarantee.Minus(usedBy(own)), q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
 	// Parts of a GPU can need more whole GPUs than they add up to, so the simulation must stay within the guarantee, too.
 	room.quota.Total = room.quota.Total.Minus(room.quota.Total.Minus(unmet))
+	limiter := q.Limiter
+	limiter.used = maps.Clone(limiter.used) // the copy also counts the requested instances
 	for _, e := range waiting {
 		d := firstDemand(e)
-		need, gang := fleet.NeedOf(&d.Version.Spec.Task), d.Version.Spec.Gang
-		n := min(timesGuaranteed(q.guarantee, need.Amounts.Plus(fleet.Amounts{fleet.GPUs: need.Part}), unmet), len(d.Indexes))
+		need, gang := amountsOf(&d.Version.Spec.Task), d.Version.Spec.Gang
+		n := min(timesGuaranteed(q.guarantee, need, unmet), limiter.admits(e, d))
 		var pieces []Piece
 		if gang && n == len(d.Indexes) && (n <= left || len(r.jobs) == 0) || !gang && n > 0 {
 			pieces = q.fit(e, min(n, left), room)
 		}
 		for _, p := range pieces {
 			unmet, left = unmet.Minus(p.Amounts.Times(p.Count)), left-p.Count
+			limiter.count(e, &d.Version.Spec.Task, p.Count)
 		}
 		if len(pieces) > 0 {
 			r.pieces, r.jobs = append(r.pieces, pieces...), append(r.jobs, e)

@@ -48,6 +48,7 @@ func (q *Queue) Listing() { clear(q.freed) }
 
 // NoteFreed remembers an instance that has ended, because the next list of agents may still count it.
 func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
+	q.Limiter.count(e, e.TaskOf(i), -1)
 	for _, o := range occupantsOf(e, []*job.Instance{i}) {
 		q.freed[i.Agent] = q.freed[i.Agent].Plus(o.need.Amounts)
 	}

@@ -1,0 +1,36 @@
+package access
+
+import (
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+)
+
+// decidePriorities denies a priority above the team's max_priority, except to owners and admins. Everybody may restart a job
+// that already has such a priority, and may update a service that has it.
+func decidePriorities(t *Team, steps []step, verdicts []verdict) {
+	limit := scheduler.SettingsOf(t.team).MaxPriority
+	if limit == nil || t.standing.Owner {
+		return
+	}
+	for n, s := range steps {
+		v := s.running()
+		if v == nil || v.Spec.Priority <= *limit || !verdicts[n].allowed || s.operation == opRestart {
+			continue
+		}
+		if j := t.state().Job(s.job); j != nil && j.Spec().Type == job.Service && v.Spec.Priority <= j.Spec().Priority {
+			continue
+		}
+		verdicts[n].allowed = false
+		verdicts[n].reason = fmt.Sprintf("its priority is %d, and only the team's owners may go above max_priority = %d", v.Spec.Priority, *limit)
+	}
+}
+
+// Budgets returns what is left of a team's monthly budgets. An outsider gets none.
+func Budgets(t *Team) []job.Budget {
+	if t.IsOutsider() || t.team.CheckOwner() != nil {
+		return nil
+	}
+	return scheduler.Budgets(t.team)
+}
