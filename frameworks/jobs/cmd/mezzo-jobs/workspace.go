@@ -21,7 +21,7 @@ var errNoWorkspace = errors.New("you have no workspace in this team; to create o
 
 func newWorkspace(a *app) *cobra.Command {
 	c := group("workspace", "Work in a container of your own, with a home folder that stays",
-		newWorkspaceStart(a), newWorkspaceList(a), newWorkspaceStop(a), newWorkspaceDelete(a))
+		newWorkspaceStart(a), newWorkspaceList(a), newWorkspaceStop(a), newWorkspaceDelete(a), newSSHConfig(a), newSSHProxy(a))
 	c.Example = "  mezzo workspace start --gpus 1 --image pytorch/pytorch\n  mezzo workspace list\n  mezzo workspace stop"
 	return c
 }

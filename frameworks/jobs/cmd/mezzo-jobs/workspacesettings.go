@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 )
 
 // keepAlive is a workspace's command. It survives a `killall sleep`, and fails in an image that has no sleep.
@@ -85,7 +86,7 @@ func (s workspaceSettings) spec(person string) job.Spec {
 	return job.Spec{
 		Name: name, Type: job.Batch, Update: &job.Update{Drain: "0s"}, Meta: map[string]string{imageKey: s.image},
 		Task: job.Task{
-			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home},
+			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home, sshmount.Variable: "true"},
 			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
 			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true, Size: s.homeSize}},
 			// On the agent's network, only a task's own ports can be forwarded. The person's servers must not find this one in $PORT.
