@@ -21,11 +21,15 @@ the copy is made in it. If FROM ends with /., only its contents are copied.
 In a running task, a relative PATH starts in the task's working directory, and files are read and written as the task's user. To copy
 into a task, its image needs sh and tar.
 
-If the task has ended, or its image has no tar, you can still copy out of its sandbox. A relative PATH then starts in the sandbox.`
+If the task has ended, or its image has no tar, you can still copy out of its sandbox. A relative PATH then starts in the sandbox.
+
+With --all, FROM is JOB:PATH, and each index of that batch job is copied into the folder TO/INDEX. If an index hasn't succeeded, or its files
+can't be fetched, the command names the index, copies the others, and exits with 1.`
 
 // copyCommand is `mezzo cp`.
 type copyCommand struct {
 	framework string
+	all       bool
 
 	cmd    *cobra.Command
 	client *client.Client
@@ -36,7 +40,8 @@ func newCp(o *Options) *cobra.Command {
 	c := &copyCommand{}
 	c.cmd = &cobra.Command{
 		Use: "cp FROM TO", Short: "Copy files into or out of a task", GroupID: "work", Long: cpHelp, Args: Args(cobra.ExactArgs(2)),
-		Example: "  mezzo cp web:/var/log/nginx logs\n  mezzo cp site.conf web:/etc/nginx/conf.d\n  mezzo cp --index 7 sweep:results .",
+		Example: "  mezzo cp web:/var/log/nginx logs\n  mezzo cp site.conf web:/etc/nginx/conf.d\n  mezzo cp --index 7 sweep:results .\n" +
+			"  mezzo cp --all sweep:score.json ../scores",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			source, from, target, to := copySides(a[0], a[1])
 			if (source == "") == (target == "") {
@@ -52,6 +57,9 @@ func newCp(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.client.Close()
+			if c.all {
+				return c.downloadAll(cmd.Context(), source, from, to)
+			}
 			found, err := c.jobs.find(cmd.Context(), c.client, cmp.Or(source, target), c.framework)
 			if err != nil {
 				return err
@@ -68,6 +76,7 @@ func newCp(o *Options) *cobra.Command {
 		},
 	}
 	c.cmd.Flags().StringVar(&c.framework, "framework", "", frameworkFlagHelp)
+	c.cmd.Flags().BoolVarP(&c.all, "all", "a", false, "copy from every index of a batch job, into a folder for each")
 	c.jobs.addFlags(c.cmd, o)
 	return c.cmd
 }

@@ -41,6 +41,8 @@ type Status struct {
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
+	// Count is that of the current version.
+	Count int `json:"count,omitempty"`
 	// Framework is the ID of the team's framework. With an instance's agent and ID, it says where the sandbox is.
 	Framework string `json:"framework_id,omitempty"`
 	// MainTask is the name of the current version's main task, if it has others.
@@ -216,6 +218,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters
 	}
+	s.Count = *v.Spec.Count
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
 	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person

@@ -205,3 +205,22 @@ func TestLargeCountsMakeArrays(t *testing.T) {
 	w.submit(`job "a" { type = "batch"; count = 100000; task { command = "x" } }`)
 	w.equal([]int{w.state.Job("a").Wanted, w.state.Job("a").LastRun().Count()}, "[10000 100000]")
 }
+
+func TestArrayRemembersEachIndexAcrossRuns(t *testing.T) {
+	t.Parallel()
+	for count, want := range map[int]int{job.MaxKeptIndexes: job.MaxKeptIndexes, job.MaxKeptIndexes + 1: job.RecentEnded} {
+		w, successes := newWorld(t, "a", "b", "c", "d", "e"), map[int]int{}
+		w.array(count, 100, "cpus = 0.01; mem = 1", "")
+		w.finishAll(20, successes, func(index int) bool { return index%100 == 3 })
+		w.restart()
+		w.array(count, 100, "cpus = 0.01; mem = 2", "")
+		w.finishAll(5, successes, noIndex)
+		w.restart()
+		w.checkOnce(successes, count)
+		j := w.state.Job("a")
+		results, _ := job.Split(j.Ended, func(i *job.Instance) bool { return i.Phase == job.Succeeded && j.LastRun().Includes(i) })
+		if got := len(job.IndexesOf(results)); got != want {
+			t.Errorf("an array of %d remembers the results of %d indexes, want %d", count, got, want)
+		}
+	}
+}

@@ -85,9 +85,12 @@ func (a *Array) Take(index int) (failures int) {
 func (r *Run) Count() int { return max(len(r.Attempts), r.Array.Count) }
 
 // ListFailed returns the failed indexes as in "3, 7-9".
-func (a *Array) ListFailed() string {
+func (a *Array) ListFailed() string { return ListIndexes(a.Failed) }
+
+// ListIndexes returns sorted indexes as in "3, 7-9".
+func ListIndexes(indexes []int) string {
 	var parts []string
-	for rest := a.Failed; len(rest) > 0; {
+	for rest := indexes; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n] == rest[0]+n {
 			n++

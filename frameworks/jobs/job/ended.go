@@ -4,8 +4,13 @@ const (
 	// RecentEnded is how many of its latest ended instances every job keeps.
 	RecentEnded = 10
 	// MaxKeptIndexes is the largest count for which a batch job also keeps the last instance of every index.
-	MaxKeptIndexes = 100
+	MaxKeptIndexes = 1000
 )
 
 // LatestEnded returns the most recently ended instances, at most RecentEnded of them.
 func (j *Job) LatestEnded() []*Instance { return j.Ended[max(0, len(j.Ended)-RecentEnded):] }
+
+// Includes reports whether an instance is part of the run. An array's run also includes the successes of the runs that it continues.
+func (r *Run) Includes(i *Instance) bool {
+	return i.Run == r.Number || r.Array.Count > 0 && i.Phase == Succeeded && !i.Launched.Before(r.Array.Since)
+}

@@ -30,6 +30,8 @@ type Upload struct {
 	Digest string `json:"digest,omitempty" hcl:"digest,optional"`
 	// File is the file's name, if the source is a single file. It's computed along with `digest`.
 	File string `json:"file,omitempty" hcl:"file,optional"`
+	// Omit is a file that the command leaves out of the folder. The scheduler never gets this field.
+	Omit string `json:"-"`
 }
 
 var digest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)

@@ -46,6 +46,9 @@ func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.
 	if err != nil {
 		return err
 	}
+	if l.Results {
+		return l.sendResults(jobs[0])
+	}
 	if err := l.begin(jobs); err != nil || !l.Follow {
 		return err
 	}

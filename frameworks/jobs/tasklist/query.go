@@ -27,6 +27,8 @@ type Query struct {
 	Task string
 	// Previous selects the instance before the current instance.
 	All, Previous, Follow bool
+	// Results selects the successful instance of each index of a batch job. The list ends with an error if any index has none.
+	Results bool
 	// From is the instance with which to begin, and FromFramework the framework that it must belong to.
 	From, FromFramework string
 }
@@ -66,7 +68,7 @@ func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 // stillCounts reports whether an ended instance belongs to the job's current run or count, rather than to an earlier run or a larger count.
 func stillCounts(s *api.Status, i *job.Instance) bool {
 	if s.Type == job.Batch {
-		return i.Run == s.LastRun().Number
+		return s.LastRun().Includes(i)
 	}
 	return i.Index < s.Wanted+len(s.Outcomes) || len(s.Instances) == 0
 }

@@ -101,6 +101,9 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 		return nil, fmt.Errorf("--project-name, --preview, --profile, --env-file and --fixed-memory are for Compose files, and %s isn't one",
 			file.name())
 	}
+	if file.regular {
+		omitJobFile(jobs, file.path)
+	}
 	return &loaded{Jobs: jobs, Dir: filepath.Dir(file.path)}, nil
 }
 

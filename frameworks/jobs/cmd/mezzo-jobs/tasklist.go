@@ -29,6 +29,7 @@ func (a *app) newTasks() *cobra.Command {
 	c.Hidden = true
 	f := c.Flags()
 	f.BoolVar(&q.All, "all", false, "list all instances and all of their tasks")
+	f.BoolVar(&q.Results, "results", false, "list the successful instance of each index")
 	f.BoolVar(&q.Previous, "previous", false, "list the previous instance")
 	f.BoolVar(&q.Follow, "follow", false, "also list tasks when they start and end")
 	f.IntVar(&q.Index, "index", tasklist.AnyIndex, "list only this index")

@@ -32,8 +32,8 @@ type uploader struct {
 
 // packing is the cache key for an archive: the options that determine its content.
 type packing struct {
-	source string
-	all    bool
+	source, omit string
+	all          bool
 }
 
 // sendUploads packs the jobs' uploads, and sends the ones that the scheduler lacks.
@@ -46,6 +46,18 @@ func (a *app) sendUploads(ctx context.Context, dir string, jobs []job.Spec) erro
 // digestUploads computes the digests of the jobs' uploads, without sending anything.
 func (a *app) digestUploads(ctx context.Context, dir string, jobs []job.Spec) error {
 	return (&uploader{client: a.client, dir: dir}).prepare(ctx, jobs)
+}
+
+// omitJobFile leaves a job file out of the uploads of its arrays. Otherwise, raising mem in that file would change the uploads, too,
+// and all indexes would run again.
+func omitJobFile(jobs []job.Spec, file string) {
+	for n := range jobs {
+		for _, up := range jobs[n].Task.AllUploads() {
+			if jobs[n].IsArray() {
+				up.Omit = file
+			}
+		}
+	}
 }
 
 func (u *uploader) prepare(ctx context.Context, jobs []job.Spec) error {
@@ -64,7 +76,7 @@ func (u *uploader) prepare(ctx context.Context, jobs []job.Spec) error {
 }
 
 func (u *uploader) prepareOne(ctx context.Context, spec *job.Spec, up *job.Upload) error {
-	key := packing{filepath.FromSlash(up.Source), up.All}
+	key := packing{filepath.FromSlash(up.Source), up.Omit, up.All}
 	if !filepath.IsAbs(key.source) {
 		key.source = filepath.Join(u.dir, key.source)
 	}
@@ -95,7 +107,7 @@ func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.U
 		return err
 	}
 	bar := newProgressBar("packing " + up.Source)
-	archive, err := pack.Write(ctx, w, pack.Options{Source: key.source, All: key.all, MaxSize: maxSize, Progress: bar.show})
+	archive, err := pack.Write(ctx, w, pack.Options{Source: key.source, All: key.all, Omit: key.omit, MaxSize: maxSize, Progress: bar.show})
 	if bar.clear(); errors.Is(err, pack.ErrTooLarge) {
 		return tooLarge(maxSize, archive.Largest, key.all)
 	} else if err != nil {

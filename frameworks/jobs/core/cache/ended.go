@@ -15,7 +15,7 @@ func (e *Entry) trimEnded() {
 	later := map[int]bool{}
 	for n, i := range slices.Backward(e.Ended) {
 		_, failed := slices.BinarySearch(run.Array.Failed, i.Index)
-		if n >= recent || (small || failed) && i.Run == run.Number && !later[i.Index] {
+		if n >= recent || (small || failed) && run.Includes(i) && !later[i.Index] {
 			kept = append(kept, i)
 		}
 		later[i.Index] = true

@@ -31,6 +31,7 @@ type entry struct {
 type listing struct {
 	root    string
 	ignored *ignorer
+	omitted fs.FileInfo // can be nil
 
 	entries  []entry
 	total    int64
@@ -63,6 +64,7 @@ func list(ctx context.Context, o Options) (*listing, error) {
 	if l.ignored, err = newIgnorer(root, o.All); err != nil {
 		return nil, err
 	}
+	l.omitted, _ = os.Stat(o.Omit) // a file that doesn't exist isn't in the folder
 	if err := l.addFolder(ctx, ""); err != nil {
 		return nil, err
 	}
@@ -97,6 +99,7 @@ func (l *listing) add(ctx context.Context, name string, child fs.DirEntry) error
 	switch {
 	case err != nil:
 		return unreadable(name, err)
+	case os.SameFile(info, l.omitted):
 	case info.IsDir():
 		l.entries = append(l.entries, entry{Header: tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: executableMode}})
 		return l.addFolder(ctx, name)

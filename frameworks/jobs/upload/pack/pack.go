@@ -29,6 +29,8 @@ type Options struct {
 	Source string
 	// All also packs .git, and what .gitignore files list.
 	All bool
+	// Omit is the path of a file to leave out of the folder, or "".
+	Omit string
 	// MaxSize limits the archive, unless it's 0.
 	MaxSize int64
 	// Progress, if set, gets how many of the files' bytes have been packed.
