@@ -30,12 +30,14 @@ const mpirunExample = `  mezzo mpirun -n 16 -- ./solver --steps 1000
 
 func newMpirun(o *Options) *cobra.Command {
 	f := runFlags{ignoreImageUser: true} // most images would run as root, which Open MPI refuses
+	var gpus int
 	var job mpi.Job
 	var stdin bool
 	cmd := &cobra.Command{
 		Use: "mpirun -n RANKS [flags] -- PROGRAM [ARGUMENT...]", Short: "Run an MPI program on several agents", GroupID: "work",
 		Long: mpirunHelp, Example: mpirunExample, Args: Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			f.gpus = float64(gpus)
 			job.Command, job.Wait = a, f.wait
 			job.Rank, err = f.job(a, "")
 			if err = cmp.Or(err, completeMPI(&job)); err != nil {
@@ -54,10 +56,11 @@ func newMpirun(o *Options) *cobra.Command {
 	}
 	fl, ofRun := cmd.Flags(), &pflag.FlagSet{}
 	f.add(ofRun)
-	for name := range strings.FieldsSeq("disk gpus name user role env secret stored-secret label uri image pull volume network constraint timeout grace quiet") {
+	for name := range strings.FieldsSeq("disk name user role env secret stored-secret label uri image pull volume network constraint timeout grace quiet") {
 		fl.AddFlag(ofRun.Lookup(name))
 	}
 	fl.Lookup("user").Usage = "`USER` to run as (default: your username or your team's user)"
+	fl.IntVar(&gpus, "gpus", 0, "number of GPUs to dedicate to the task")
 	fl.IntVarP(&job.Ranks, "ranks", "n", 0, "number of processes")
 	fl.IntVar(&job.PerAgent, "per-agent", 0, "most ranks on one agent (default: as many as fit)")
 	fl.StringVar(&job.Same, "same", "", "use only agents with the same value of an `ATTRIBUTE`, such as rack")

@@ -67,7 +67,7 @@ func readPod(path string, decode func(string, []byte, any) error, f *runFlags, p
 		return client.Job{}, fmt.Errorf("%s: %w", path, err)
 	}
 	for _, t := range pod.Tasks {
-		f.gpus += t.GPUs
+		f.gpus += float64(t.GPUs)
 	}
 	job := client.Job{Framework: f.framework(principal), Group: group}
 	for _, name := range slices.Sorted(maps.Keys(pod.Constraints)) {
@@ -115,7 +115,7 @@ func (t *podTask) info(shared []string, user string) (*mesos.TaskInfo, error) {
 		return nil, errors.New("set command, args or image")
 	}
 	f := runFlags{
-		name: t.Name, user: user, image: t.Image, cpus: cmp.Or(t.CPUs, 0.1), mem: cmp.Or(t.Mem, 32), disk: t.Disk, gpus: t.GPUs,
+		name: t.Name, user: user, image: t.Image, cpus: cmp.Or(t.CPUs, 0.1), mem: cmp.Or(t.Mem, 32), disk: t.Disk, gpus: float64(t.GPUs),
 		env: assignments(t.Env), labels: assignments(t.Labels), uris: t.URIs, volumes: t.Volumes,
 	}
 	info, err := f.task(command)

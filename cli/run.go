@@ -42,12 +42,16 @@ there, and relative volume paths start there.
 If all suitable agents are busy, mezzo run waits. If no agent is large enough or has the right
 attributes, it fails unless you pass --wait.
 
+If you may not start a framework, as most members of a team, the task is a batch job of your team that runs once. So
+it is with --upload, --team, or a part of a GPU. A job can't have --role, --secret, --image-volume, -i or -t.
+
 Exit codes: the command's own; 128 plus the signal number if a signal ended it; 130 after Ctrl-C; 125 if the task didn't
 run, or ended for another reason, such as running out of memory.`
 
 const runExample = `  mezzo run -- 'echo hello from $(hostname)'
   mezzo run --cpus 2 --mem 512 --env N=3 -- 'for i in $(seq $N); do date; sleep 1; done'
   mezzo run --uri https://example.org/job.tar.gz -- ./job --fast
+  mezzo run --upload . --image python:3.13 --mem 512 -- python train.py
   mezzo run --image debian:stable -- cat /etc/os-release
   mezzo run --image redis --args -- --appendonly yes           # arguments for the entrypoint
   mezzo run --image nginx --network bridge --port 80           # prints where to reach it
@@ -71,15 +75,14 @@ const exitNotRun = 125
 
 // runFlags are the flags of 'mezzo run'.
 type runFlags struct {
-	cpus, mem, disk                float64
+	cpus, mem, disk, gpus          float64
 	revocable                      bool
-	gpus                           int
 	name, user, role, os           string
 	env, uris, labels, constraints []string
 	volumes, imageVolumes          []string
 	networks, ports                []string
 	secrets, storedSecrets         []string
-	identities                     []string
+	identities, uploads            []string
 	image, seccomp                 string
 	pull, args                     bool
 	ignoreImageUser                bool // run as the framework's user, even with an image
@@ -87,6 +90,7 @@ type runFlags struct {
 	health                         healthFlags
 	console                        console
 	wait, quiet                    bool
+	jobs                           jobLookup
 }
 
 func newRun(o *Options) *cobra.Command {
@@ -120,6 +124,7 @@ func newRun(o *Options) *cobra.Command {
 		},
 	}
 	f.add(cmd.Flags())
+	f.addJobFlags(cmd, o)
 	return cmd
 }
 
@@ -127,7 +132,7 @@ func (f *runFlags) add(fl *pflag.FlagSet) {
 	fl.Float64Var(&f.cpus, "cpus", 0.1, "CPUs, such as 0.5 or 2")
 	fl.Float64Var(&f.mem, "mem", 32, "memory in MB")
 	fl.Float64Var(&f.disk, "disk", 0, "disk in MB")
-	fl.IntVar(&f.gpus, "gpus", 0, "number of GPUs to dedicate to the task")
+	fl.Float64Var(&f.gpus, "gpus", 0, "number of GPUs to dedicate to the task, or a part of one, such as 0.25")
 	fl.BoolVar(&f.revocable, "revocable", false, "borrow CPUs and memory that other tasks leave unused; the task can be preempted at any time")
 	fl.StringVar(&f.name, "name", "", "`NAME` of the task (default: the command's first word)")
 	f.addIdentityFlags(fl)
@@ -260,7 +265,7 @@ func (f *runFlags) addResources(t *mesos.TaskInfo) error {
 	for _, r := range []struct {
 		name   string
 		amount float64
-	}{{"cpus", f.cpus}, {"mem", f.mem}, {"disk", f.disk}, {"gpus", float64(f.gpus)}} {
+	}{{"cpus", f.cpus}, {"mem", f.mem}, {"disk", f.disk}, {"gpus", f.gpus}} {
 		if r.amount < 0 {
 			return fmt.Errorf("--%s cannot be negative", r.name)
 		}

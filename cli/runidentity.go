@@ -49,7 +49,7 @@ func asksForImageUser(t *mesos.TaskInfo) bool {
 // chooseIdentity replaces the framework's default role and user if policies deny them, but allow others. If it can't
 // find out what is allowed, it keeps the defaults, and the master says what's wrong.
 func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Job) error {
-	if f.role != "" && f.user != "" {
+	if f.role != "" && f.user != "" || f.needsJob() {
 		return nil
 	}
 	info, task := job.Framework, job.Task
@@ -67,6 +67,7 @@ func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Jo
 		r.complain("%v", err)
 		return ExitError(exitNotRun)
 	}
+	r.noRole = choices.Roles != nil && len(choices.Roles) == 0
 	switch {
 	case len(choices.Roles) == 0 || f.role != "" && !slices.Contains(choices.Roles, f.role):
 		return nil

@@ -32,6 +32,7 @@ type taskRun struct {
 	wait, quiet bool
 	console     *console // nil without -i and -t
 
+	noRole    bool // set if policies let the user start a framework in no role that the master can name
 	job       client.Job
 	stop      context.CancelCauseFunc
 	broken    error // why the console lost the task
@@ -51,6 +52,9 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 	}
 	if err := r.checkRoom(ctx, job); err != nil {
 		return err
+	}
+	if f.runsAsJob(ctx, r) {
+		return f.runJob(job)
 	}
 	r.job, r.started = job, map[string]bool{}
 	ctx, r.stop = context.WithCancelCause(ctx)
@@ -88,7 +92,7 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 		r.complain("lost contact with the task, which may still be running (see `mezzo ps`): %v", err)
 		return ExitError(exitNotRun)
 	case err != nil && strings.Contains(err.Error(), "register_framework"):
-		r.complain("%v. This command starts a framework of its own; members of a team run jobs instead, with `mezzo job run`", err)
+		r.complain("%v. Members of a team may not start frameworks; they use `mezzo run` without --role, or `mezzo job run`", err)
 		return ExitError(exitNotRun)
 	case err != nil:
 		r.complain("%v", savedlogin.Advise(err))

@@ -169,6 +169,7 @@ func TestOpenAPI(t *testing.T) {
 	says(t, u.run("report", `type = "batch";  parameter "DAY" {};  task { command = "true" }`), 0)
 	c.call("dispatchJob", "report", "", `{"id": "a", "parameters": {"DAY": "Monday"}}`)
 	c.call("markIdle", "report", "", `{"idle": ["a"]}`)
+	c.call("renewLease", "report", "", "")
 	c.call("listDispatches", "report", "", "")
 	c.call("submitJobs", "", "", web(1000))
 	deployment(job.Succeeded)

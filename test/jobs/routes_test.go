@@ -76,6 +76,7 @@ var samples = []sample{
 	{"POST /v1/dispatch/private/job", ""},
 	{"GET /v1/dispatches/private/job", ""},
 	{"POST /v1/idle/private/job", `{"idle": []}`},
+	{"POST /v1/lease/private/job", ""},
 	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
 	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
 	{"POST /v1/uploads/" + sampleDigest, `{"size": 2, "image": "private/new"}`},

@@ -118,6 +118,7 @@ var jobRoutes = []route{
 		pattern: "POST /v1/idle/{name...}", id: "markIdle", summary: "Say which dispatches of a job are idle, and can be taken back first",
 		request: "job.IdleDispatches", response: "job.IdleDispatches",
 	},
+	{pattern: "POST /v1/lease/{name...}", id: "renewLease", summary: "Let a leased job go on for two more minutes", response: "bool"},
 	{
 		pattern: "GET /v1/endpoints/{name...}", id: "getEndpoints", summary: "List the instances that should get requests", response: "discovery.Service",
 		query: []parameter{

@@ -118,6 +118,7 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST /v1/dispatch/{name...}":        route(dispatch),
 		"GET /v1/dispatches/{name...}":       route(listDispatches),
 		"POST /v1/idle/{name...}":            route(markIdle),
+		"POST /v1/lease/{name...}":           route(renewLease),
 		"GET /v1/uploads":                    route(uploadLimits),
 		"POST " + uploadsPath + "{digest}":   route(offerUpload),
 		"PUT " + uploadsPath + "{digest}":    handler(receiveUpload),
@@ -325,6 +326,10 @@ func rollback(t *access.Team, r *http.Request) (any, error) {
 		return nil, rest.NewError(http.StatusBadRequest, "old_secrets must be true or false")
 	}
 	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old}, expect)
+}
+
+func renewLease(t *access.Team, r *http.Request) (any, error) {
+	return true, access.RenewLease(r.Context(), t, r.PathValue("name"))
 }
 
 func isPreview(t *access.Team, r *http.Request) (any, error) {

@@ -151,6 +151,7 @@ func (c *Core) review(e *cache.Entry) {
 	c.Queue.NoteReview(e)
 	c.runs.ExpireDispatches(e)
 	c.runs.ExpireOneOff(e)
+	c.runs.ExpireLease(e, c.Fleet.Connected)
 	c.replaceLost(e)
 	switch {
 	case e.Stopped:

@@ -299,6 +299,16 @@ func (c *Core) ResetDelay(name string) error {
 	return err
 }
 
+// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
+func (c *Core) RenewLease(name string) error {
+	e, err := c.cache.Get(name)
+	if err == nil && e.Spec().Leased {
+		e.LeaseEnd = c.Now.Add(job.LeaseTime)
+		c.cache.Touch(e)
+	}
+	return err
+}
+
 // Abandon gives up what a job has on the agents with a host name: the data of its local volumes, and instances that are unreachable.
 // The job can have been purged.
 func (c *Core) Abandon(name, host string) (job.Receipt, error) {

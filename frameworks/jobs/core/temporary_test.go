@@ -76,3 +76,33 @@ func TestOneOffNeverStartsTwice(t *testing.T) {
 	w.pass(60)
 	w.equal([]any{w.launches, w.state.Job("once").LastRun().Phase}, "[1 failed]")
 }
+
+func TestLeasedJobEndsOnlyWithoutItsClient(t *testing.T) {
+	t.Parallel()
+	for _, renewals := range []int{0, 3} {
+		w := newWorld(t, "a")
+		s := w.parse(`job "once" { type = "batch"; task { command = "x" } }`)
+		s.Jobs[0].OneOff, s.Jobs[0].Leased = true, true
+		w.done(w.Submit(s))
+		has := func(when string, want job.Phase, tasks int) {
+			t.Helper()
+			if got := w.state.Job("once").LastRun().Phase; got != want || len(w.tasks) != tasks {
+				t.Fatalf("%s, with %d renewals, the run is %s with %d tasks; want %s with %d", when, renewals, got, len(w.tasks), want, tasks)
+			}
+		}
+		for range renewals {
+			w.pass(100)
+			w.must(w.RenewLease("once"))
+		}
+		w.pass(100)
+		has("during the lease", job.Running, 1)
+		if renewals > 0 {
+			w.time = w.time.Add(time.Hour)
+			w.restart()
+			w.pass(100)
+			has("after an outage of the schedulers", job.Running, 1)
+		}
+		w.pass(40)
+		has("after the lease", job.Failed, 0)
+	}
+}

@@ -18,6 +18,9 @@ var (
 // WaitingForOffers is why a job waits although there is room. If it lasts, other frameworks hold the offers, or a quota is used up.
 const WaitingForOffers = "there is room, but the master hasn't offered it yet"
 
+// LeaseTime is how long a job with Spec.Leased goes on without hearing from its client.
+const LeaseTime = 2 * time.Minute
+
 // Job is a job's history and progress.
 type Job struct {
 	Name string `json:"name"`
@@ -30,6 +33,8 @@ type Job struct {
 	StopTime time.Time `json:"stop_time,omitzero"`
 	// Resumed is when a job with routes was last run again after a stop, or has got back a host.
 	Resumed time.Time `json:"resumed,omitzero"`
+	// LeaseEnd is when the lease of a job with Spec.Leased runs out. It's zero until the first renewal.
+	LeaseEnd time.Time `json:"lease_end,omitzero"`
 	// Purge removes a stopped job when its last instance has ended.
 	Purge bool `json:"purge,omitempty"`
 	// Wanted is how many instances there should be, and Waiting why some of them haven't been launched.

@@ -108,6 +108,8 @@ type Spec struct {
 	// OneOff marks a batch job that somebody waits for, as with `mezzo job exec-once`. Its command never starts twice, and the scheduler
 	// purges it some minutes after its end, together with the local volumes whose names end with the last part of the job's name.
 	OneOff bool `json:"one_off,omitempty"`
+	// Leased makes a one-off job fail when its client stops renewing its lease. `mezzo run` sets it.
+	Leased bool `json:"leased,omitempty"`
 	// HostNetwork keeps the default network from applying. The scheduler sets it for the network "host".
 	HostNetwork bool `json:"host_network,omitempty"`
 }

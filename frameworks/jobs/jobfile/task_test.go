@@ -19,6 +19,7 @@ var withoutForm = map[string]string{
 	"Spec.PreviewBy":         "the scheduler sets it",
 	"Spec.Person":            "the scheduler sets it",
 	"Spec.OneOff":            "only commands that wait for the job set it",
+	"Spec.Leased":            "only commands that wait for the job set it",
 	"Spec.HostNetwork":       `it's written as networks = ["host"]`,
 	"Task.Name":              "it's the label of the task block",
 	"Task.Containers":        "companions are further task blocks, which also do what Marathon's pods do",

@@ -11,3 +11,9 @@ func MarkIdle(ctx context.Context, t *Team, name string, ids []string) error {
 	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.MarkIdle(name, ids) })
 	return err
 }
+
+// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
+func RenewLease(ctx context.Context, t *Team, name string) error {
+	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.RenewLease(name) })
+	return err
+}

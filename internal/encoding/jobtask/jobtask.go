@@ -22,3 +22,6 @@ type Task struct {
 	// New is set if the task was launched after the command began.
 	New bool `json:"new,omitempty"`
 }
+
+// RunCommand is the hidden command below `mezzo job` that takes over from `mezzo run`. Its argument is the job in JSON.
+const RunCommand = "run-once"

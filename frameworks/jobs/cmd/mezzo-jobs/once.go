@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"slices"
@@ -15,10 +16,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // exitNotRun is the exit code for a command that didn't run to completion. `docker run` uses the same code.
 const exitNotRun = 125
+
+// exitNotRead is the exit code of `mezzo logs` if nobody reads its output any more, as after `| head`.
+const exitNotRead = 141
 
 // exitError ends the program with a code. Without a cause, it prints nothing.
 type exitError struct {
@@ -27,6 +32,7 @@ type exitError struct {
 }
 
 func (e exitError) Error() string { return fmt.Sprint("exit code ", e.code) }
+func (e exitError) Unwrap() error { return e.cause }
 
 // oneOff runs a single-instance batch job like a local command: it relays the output and the exit code, and stops the job on Ctrl-C.
 type oneOff struct {
@@ -34,21 +40,26 @@ type oneOff struct {
 	spec job.Spec
 	// login holds the flags for the masters' addresses and the user's credentials.
 	login []string
+	quiet bool
+	// started, if set, is called when the command has started.
+	started func(*job.Instance)
 }
 
-// run runs the job and removes it. Unless the command succeeds or ctx ends, the error is an exitError.
+// run runs the job and removes it. Unless the command succeeds, the error is an exitError.
 func (o oneOff) run(ctx context.Context) error {
 	o.spec.OneOff = true
 	if err := o.submit(ctx, job.Submission{Jobs: []job.Spec{o.spec}}); err != nil {
 		return exitError{exitNotRun, err}
 	}
-	instance, err := o.follow(ctx)
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	instance, err := o.follow(ctx, interrupt)
 	if failed := o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}, Purge: true}); failed != nil {
-		warn("warning: remove the job %s: %v; the scheduler does that after the command has ended", o.spec.Name, failed)
+		warn("warning: remove the job %s: %v; the scheduler does that later", o.spec.Name, failed)
 	}
 	switch {
 	case ctx.Err() != nil:
-		return interruptedError("the command is being stopped")
+		return exitError{130, interruptedError("the command was stopped")}
 	case err != nil:
 		return exitError{exitNotRun, err}
 	case instance.Phase == job.Succeeded:
@@ -65,8 +76,9 @@ func (o oneOff) submit(ctx context.Context, s job.Submission) error {
 	return o.app.client.Post(context.WithoutCancel(ctx), "/v1/jobs", s, new(job.Receipt))
 }
 
-// follow prints the command's output, and returns the command's instance once it has ended.
-func (o oneOff) follow(ctx context.Context) (*job.Instance, error) {
+// follow prints the command's output, and returns the command's instance once it has ended. If ctx ends, follow stops the
+// job, and goes on until the command has ended or has had enough time to do so.
+func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, error) {
 	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || startedIn(s) != nil })
 	if err != nil {
 		return nil, err
@@ -74,36 +86,57 @@ func (o oneOff) follow(ctx context.Context) (*job.Instance, error) {
 	if startedIn(s) == nil {
 		return nil, fmt.Errorf("the command didn't start: %s", s.LastRun().Message)
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	if o.started != nil {
+		o.started(startedIn(s))
+	}
+	rest, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		time.AfterFunc(o.spec.Task.KillTimeout.Value()+20*time.Second, cancel)
+		_ = o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}}) // run reports if it can't remove the job
+	})()
 	var copies errgroup.Group
 	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
-		args := slices.Concat([]string{"logs", "--follow", "--by-id", "--file=" + file, "--framework=" + s.Framework}, o.login)
-		child := exec.CommandContext(ctx, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // ours
+		args := slices.Concat([]string{"logs", "--follow", "--ignore-interrupts", "--by-id", "--file=" + file, "--framework=" + s.Framework}, o.login)
+		child := exec.CommandContext(rest, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // ours
 		child.Stdout, child.Stderr = to, os.Stderr
-		copies.Go(child.Run)
+		copies.Go(func() error {
+			err := child.Run()
+			if child.ProcessState.ExitCode() == exitNotRead {
+				interrupt()
+			}
+			return err
+		})
 	}
-	if s, err = o.await(ctx, isOver); err != nil {
+	if s, err = o.await(rest, isOver); err != nil {
 		return nil, err
 	}
 	if i := startedIn(s); i.Phase != job.Lost { // otherwise, the rest of the output never comes
-		if err := copies.Wait(); err != nil {
+		if err := copies.Wait(); err != nil && ctx.Err() == nil {
 			warn("warning: the output may be incomplete: mezzo logs: %v", err)
 		}
+	}
+	if i := startedIn(s); i.Phase == job.Stopped {
+		return nil, errors.New(s.LastRun().Message)
 	}
 	return startedIn(s), nil
 }
 
-// await polls the job's status until done returns true. In the meantime, it prints why the job is waiting.
+// await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. Tasks go on while
+// the schedulers are down, and so does await.
 func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Status, error) {
 	said := ""
 	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); ; {
 		s, err := o.app.statusOf(ctx, o.spec.Name)
-		if err != nil || done(s) {
+		answer, answered := errors.AsType[*leader.StatusError](err)
+		refused := answered && answer.Status < http.StatusInternalServerError && answer.Status != http.StatusTooManyRequests
+		if err != nil && ctx.Err() == nil && !refused {
+			s.Waiting = "no job scheduler answers; trying again"
+		} else if err != nil || done(s) {
 			return s, err
 		}
-		if s.Waiting != said && s.Waiting != "" && s.Waiting != job.WaitingForOffers {
-			warn("%s waits: %s", s.Name, s.Waiting)
+		if !o.quiet && s.Waiting != said && s.Waiting != "" && s.Waiting != job.WaitingForOffers {
+			warn("%s waits: %s", o.spec.Name, s.Waiting)
 			said = s.Waiting
 		}
 		if err := pause.Wait(ctx); err != nil {

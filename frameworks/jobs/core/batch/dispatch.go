@@ -54,3 +54,15 @@ func (rs *Runs) ExpireOneOff(e *cache.Entry) {
 		e.Stopped, e.Purge = true, true
 	}
 }
+
+// ExpireLease ends the run of a job whose client has gone. A client can't renew its lease while no scheduler leads, so the lease
+// lasts at least job.LeaseTime from the time at which this scheduler connected to the master.
+func (rs *Runs) ExpireLease(e *cache.Entry, connected time.Time) {
+	if !e.Spec().Leased || !e.LastRun().Phase.Active() || connected.IsZero() {
+		return
+	}
+	end := cmp.Or(e.LeaseEnd, e.Current().Time.Add(job.LeaseTime))
+	if rs.cache.Due(e, end) && rs.cache.Due(e, connected.Add(job.LeaseTime)) {
+		rs.End(e, job.Failed, "the scheduler has lost contact with the command that started the job")
+	}
+}

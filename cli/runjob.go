@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+)
+
+func (f *runFlags) addJobFlags(cmd *cobra.Command, o *Options) {
+	f.jobs.addSchedulerFlag(cmd, o)
+	cmd.Flags().StringVar(&f.jobs.team, "team", "", "run as a job of the team `NAME`")
+	cmd.Flags().StringArrayVar(&f.uploads, "upload", nil, "send a `FOLDER` or a file of this machine into the sandbox, and start there (repeatable)")
+}
+
+// needsJob reports whether the flags ask for something that only the job scheduler can do.
+func (f *runFlags) needsJob() bool {
+	return len(f.uploads) > 0 || f.jobs.team != "" || f.gpus != math.Trunc(f.gpus)
+}
+
+// runsAsJob reports whether the task is a job. Somebody without a role or a team tries a framework, because the master's refusal
+// has the policies' reason.
+func (f *runFlags) runsAsJob(ctx context.Context, r *taskRun) bool {
+	if f.needsJob() || f.jobs.cmd == nil || !r.noRole || f.role != "" {
+		return f.needsJob()
+	}
+	err := f.jobs.each(ctx, "run", nil, func(jobtask.Task) error { return nil })
+	hasTeam := err == nil || strings.HasPrefix(err.Error(), "job ") // such as: job "run": not found
+	if !hasTeam {
+		r.complain("can't run the task as a job: %v", err)
+	}
+	return hasTeam
+}
+
+// runJob replaces this program with mezzo-jobs, which runs the task as a job.
+func (f *runFlags) runJob(job client.Job) error {
+	for _, name := range []string{"role", "secret", "image-volume", "interactive", "tty"} {
+		if f.jobs.cmd.Flags().Changed(name) {
+			return UsageError{fmt.Errorf("this command runs as a job of your team, and a job can't have --%s", name)}
+		}
+	}
+	spec, err := json.Marshal(f.jobSpec(job))
+	if err != nil {
+		return err
+	}
+	endProgress(f.jobs.cmd)
+	args := []string{"job", jobtask.RunCommand, fmt.Sprint("--quiet=", f.quiet), string(spec)}
+	return Become("mezzo-jobs", slices.Concat(args, f.jobs.connection()))
+}
