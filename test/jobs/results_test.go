@@ -32,7 +32,7 @@ func TestCopyAllResultsOfASweep(t *testing.T) {
 	p, repaired := project{t, t.TempDir()}, filepath.Join(t.TempDir(), "repaired")
 	run := func(code string, mem, status int) {
 		t.Helper()
-		p.write("run.sh", fmt.Sprintf("echo $MEZZO_INDEX%s$MEZZO_VERSION >result; [ $MEZZO_INDEX != 3 -o -e %s ]", code, repaired))
+		p.write("run.sh", fmt.Sprintf("echo ${MEZZO_INDEX}%s$MEZZO_VERSION >result; [ $MEZZO_INDEX != 3 -o -e %s ]", code, repaired))
 		file := p.job("sweep", "count = 13;  max_parallel = 4", fmt.Sprintf(`command = "sh run.sh";  mem = %d;  upload "." {}`, mem))
 		says(t, u.mezzo("job", "run", file), status)
 	}
