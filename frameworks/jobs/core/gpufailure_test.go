@@ -98,6 +98,25 @@ func TestJobThatBreaksEveryGPUFails(t *testing.T) {
 	}
 }
 
+func TestGangThatBreaksEveryGPUFails(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 8, 1)
+	team := m.teams[0]
+	m.submit(team, batchJob("train", 2, 8, 600, withoutRetries, ganged))
+	for round := range maxGPUFailures + 1 {
+		if m.pass(40); len(m.tasks) != 2 {
+			t.Fatalf("after %d failures of a GPU, %d tasks run", round, len(m.tasks))
+		}
+		tasks := step.Sorted(m.tasks)
+		m.report(team, tasks[0].Instance.ID, mesos.TaskState_TASK_FAILED)
+		m.step(team)
+		m.loseGPU(tasks[1])
+	}
+	if m.pass(5); team.state.Job("train").LastRun().Phase != job.Failed {
+		t.Errorf("the run is %+v", team.state.Job("train").LastRun())
+	}
+}
+
 func TestOnlyTheAgentCanReportALostGPU(t *testing.T) {
 	t.Parallel()
 	for source, message := range map[mesos.TaskStatus_Source]string{

@@ -3,6 +3,7 @@ package batch
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -191,7 +192,8 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 		return
 	}
 	run.Failures += step.Rank(i.Phase == job.Failed)
-	if i.Phase == job.Stopped && i.Killed == job.GPUFailed && peerHasFailed(e, i) {
+	excused := i.Killed == job.GPUFailed && slices.ContainsFunc(e.GPUFailures, i.Launched.Before)
+	if i.Phase == job.Stopped && excused && peerHasFailed(e, i) {
 		run.Failures--
 		e.LastFailure = e.Ended[len(e.Ended)-1]
 	}
