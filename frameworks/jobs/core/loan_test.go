@@ -378,6 +378,30 @@ func TestBorrowersAndOtherInstancesKeepApart(t *testing.T) {
 	start("own4", false, []int{0, 6, 0}, "a1") // mixing is better than waiting
 }
 
+func TestBorrowedAndOtherSharedGPUsKeepApart(t *testing.T) {
+	c := newSharingCounter(t)
+	start := func(name string, borrowed bool, gpus []int, want string) {
+		t.Helper()
+		c.submit(batchJob(name, 1, 0, 1, part(0.75), preemptible))
+		for n, free := range gpus { // only GPUs are lent, so the holder borrows and the part doesn't
+			a := c.agents[n]
+			a.Free = roomOf(fmt.Sprint("cpus:64;mem:100000;gpus:", free*step.Rank(!borrowed)))
+			c.Queue.Offered(fleet.Offer{ID: a.ID, Agent: a})
+			if borrowed {
+				a.Free = roomOf(fmt.Sprint("gpus:", free))
+				c.Queue.Offered(fleet.Offer{ID: a.ID + " loan", Agent: a, Borrowed: true})
+			}
+		}
+		c.step()
+		if i := c.state.Instances(name); len(i) != 1 || i[0].Agent != want || i[0].GPU.Borrowed != borrowed {
+			t.Fatalf("job %s has the instances %+v, want one on %s with GPU.Borrowed = %t", name, i, want, borrowed)
+		}
+	}
+	start("own1", false, []int{8}, "a0")
+	start("lent1", true, []int{7, 8}, "a1")
+	start("own2", false, []int{7, 6}, "a0")
+}
+
 func TestInstancesOfOneRoundKeepApart(t *testing.T) {
 	c := newCounter(t)
 	c.submit(batchJob("loose", 3, 1, 1, preemptible))

@@ -64,18 +64,18 @@ func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
 	if u.borrowing == nil {
 		u.borrowing, u.ordinary = map[string]bool{}, map[string]bool{}
 	}
-	if i.Borrowed {
+	if i.GPU.Borrowed || i.Borrowed && t.GPUs > 0 {
 		u.borrowing[i.Agent] = true
 	} else {
 		u.ordinary[i.Agent] = true
 	}
 }
 
-// mixes reports whether an instance with whole GPUs would borrow beside instances that don't, or the other way around. An owner can take
+// mixes reports whether an instance would borrow a whole GPU beside instances that don't, or the other way around. An owner can take
 // a whole machine back only if all tasks with GPUs there borrow. Loans are opened only for instances that fit into no ordinary offer.
 func (p *Placer) mixes(at *Candidate) bool {
 	switch {
-	case p.need.Amounts[fleet.GPUs] == 0:
+	case at.Room.Cost(p.need)[fleet.GPUs] == 0:
 		return false
 	case at.Loan.open:
 		return p.gpuUsers.ordinary[at.Agent.ID]
