@@ -38,6 +38,6 @@ deny contains "no holders on this cluster" if {
 	s.await("alice", "POST /v1/jobs", `{"jobs": [{"name": "ok", "task": {"command": "x", "gpu_fraction": 0.25}}]}`, http.StatusOK)
 	s.await("alice", "POST /v1/jobs", `{"jobs": [{"name": "big", "task": {"command": "x", "gpu_fraction": 0.75}}]}`, http.StatusForbidden)
 	says(t, s.as("alice", "job", "run", s.file("large", sleeps+";gpus = 0.75")), 1, "0.75 GPUs are too many")
-	says(t, s.as("alice", "job", "run", s.file("miner", part+`;image = "miner"`)), 1, "no GPUs for this image")
+	says(t, s.as("alice", "job", "plan", s.file("miner", part+`;image = "miner"`)), 1, "no GPUs for this image")
 	says(t, s.as("alice", "job", "plan", s.file("part", part)), 1, "no holders on this cluster")
 }

@@ -43,6 +43,19 @@ func TestAmountsOfATask(t *testing.T) {
 	}
 }
 
+func TestAPartOfAGPUCountsAsAGPU(t *testing.T) {
+	t.Parallel()
+	const label = `"labels": {"labels": [{"key": "mezzo.gpu_holder", "value": "holder"}]}`
+	for _, task := range []string{`{` + label + `}`, `{"executor": {` + label + `}}`, `{` + label + `, "executor": {` + label + `}}`} {
+		fields := fieldMap(taskFromJSON(t, task))
+		for field, want := range map[string]string{"resources": `["gpus"]`, "amounts": `{"gpus":1}`, "limit_amounts": `{"gpus":1}`} {
+			if got, err := json.Marshal(fields[field]); err != nil || string(got) != want {
+				t.Errorf("%s: %s is %s, %v, want %s", task, field, got, err, want)
+			}
+		}
+	}
+}
+
 func TestLaunchesOfOtherSizesAreNotRepeated(t *testing.T) {
 	t.Parallel()
 	var tasks []Object

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -232,12 +233,7 @@ func volumeRoles(info *mesos.TaskInfo) authorizer.Value {
 
 // resources returns the names of the resources that a task and its executor use.
 func resources(info *mesos.TaskInfo) authorizer.Value {
-	var names []string
-	for _, r := range slices.Concat(info.GetResources(), info.GetExecutor().GetResources()) {
-		names = append(names, r.GetName())
-	}
-	slices.Sort(names)
-	return list(slices.Compact(names))
+	return list(slices.Sorted(maps.Keys(taskinfo.AmountsOf(info.GetExecutor(), info))))
 }
 
 // amounts returns an object of numbers, or nothing if it's empty.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -28,7 +29,9 @@ func AmountsOf(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) Amounts {
 	a.add(executor.GetResources())
 	for _, t := range tasks {
 		a.add(t.GetResources())
+		a.addGPUPart(t.GetLabels())
 	}
+	a.addGPUPart(executor.GetLabels())
 	return a
 }
 
@@ -40,7 +43,17 @@ func LimitsOf(task *mesos.TaskInfo) Amounts {
 		a[name] = max(a[name], Round(limit.GetValue()))
 	}
 	a.add(task.GetExecutor().GetResources())
+	a.addGPUPart(task.GetExecutor().GetLabels())
 	return a
+}
+
+// addGPUPart counts a part of a shared GPU as a whole GPU, because nothing keeps the task from using all of it.
+func (a Amounts) addGPUPart(labels *mesos.Labels) {
+	for _, l := range labels.GetLabels() {
+		if l.GetKey() == gpupart.HolderLabel {
+			a["gpus"] = max(a["gpus"], 1)
+		}
+	}
 }
 
 func (a Amounts) add(resources []*mesos.Resource) {
