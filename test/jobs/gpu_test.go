@@ -143,6 +143,23 @@ func TestTasksShareAGPU(t *testing.T) {
 	s.awaitTasks("operator", "GPU-holder", 0)
 }
 
+// A drain sends SIGTERM to the holder and its parts together. The holder must outlast the parts, and then end without delay.
+func TestPartsOfAGPUGetTheirKillTimeoutInADrain(t *testing.T) {
+	t.Parallel()
+	s := startGPUSite(t, nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"}))
+	checkpoint := cluster.Write(t, s.driver.Root, "checkpoint", "")
+	must(t, os.Chmod(checkpoint, 0o666))
+	command := fmt.Sprintf(`trap 'sleep 4; echo saved >%s; exit' TERM; echo ready; while true; do sleep 0.2; done`, checkpoint)
+	s.submit("alice", fmt.Sprintf("job \"infer\" {\ntask {\ncommand = %q\ngpus = 0.5\nkill_timeout = \"1m\"\n}\n}", command))
+	parts, _ := s.awaitParts("infer", 1, "")
+	s.awaitOutput("alice", "ready", "logs", parts[0])
+	says(t, s.as("operator", "agent", "drain", "agent0", "--now"), 0)
+	s.awaitTasks("operator", "GPU-holder", 0)
+	if saved, err := os.ReadFile(checkpoint); string(saved) != "saved\n" {
+		t.Errorf("the part's checkpoint is %q (%v)", saved, err)
+	}
+}
+
 // Without a scheduler, the agent still ends the parts of a holder. The next scheduler replaces them.
 func TestGPUHolderIsKilledWithoutAScheduler(t *testing.T) {
 	t.Parallel()
@@ -150,7 +167,7 @@ func TestGPUHolderIsKilledWithoutAScheduler(t *testing.T) {
 	s.submit("alice", s.gpuJob("infer", twoWithoutRetries, 0.5))
 	_, holder := s.awaitParts("infer", 2, "")
 	s.jobs.Kill()
-	says(t, s.as("operator", "kill", holder), 0)
+	says(t, s.as("operator", "kill", holder, "--grace", "0s"), 0)
 	s.awaitTasks("alice", "infer", 0)
 	s.jobs.Start()
 	_, holder = s.awaitParts("infer", 2, holder)

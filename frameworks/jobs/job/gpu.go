@@ -76,10 +76,14 @@ func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".")
 
 // HolderOf describes the holder of an instance's GPU as if the holder were an instance. The holder joins the networks
 // of its first part, because policies may not allow the team any others.
+//
+// When a holder ends, the agent kills its parts at once. So the holder ignores SIGTERM, to let the parts have their kill_timeout in a
+// drain or a take-back. The scheduler kills the holder without a grace period when the last part has ended.
 func HolderOf(part *Instance, v *Version) (Instance, *Version) {
 	t := &v.Spec.Task
 	task := Task{
-		Args: []string{"sleep", "2147483647"}, CPUs: HolderCPUs, Mem: HolderMem, GPUs: 1, KillTimeout: "1s",
+		Args: []string{"sh", "-c", "trap '' TERM; exec sleep 2147483647"}, KillTimeout: "24h",
+		CPUs: HolderCPUs, Mem: HolderMem, GPUs: 1,
 		Labels:   map[string]string{gpupart.SharedLabel: "true"},
 		Networks: t.Networks, ClusterNetwork: t.ClusterNetwork, NetworkLabels: t.NetworkLabels,
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
@@ -217,7 +218,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 		f.Revive() // it must undo their filters
 	}
 	for _, task := range out.Kill {
-		f.Kill(task.ID, task.Agent)
+		kill(f, task)
 	}
 	for _, id := range out.Vacated {
 		f.Send(&calls.Call{
@@ -386,4 +387,14 @@ func period(u *mesos.Unavailability) (start, end time.Time) {
 		end = start.Add(time.Duration(d.GetNanoseconds()))
 	}
 	return start, end
+}
+
+// kill kills a task. The holder of a shared GPU gets no grace period, because it ignores SIGTERM; see job.HolderOf.
+func kill(f *framework.Framework, task step.Task) {
+	if !job.IsHolder(task.ID) {
+		f.Kill(task.ID, task.Agent)
+		return
+	}
+	atOnce := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(0))}}
+	f.Send(&calls.Call{Type: calls.Call_KILL.Enum(), Kill: &calls.Call_Kill{TaskId: &mesos.TaskID{Value: &task.ID}, KillPolicy: atOnce}})
 }
