@@ -46,7 +46,8 @@ func serveSession(c ssh.NewChannel) {
 		_ = syscall.Kill(-int(group), syscall.SIGHUP)
 	}
 	if s.terminal != nil {
-		s.terminal.close()
+		_ = s.terminal.slave.Close()
+		_ = s.terminal.master.Close() // this hangs up the terminal
 	}
 }
 

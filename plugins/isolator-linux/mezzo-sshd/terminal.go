@@ -66,9 +66,3 @@ func (t *terminal) Read(p []byte) (n int, err error) {
 	}
 	return n, err
 }
-
-// close hangs up the terminal, so that the kernel sends SIGHUP to the shell.
-func (t *terminal) close() {
-	_ = t.slave.Close()
-	_ = t.master.Close()
-}
