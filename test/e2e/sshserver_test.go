@@ -15,7 +15,8 @@ func TestSSHServerInOtherRuntimes(t *testing.T) {
 	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
 	f := cluster.Subscribe(t, c)
 	asks := secretVariable("MEZZO_SSH_SERVER", secretValue("true"))
-	f.Run(cluster.Shell("image", stayUp, asks, byRuntime("runc"), inImage(shellImage(t))), cluster.Shell("plain", stayUp, asks, byRuntime("crun")))
+	f.Run(cluster.Shell("image", stayUp, asks, byRuntime("runc"), inImage(shellImage(t))),
+		cluster.Shell("plain", stayUp, asks, byRuntime("crun")))
 	for _, task := range []string{"image", "plain"} {
 		f.Await(task, mesos.TaskState_TASK_RUNNING)
 		mustSay(t, c.Mezzo("exec", task, "--", "sh", "-c", inOtherRuntime+" && $MESOS_SANDBOX/.mezzo-sshd >&2"), 1, "SSH-2.0-", "shake hands")

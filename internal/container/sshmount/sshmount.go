@@ -31,6 +31,6 @@ func Add(r *isolator.LaunchRequest, programs string) {
 	if len(r.Plan.RootFS) > 0 {
 		sandbox = r.Confinement.SandboxAt
 	}
-	mount := isolator.Mount{Destination: filepath.Join(sandbox, File), Type: "bind", Source: source, Options: []string{"ro", "nosuid", "nodev"}}
-	r.Plan.Mounts = append(slices.Clip(r.Plan.Mounts), mount)
+	m := isolator.Mount{Destination: filepath.Join(sandbox, File), Type: "bind", Source: source, Options: []string{"ro", "nosuid", "nodev"}}
+	r.Plan.Mounts = append(slices.Clip(r.Plan.Mounts), m)
 }

@@ -37,7 +37,8 @@ func (t *terminal) resize(payload []byte) error {
 	if err := ssh.Unmarshal(payload, &size); err != nil {
 		return err
 	}
-	return unix.IoctlSetWinsize(t.fd, unix.TIOCSWINSZ, &unix.Winsize{Row: uint16(size.Rows), Col: uint16(size.Columns)}) //nolint:gosec // small
+	window := unix.Winsize{Row: uint16(size.Rows), Col: uint16(size.Columns)} //nolint:gosec // windows are small
+	return unix.IoctlSetWinsize(t.fd, unix.TIOCSWINSZ, &window)
 }
 
 // connect copies between the terminal and the client. Call flush when the shell has ended. It sends what the terminal still holds,
