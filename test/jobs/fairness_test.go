@@ -70,7 +70,7 @@ func TestJobsWaitForTheTeamsBudget(t *testing.T) {
 	s.awaitOutput("bob", "team lab has 0 of 0.0003 CPU-hours left until", "usage")
 	s.jobs.Kill()
 	s.jobs.Start()
-	s.userOf("alice").leader()
+	s.userOf("operator").leader()
 	s.submit("bob", batchText("late", 0.1, ""))
 	s.awaitOutput("bob", spent, "job", "status", "late")
 
