@@ -40,7 +40,8 @@ func newPs(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ps", Short: "List tasks", GroupID: "work", Args: Args(cobra.NoArgs),
 		Long: "Lists the tasks that haven't ended. Other commands accept a task's name, its ID, or the beginning of its ID.",
-		Example: "  mezzo ps\n  mezzo ps --all          # include tasks that have ended, and why\n  mezzo ps -o wide        # full IDs, CPUs, memory and owners\n" +
+		Example: "  mezzo ps\n  mezzo ps --all          # include tasks that have ended, and why\n" +
+			"  mezzo ps -o wide        # full IDs, CPUs, memory and owners\n" +
 			"  mezzo ps --watch\n  mezzo ps -o json | jq -r '.[] | select(.state == \"TASK_RUNNING\") | .id'",
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "include tasks that have ended")
@@ -109,7 +110,9 @@ func psRows(tasks []*mesos.Task, agents *master.Response_GetAgents, all bool) Ro
 	})
 	short, shortAgent := shortIDs(ids), shortIDs(agentIDs)
 	r := Rows{
-		Header:  []string{"id", "name", "role", "state", "agent", "age", "message", "cpus", "mem (MB)", "task id", "framework id", "agent id", "owner"},
+		Header: []string{
+			"id", "name", "role", "state", "agent", "age", "message", "cpus", "mem (MB)", "task id", "framework id", "agent id", "owner",
+		},
 		Details: 6, cut: []string{"name", "role", "agent", "message"}, Empty: "No tasks are running that you may see.", Value: list,
 	}
 	if all {

@@ -164,7 +164,9 @@ func teammatesStayOut(t *testing.T, s *sharedSite, task string) {
 		}
 	}
 	says(t, s.as("vera", "logs", task), 1, "the task is personal")
-	for _, command := range [][]string{{"stop", name}, {"stop", "--purge", name}, {"restart", name}, {"scale", name, "2"}, {"rollback", name, "1"}} {
+	for _, command := range [][]string{
+		{"stop", name}, {"stop", "--purge", name}, {"restart", name}, {"scale", name, "2"}, {"rollback", name, "1"},
+	} {
 		says(t, s.as("bob", append([]string{"job"}, command...)...), 1, notYours)
 	}
 	says(t, s.as("bob", "job", "exec-once", name, "--", "true"), 125, notYours)

@@ -20,7 +20,8 @@ func (a *app) newStatus() *cobra.Command {
 	var filter ownerFilter
 	c := command("status [JOB]", "List the jobs, or the instances of one",
 		"mezzo job status\nmezzo job status --mine\n"+
-			"mezzo job status shop/          # the jobs of a group, with their ports\nmezzo job status web -o wide    # with instances that have ended",
+			"mezzo job status shop/          # the jobs of a group, with their ports\n"+
+			"mezzo job status web -o wide    # with instances that have ended",
 		func(ctx context.Context, args []string) error {
 			if len(args) == 0 {
 				return a.list(ctx, filter)

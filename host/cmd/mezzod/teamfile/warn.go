@@ -57,8 +57,8 @@ func (p *Plan) warnOfPeople(name string, before team.Team) {
 	t := p.Teams.Teams[name]
 	people := slices.Concat(t.Owners, t.Members, slices.Sorted(maps.Keys(t.Deployers)))
 	for _, person := range withoutGroups(added(people, slices.Concat(before.Owners, before.Members))) {
-		p.Warnf("%s leaves team %s, but that person's jobs keep running and their volumes stay; see `mezzo job status --team %[2]s --owner %[1]s`",
-			person, name)
+		p.Warnf("%s leaves team %s, but that person's jobs keep running and their volumes stay; "+
+			"see `mezzo job status --team %[2]s --owner %[1]s`", person, name)
 	}
 	if !t.PersonalUsers {
 		return
