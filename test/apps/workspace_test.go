@@ -79,6 +79,7 @@ power_on 2
 serve 2 join >/dev/null
 eventually 'as admin agents reactivate m2'
 wait $waiting
+cat log-away
 
 echo == delete
 refused 'add --yes' as alice workspace delete
