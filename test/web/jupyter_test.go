@@ -47,6 +47,7 @@ on 9 chromium --headless --remote-debugging-pipe --no-sandbox --user-data-dir=/v
 	--host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' 3<shared/commands 4>shared/answers 2>/dev/null &
 echo $link >shared/link.new; mv shared/link.new shared/link
 until [ -e shared/browsed ]; do sleep 0.2; done
+echo tail /dev/shm/mezzo-jupyter/log | laptop alice workspace start
 echo "the cell wrote $(echo cat answer | laptop alice workspace start)"
 
 echo == a teammate
@@ -97,13 +98,25 @@ func runCell(p *page, link string) {
 	p.do("Runtime.disable", fields{}) // JupyterLab logs errors without the internet
 	p.do("Log.disable", fields{})
 	p.do("Page.navigate", fields{"url": link})
-	p.until(`(document.querySelector('.jp-LauncherCard[data-category="Notebook"]').click(), true)`)
-	p.shows("| Idle")
+	const launcher = `document.querySelector('.jp-LauncherCard[data-category="Notebook"]')`
+	awaitSlowly(p, launcher)
+	p.eval(launcher+".click()", nil)
+	awaitSlowly(p, pageText+".includes('| Idle')")
 	p.until("(document.querySelector('.jp-Notebook .cm-content').focus(), true)")
 	p.do("Input.insertText", fields{"text": `open("answer", "w").write(str(6 * 7)); print("the answer is", 6 * 7)`})
 	const shift = 8
 	p.do("Input.dispatchKeyEvent", fields{"type": "rawKeyDown", "key": "Enter", "code": "Enter", "windowsVirtualKeyCode": 13, "modifiers": shift})
 	p.shows("the answer is 42")
+}
+
+// awaitSlowly is like page.until, for what can take minutes on a busy machine, such as loading JupyterLab or starting a kernel.
+func awaitSlowly(p *page, expression string) {
+	p.t.Helper()
+	var isTrue bool
+	for deadline := time.Now().Add(3 * patience); !isTrue && time.Now().Before(deadline); time.Sleep(time.Second) {
+		_ = p.try("Boolean("+expression+")", &isTrue) // until reports an error that lasts
+	}
+	p.until("%s", expression)
 }
 
 // browserAtPipes returns a browser that somebody else starts, with the named pipes commands and answers in a folder.
