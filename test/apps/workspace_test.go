@@ -42,7 +42,7 @@ refused 'has /bin/sh and sleep' as alice workspace start --image bare --mem 64
 
 echo == the first start
 shell alice 'echo notes >$HOME/kept; touch /lost; echo "first shell in $PWD"' $small
-listed '^alice +box +0.2 +64 +0 +running on m2'
+listed '^alice +workspace-of-alice +running on m2'
 shell alice 'exit 7' || echo "the shell has ended with $?"
 printf 'tty\nexit\n' | MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=alice MEZZO_SECRET_FILE=alice \
 	script -qec 'mezzo workspace start' /dev/null | grep /dev/pts/
@@ -74,7 +74,7 @@ power_off 2
 shell alice 'echo "back with $(cat kept)"; ls /lost || echo "in a new container"' >log-away 2>&1 &
 waiting=$!
 eventually 'grep "waits: .*m2" log-away'
-listed '^alice +box +0.2 +64 .*waiting'
+listed '^alice .*waiting'
 power_on 2
 serve 2 join >/dev/null
 eventually 'as admin agents reactivate m2'
@@ -108,7 +108,7 @@ func TestWorkspace(t *testing.T) {
 	tag, err := name.NewTag("bare:latest")
 	check(t, err)
 	check(t, tarball.WriteToFile(filepath.Join(shared, "bare:latest.tar"), tag, bare))
-	lan.RunMachines(t, shared, labPrelude+workspaceScenes, `It stops after 8h without`, `^first shell in /home/alice$`,
+	lan.RunMachines(t, shared, labPrelude+workspaceScenes, `^It runs on m2`, `^first shell in /home/alice$`,
 		`^the shell has ended with 7$`, `^back with notes$`, `^in a new container$`, `^the new home has \[\]$`)
 }
 

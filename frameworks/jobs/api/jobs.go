@@ -58,8 +58,6 @@ type Status struct {
 	DispatchOf string          `json:"dispatch_of,omitempty"`
 	// OneOff is set for the job of a one-off command.
 	OneOff bool `json:"one_off,omitempty"`
-	// IdleTimeout is how long a workspace may be idle before it's stopped. It's empty for other jobs, and if there is no limit.
-	IdleTimeout job.Duration `json:"idle_timeout,omitempty"`
 	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
 	Position int `json:"position,omitempty"`
 	// Demand is set while it's queued.
@@ -225,9 +223,6 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person
 	s.Volumes = state.VolumeNotes(j, time.Now())
 	s.Framework, s.MainTask, s.OneOff = state.Framework, v.Spec.Task.Name, v.Spec.OneOff
-	if v.Spec.IsWorkspace() && access.IdleTimeout(t) > 0 {
-		s.IdleTimeout = job.ShortDuration(access.IdleTimeout(t))
-	}
 	if s.FrontDoor = v.Spec.Task.FrontDoor != nil; s.FrontDoor {
 		s.OldRoutes = j.Behind(s.Instances)
 	}

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -22,7 +21,7 @@ func (c *Core) NoteIdle(id string, idle, timeout time.Duration) {
 		c.setIdleStop(i, c.Now.Add(notice))
 	case idle >= timeout && !c.Now.Before(i.IdleStop):
 		e := c.cache.Jobs[i.Job]
-		c.runs.End(e, job.Stopped, fmt.Sprintf("it was idle for %s", job.ShortDuration(timeout)))
+		c.runs.End(e, job.Stopped, "it was idle for "+timeout.String())
 		c.stop(e, false, c.NewID())
 	}
 }

@@ -31,7 +31,7 @@ func TestIdleWorkspaceStopsOnlyAfterItsNotice(t *testing.T) {
 	expectAfter(time.Hour, timeout, true) // 20 of the notice's 30 seconds have passed
 	w.NoteIdle(id, time.Hour, timeout)
 	w.pass(20)
-	if j := w.state.Job("a"); !j.Stopped || j.LastRun().Message != "it was idle for 2m" || len(w.state.Instances("a")) > 0 {
+	if j := w.state.Job("a"); !j.Stopped || j.LastRun().Message != "it was idle for 2m0s" || len(w.state.Instances("a")) > 0 {
 		t.Errorf("the job hasn't stopped for being idle: %+v", j.LastRun())
 	}
 }

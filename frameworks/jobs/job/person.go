@@ -25,6 +25,9 @@ func (j *Job) Owner() string { return cmp.Or(j.Current().Owner, j.Author()) }
 // WorkspaceName returns the name of a person's workspace, and of its home volume. The name is reserved for that person.
 func WorkspaceName(principal string) string { return workspaceMark + WorkspaceKey(principal) }
 
+// IsWorkspace reports whether the job is its person's workspace, which the scheduler stops when it's idle.
+func (s *Spec) IsWorkspace() bool { return s.Name == WorkspaceName(s.Person) }
+
 // WorkspaceKey returns what stands for a person in the names of jobs and volumes. A principal that such a name can't hold gets
 // two dashes and a hash. No other key has two dashes in a row, so similar principals never have the same key.
 func WorkspaceKey(principal string) string {

@@ -18,8 +18,8 @@ const (
 	idleCPUs = 0.02
 )
 
-// IdleTimeout returns how long a team's workspaces may be idle. 0 means forever.
-func IdleTimeout(t *Team) time.Duration {
+// idleTimeout returns how long a team's workspaces may be idle. 0 means forever.
+func idleTimeout(t *Team) time.Duration {
 	if SettingsOf(t).WorkspaceIdle == "" {
 		return defaultIdleTimeout
 	}
@@ -96,7 +96,7 @@ func (s *session) measureWorkspaces(ctx context.Context, state *job.State, insta
 	for _, i := range instances {
 		a := activities[i.ID]
 		a.observe(reports[i.ID], state.Job(i.Job).TaskOf(i).Request().GPUAmount() > 0)
-		idle, timeout := a.idle, IdleTimeout(s.team)
+		idle, timeout := a.idle, idleTimeout(s.team)
 		s.post(func() { s.core.NoteIdle(i.ID, idle, timeout) })
 	}
 }

@@ -100,6 +100,43 @@ func runningIn(s api.Status) *job.Instance {
 // isStarted reports whether a workspace is running, or waits to run.
 func isStarted(s api.Status) bool { return s.LastRun().Phase.Active() }
 
+// workspaceState says whether a workspace runs, and otherwise why not.
+func workspaceState(s api.Status) string {
+	switch i, run := runningIn(s), s.LastRun(); {
+	case !isStarted(s):
+		return "stopped at " + clock(run.Ended) + ": " + job.OneLine(cmp.Or(run.Message, "its command has ended"))
+	case i == nil && s.Waiting != "":
+		return "waiting: " + s.Waiting
+	case i == nil:
+		return "starting"
+	case !i.IdleStop.IsZero():
+		return "idle on " + i.Host + "; it stops at " + clock(i.IdleStop) + " unless it's used"
+	default:
+		return "running on " + i.Host
+	}
+}
+
+func newWorkspaceList(a *app) *cobra.Command {
+	return command("list", "List the team's workspaces", "mezzo workspace list", func(ctx context.Context, _ []string) (err error) {
+		var all []api.Status
+		if err := a.client.Get(ctx, "/v1/jobs", &all); err != nil {
+			return err
+		}
+		all = slices.DeleteFunc(all, func(s api.Status) bool { return s.Name != job.WorkspaceName(s.Person) })
+		for n := range all { // the list has no instances
+			if all[n], err = a.statusOf(ctx, all[n].Name); err != nil {
+				return err
+			}
+		}
+		return a.show(all, func() {
+			if len(all) == 0 {
+				say("No workspaces. Start one with `mezzo workspace start --image IMAGE`.")
+			}
+			table("PERSON JOB STATE", all, func(s api.Status) []any { return []any{s.Person, s.Name, workspaceState(s)} })
+		})
+	})
+}
+
 func newWorkspaceStop(a *app) (c *cobra.Command) {
 	c = command("stop [PERSON]", "Stop your workspace, and keep its home folder",
 		"mezzo workspace stop\nmezzo workspace stop bob    # as an owner of the team", func(ctx context.Context, args []string) error {

@@ -9,7 +9,7 @@ import (
 func TestWorkspaceKeepsTheSettingsThatFlagsLeaveOut(t *testing.T) {
 	t.Parallel()
 	for _, last := range []workspaceSettings{
-		{image: "box", cpus: 4, mem: 512, gpus: 0.25, homeSize: "5GiB"},
+		{image: "box", cpus: 4, mem: 512, gpus: 0.25},
 		{image: "box", cpus: 0.5, mem: 512, gpus: 2},
 	} {
 		spec := last.spec("Alice@example.com")

@@ -20,7 +20,7 @@ const imageKey = "image"
 
 // workspaceSettings are what a person can choose about a workspace.
 type workspaceSettings struct {
-	image, homeSize string
+	image           string
 	cpus, mem, gpus float64
 }
 
@@ -33,7 +33,6 @@ func (s *workspaceSettings) addFlags(f *pflag.FlagSet) {
 	f.Float64Var(&s.cpus, "cpus", s.cpus, "`NUMBER` of CPUs")
 	f.Float64Var(&s.mem, "mem", s.mem, "memory in `MB`")
 	f.Float64Var(&s.gpus, "gpus", s.gpus, "`NUMBER` of GPUs, or a part of one GPU, such as 0.25")
-	f.StringVar(&s.homeSize, "home-size", s.homeSize, "`SIZE` of the home folder, such as 50GiB; it never shrinks (default: a tenth of the disk)")
 }
 
 // with returns the settings, changed by the flags that a command line has.
@@ -47,20 +46,12 @@ func (s workspaceSettings) with(given *pflag.FlagSet) workspaceSettings {
 // settingsOf undoes workspaceSettings.spec.
 func settingsOf(spec job.Spec) workspaceSettings {
 	t := &spec.Task
-	s := workspaceSettings{image: cmp.Or(spec.Meta[imageKey], t.Image), cpus: t.CPUs, mem: t.Mem, gpus: t.Request().GPUAmount()}
-	if len(t.Volumes) > 0 {
-		s.homeSize = t.Volumes[0].Size
-	}
-	return s
+	return workspaceSettings{image: cmp.Or(spec.Meta[imageKey], t.Image), cpus: t.CPUs, mem: t.Mem, gpus: t.Request().GPUAmount()}
 }
 
 // String returns the settings as flags.
 func (s workspaceSettings) String() string {
-	text := fmt.Sprintf("--image %s --cpus %g --mem %g --gpus %g", s.image, s.cpus, s.mem, s.gpus)
-	if s.homeSize != "" {
-		text += " --home-size " + s.homeSize
-	}
-	return text
+	return fmt.Sprintf("--image %s --cpus %g --mem %g --gpus %g", s.image, s.cpus, s.mem, s.gpus)
 }
 
 // check returns the problems that the scheduler couldn't name by their flags.
@@ -88,7 +79,7 @@ func (s workspaceSettings) spec(person string) job.Spec {
 		Task: job.Task{
 			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home, sshmount.Variable: "true"},
 			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
-			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true, Size: s.homeSize}},
+			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true}},
 			// On the agent's network, only a task's own ports can be forwarded. The person's servers must not find this one in $PORT.
 			Ports: []job.Port{{Name: jupyterPort}}, NoPortCheck: true,
 			NoAddressEnv: true, EnvAliases: map[string]string{"MEZZO_JUPYTER_PORT": "PORT0"},

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"time"
 
 	"github.com/moby/term"
 	"github.com/spf13/cobra"
@@ -45,7 +44,7 @@ func newWorkspaceStart(a *app) (c *cobra.Command) {
 		case jupyter:
 			return w.serveJupyter(ctx, s)
 		}
-		return w.openShell(ctx, s)
+		return w.openShell(s)
 	})
 	c.Long = c.Short + workspaceStartHelp
 	new(defaultSettings).addFlags(c.Flags())
@@ -102,20 +101,13 @@ func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	if output, err := w.exec(s, nil, "/bin/sh", "-c", "command -v sleep").CombinedOutput(); err != nil {
 		return s, startFailure(cmp.Or(string(output), err.Error()))
 	}
-	warn("It runs on %s, and keeps the files in %s. %s", runningIn(s).Host, homeOf(w.person), howItStops(s))
+	warn("It runs on %s, and keeps the files in %s. It stops by itself if it's idle for long.", runningIn(s).Host, homeOf(w.person))
 	return s, nil
 }
 
 func startFailure(why string) error {
 	const advice = "Check that its image exists, and has /bin/sh and sleep. To use another one, pass --image."
 	return fmt.Errorf("your workspace didn't start: %s\n"+advice, job.OneLine(why))
-}
-
-func howItStops(s api.Status) string {
-	if s.IdleTimeout == "" {
-		return "It runs until `mezzo workspace stop`."
-	}
-	return fmt.Sprintf("It stops after %s without a connection or any work.", s.IdleTimeout)
 }
 
 // awaitRunning waits until a started workspace runs. Meanwhile, it says why the workspace waits.
@@ -136,7 +128,7 @@ func (w workspace) awaitRunning(ctx context.Context) (api.Status, error) {
 }
 
 // openShell connects the terminal to a new shell. Without a terminal, the shell reads its commands from standard input.
-func (w workspace) openShell(ctx context.Context, s api.Status) error {
+func (w workspace) openShell(s api.Status) error {
 	flags := []string{"-i"}
 	if term.IsTerminal(os.Stdin.Fd()) {
 		flags = []string{"-it", "--detach-keys="} // shells and editors need Ctrl-P
@@ -149,17 +141,7 @@ func (w workspace) openShell(ctx context.Context, s api.Status) error {
 	case !exited:
 		return err
 	case exit.ExitCode() == exitNotRun:
-		return exitError{exitNotRun, errors.New(w.afterLostShell(ctx))}
+		return exitError{exitNotRun, errors.New("the shell has lost its connection to your workspace; to return to it: mezzo workspace start")}
 	}
 	return exitError{code: exit.ExitCode()}
-}
-
-// afterLostShell says whether the workspace has ended together with the connection to a shell.
-func (w workspace) afterLostShell(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // the network may be down
-	defer cancel()
-	if s, err := w.app.statusOf(ctx, w.name); err == nil && !isStarted(s) {
-		return "your workspace was " + workspaceState(s)
-	}
-	return "a lost connection doesn't stop your workspace; to return to it: mezzo workspace start"
 }
