@@ -47,7 +47,6 @@ on 9 chromium --headless --remote-debugging-pipe --no-sandbox --user-data-dir=/v
 	--host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' 3<shared/commands 4>shared/answers 2>/dev/null &
 echo $link >shared/link.new; mv shared/link.new shared/link
 until [ -e shared/browsed ]; do sleep 0.2; done
-echo tail /dev/shm/mezzo-jupyter/log | laptop alice workspace start
 echo "the cell wrote $(echo cat answer | laptop alice workspace start)"
 
 echo == a teammate
