@@ -27,8 +27,7 @@ type Queue struct {
 	placers *placement.Placers
 	cache   *cache.Cache
 
-	launch Launcher
-
+	launch  Launcher
 	Limiter Limiter
 
 	offers  []*placement.Site
