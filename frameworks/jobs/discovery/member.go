@@ -128,8 +128,27 @@ func (a asker) matchHost(state *job.State, name string) match {
 	if j, index := findComposeName(state, name); j != nil {
 		return a.matchIndex(state, j, index)
 	}
+	if j := a.findDispatch(state, name); j != nil {
+		return a.matchIndex(state, j, 0)
+	}
 	found := state.InstancesWithHostname(name, maxRecords)
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
+}
+
+// findDispatch returns the dispatch that has the name as both its ID and its host name, or nil. Whoever dispatches a job
+// chooses the ID, so only the job's head and its dispatches see the name. Other jobs could mean another host by it.
+func (a asker) findDispatch(state *job.State, name string) *job.Job {
+	own := state.Job(a.job)
+	if own == nil {
+		return nil
+	}
+	parents := append([]string{own.Spec().DispatchOf}, own.Spec().Task.Dispatches...)
+	for _, parent := range parents {
+		if j := state.Job(job.DispatchName(parent, name)); j != nil && j.Spec().Task.Hostname == name {
+			return j
+		}
+	}
+	return nil
 }
 
 // findComposeName returns the job and the index for a Compose container name: shop-db-1 and shop_db_1 are index 0 of shop/db.

@@ -73,6 +73,52 @@ func TestNamesOfMembers(t *testing.T) {
 	})
 }
 
+func TestHostNamesOfDispatches(t *testing.T) {
+	t.Parallel()
+	withPeers(t, func(change func(job.Change), ask func(from, name string) []string) {
+		dispatch := func(parent, hostname, id, ip string) {
+			t.Helper()
+			template := job.Spec{Name: parent, Type: job.Batch, Parameters: []job.Parameter{{Name: "A", Default: &id}}}
+			template.Task = job.Task{Command: "true", Networks: []string{"cluster"}, Hostname: hostname}
+			if err := template.Normalize(); err != nil {
+				t.Fatal(err)
+			}
+			spec, err := template.Dispatch(job.Dispatch{ID: id})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := member(spec.Name, ip)
+			c.Jobs[0].Versions[0].Spec = spec
+			change(c)
+		}
+		dispatch("a/worker", "{id}", "node1", "10.64.0.1")
+		dispatch("a/worker", "{id}", "node2", "10.64.0.2")
+		dispatch("b/worker", "{id}", "node1", "10.64.0.3")
+		dispatch("b/worker", "", "plain", "10.64.0.4")
+		head := member("a/head", "10.64.0.5")
+		head.Jobs[0].Versions[0].Spec.Task.Dispatches = []string{"a/worker"}
+		change(head)
+		change(member("a/web", "10.64.0.6"))
+		for _, c := range []struct{ from, name, want string }{
+			{"a/worker/dispatch-node2", "node1", "10.64.0.1"},
+			{"a/head", "node2", "10.64.0.2"},
+			{"b/worker/dispatch-plain", "node1", "10.64.0.3"},
+			{"b/worker/dispatch-node1", "node2", ""},
+			{"b/worker/dispatch-node1", "plain", ""},
+			{"a/web", "node1", ""},
+		} {
+			if got := strings.Join(ask(c.from, c.name), " "); got != c.want {
+				t.Errorf("%s asks for %s, and gets %q, not %q", c.from, c.name, got, c.want)
+			}
+		}
+	})
+
+	plain := job.Spec{Name: "web", Task: job.Task{Command: "true", Networks: []string{"cluster"}, Hostname: "{id}"}}
+	if err := plain.Normalize(); err == nil || !strings.Contains(err.Error(), "needs a job with parameters") {
+		t.Errorf("a job without parameters has the hostname {id}, and the error is %v", err)
+	}
+}
+
 func TestQueryWaitsForStartingMember(t *testing.T) {
 	t.Parallel()
 	withPeers(t, func(change func(job.Change), ask func(from, name string) []string) {

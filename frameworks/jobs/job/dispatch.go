@@ -10,6 +10,9 @@ import (
 
 const dispatchMark = "/dispatch-"
 
+// idAsHostname is the hostname with which a parameterized job gives each dispatch its ID as the host name.
+const idAsHostname = "{id}"
+
 // maxDispatchID limits a dispatch's ID. maxParameterized limits a parameterized job's name, so that the ID can be appended.
 const (
 	maxDispatchID    = 40
@@ -47,6 +50,7 @@ func (s *Spec) CheckParameterized() error {
 }
 
 func (s *Spec) normalizeParameters(p *problems) {
+	p.require(s.Task.Hostname != idAsHostname || s.IsParameterized(), "the hostname %s needs a job with parameters", idAsHostname)
 	if len(s.Parameters) == 0 && s.DispatchOf == "" {
 		return
 	}
@@ -80,6 +84,9 @@ func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
 	}
 	child := *s
 	child.Name, child.DispatchOf, child.Parameters = DispatchName(s.Name, d.ID), s.Name, slices.Clone(s.Parameters)
+	if s.Task.Hostname == idAsHostname {
+		child.Task.Hostname = d.ID
+	}
 	for n, param := range s.Parameters {
 		value, given := d.Parameters[param.Name]
 		if p.require(given || param.Default != nil, "the parameter %s is missing", param.Name); given {

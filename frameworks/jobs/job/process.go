@@ -29,7 +29,8 @@ func DockerArguments(j *Job, next *Spec) bool {
 
 // checkProcess validates the settings that override an image's settings.
 func (t *Task) checkProcess(p *problems) {
-	p.require(t.Hostname == "" || hostname.MatchString(t.Hostname), "hostname can have up to 63 letters, digits, dots and dashes, not %.70q", t.Hostname)
+	validHostname := t.Hostname == "" || t.Hostname == idAsHostname || hostname.MatchString(t.Hostname)
+	p.require(validHostname, "hostname can have up to 63 letters, digits, dots and dashes, not %.70q", t.Hostname)
 	if t.WorkingDir != "" {
 		p.require(t.Image != "", "working_dir needs an image; without one, the task runs in its sandbox")
 		p.require(strings.HasPrefix(t.WorkingDir, "/"), "working_dir must be an absolute path, not %.70q", t.WorkingDir)

@@ -129,7 +129,8 @@ type Task struct {
 	Entrypoint []string `json:"entrypoint,omitempty" hcl:"entrypoint,optional"`
 	// WorkingDir is an absolute path that replaces the image's WORKDIR.
 	WorkingDir string `json:"working_dir,omitempty" hcl:"working_dir,optional"`
-	// Hostname is the host name in the container. The task needs a network other than the agent's.
+	// Hostname is the host name in the container. The task needs a network other than the agent's. In a job with parameters,
+	// "{id}" gives each dispatch its ID as the host name, which the job's other dispatches and its head can resolve.
 	Hostname string `json:"hostname,omitempty" hcl:"hostname,optional"`
 	// User is a name, a number or UID:GID. By default, it's the `user` in the team's configuration, or else the image's USER or root.
 	// Without either, it's the team's default user.
