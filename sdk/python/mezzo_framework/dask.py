@@ -160,14 +160,15 @@ class MezzoCluster(Cluster):
 
     async def _await_head(self) -> None:
         began = time.monotonic()
+        unreachable = ""
         while self.status == Status.starting:
             status = await asyncio.to_thread(self._group.client.status, self._group.head)
             if cause := end_of(status):
-                raise RuntimeError(self._with_advice(cause))
+                raise RuntimeError(self._with_advice(f"{unreachable}, and it has ended: {cause}" if unreachable else cause))
             waiting = status.get("waiting") or "it's starting"
             for instance in status.get("instances") or []:
                 if instance["phase"] == "running":
-                    waiting = await self._reach(instance)
+                    waiting = unreachable = await self._reach(instance)
                     if not waiting:
                         return
             if time.monotonic() - began > self._start_timeout:
@@ -182,14 +183,14 @@ class MezzoCluster(Cluster):
         direct = unparse_host_port(head["address"], head["ports"][0]["number"])
         if await self._connect(head, direct):
             return ""
-        problem = f"port {head['ports'][0]['number']} of {head['address']} doesn't answer yet"
+        problem = f"this machine can't reach it at {direct}"
         try:
             forward = await asyncio.to_thread(Forward, head["id"], PORT)
         except OSError as e:
             return f"{problem}, and `mezzo forward` fails: {e}"
         try:
             if not await self._connect(head, forward.address):
-                return problem
+                return f"{problem}, or through the master"
             through_master = self.scheduler_comm
             if await self._connect(head, direct):  # the scheduler has only just begun to listen
                 await through_master.close_rpc()
@@ -221,8 +222,12 @@ class MezzoCluster(Cluster):
                     self._report(f"closing, because the scheduler has ended: {cause}")
                     await self._close(keep_logs=True)
                     return
-                self._report(f"the scheduler doesn't answer: {e}")
+                self._report(f"the scheduler doesn't answer at {self._describe_route()}: {str(e) or 'timed out'}")
             await asyncio.sleep(1)
+
+    def _describe_route(self) -> str:
+        address = self.scheduler_address.removeprefix("tls://")
+        return f"{address}, which `mezzo forward` leads through the master" if self._forward else str(address)
 
     def _why_head_is_gone(self) -> str:
         try:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from unittest import mock
 
 import dask.array
 import distributed.utils
@@ -107,6 +108,10 @@ def through_master() -> None:
         assert cluster.scheduler_address.startswith("tls://127.0.0.1:"), cluster.scheduler_address
         assert client.submit(sum, [1, 2]).result() == 3
     assert subprocess.run(["pgrep", "-f", "^mezzo forward"]).returncode == 1
+
+    # Without the mezzo command, there is no way to the scheduler, which then ends for lack of heartbeats.
+    with mock.patch.dict(os.environ, PATH="/absent"):
+        refused("can't reach it at 10.7.0.", lambda: MezzoCluster(death_timeout="15s", **SMALL))
 
 
 def strangers_are_refused(cluster: MezzoCluster) -> None:
