@@ -9,13 +9,26 @@ import (
 	"testing"
 )
 
+// venvPrelude moves Ray and Dask to the virtual environment /opt/venv, which isn't on the tasks' PATH, and activates it.
+const venvPrelude = `
+for there in env 'on 1' 'on 2'; do
+	$there sh -ec '
+		mount -t tmpfs -o mode=755 tmpfs /opt
+		/usr/bin/python3 -m venv --without-pip /opt/venv
+		mount --bind /usr/local/lib /opt/venv/lib
+		sed "1c #!/opt/venv/bin/python3" /usr/local/bin/ray | install /dev/stdin /opt/venv/bin/ray
+		mount -t tmpfs -o mode=755 tmpfs /usr/local/bin'
+done
+. /opt/venv/bin/activate
+`
+
 // The commands of docs/tutorial-pool.md work as written: Dask borrows from Ray's team, and gives the room back.
 func TestPoolTutorial(t *testing.T) {
 	page, err := os.ReadFile("../../docs/tutorial-pool.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := "mkdir app blocks\n"
+	script := venvPrelude + "mkdir app blocks\n"
 	for n, block := range regexp.MustCompile("(?s)```(?:hcl|python|sh)\n(.*?)```").FindAllSubmatch(page, -1) {
 		script += fmt.Sprintf("cat >blocks/%d <<'END'\n%sEND\n", n, block[1])
 	}
