@@ -39,19 +39,26 @@ teams red blue
 // /usr/local/bin, and the checkout's sdk/python in /usr/local/sdk.
 func runPool(t testing.TB, shared, flags, script string, want ...string) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Fatal(err)
-	}
-	venv := filepath.Join(cache, "mezzo-test", "pools")
-	if _, err := os.Stat(filepath.Join(venv, "version")); err != nil {
-		t.Fatalf("%v; run scripts/deps pools", err)
-	}
+	venv := installed(t, "pools")
 	sdk, err := filepath.Abs("../../sdk/python")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return lan.RunMachines(t, shared, fmt.Sprintf(poolPrelude, venv, sdk, flags)+script, want...)
+}
+
+// installed returns the virtual environment that a group of scripts/deps has made.
+func installed(t testing.TB, group string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	venv := filepath.Join(cache, "mezzo-test", group)
+	if _, err := os.Stat(filepath.Join(venv, "version")); err != nil {
+		t.Fatalf("%v; run scripts/deps %s", err, group)
+	}
+	return venv
 }
 
 // A default team's task finds the systems, and an address on the team's network.

@@ -4,8 +4,11 @@ package pools
 
 import (
 	"compress/gzip"
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -15,6 +18,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
 // slurmPrelude helps with a Slurm cluster of the team red. Each machine has two CPUs, so three workers fit beside the head.
@@ -28,21 +33,29 @@ install_slurm() { red install slurm --yes --set mem=512 --set max_workers=3 --se
 submit() { s sbatch --parsable "$@"; }
 job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt || { explain; return 1; }; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
-no_workers() { eventually "red job status >jobs && ! grep dispatch- jobs && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"; }
+no_workers() {
+	eventually "red job status >jobs && ! grep -v stopped jobs | grep dispatch- && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"
+}
 explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; red logs --stderr ${head%head}worker | tail -n 60; tail work/*; }
 trap '[ "$FUNCNAME" ] || { echo "line $LINENO has failed"; explain || true; } >&2' ERR
 `
 
 // Slurm's commands work from no nodes on, for a team without any rights. A shared folder needs its own user.
-// Jobs that can't run say why, and get no workers.
+// Jobs that can't run say why, and get no workers. Without a shared folder, output outlasts its node.
 func TestSlurm(t *testing.T) {
 	runPool(t, t.TempDir(), "", slurmPrelude+`
 		install_slurm --set idle_timeout=3
 		s sinfo
 		s srun sh -c 'echo "first on $SLURMD_NODENAME as $(id -un)"'
 		s srun sh -c 'mktemp | grep ^/dev/shm/slurm/sandbox/tmp/'
-		job_is $(submit --wrap 'echo no shared folder') COMPLETED
+		s sh -c 'touch ~/.bash_history'
+		alone=$(submit --wrap 'echo no shared folder >~/note && cat ~/note')
+		job_is $alone COMPLETED
 		no_workers
+		node=$(s sacct --completion --noheader --parsable2 --jobs $alone --format NodeList)
+		echo "fetched: $(red logs --file slurm-$alone.out slurm/worker/dispatch-$node)"
+		red cp slurm/worker/dispatch-$node:home/note note
+		echo "copied: $(cat note)"
 
 		install_slurm --set shared=/mnt/tmp/work --detach
 		eventually "red logs --stderr --all slurm/head | grep 'the user nobody needs an image'"
@@ -57,7 +70,7 @@ func TestSlurm(t *testing.T) {
 		submit --dependency afterok:$held --wrap true
 		sleep 3
 		red job status >jobs
-		[ -z "$(sed -n /dispatch-/p jobs)" ]
+		[ -z "$(sed -n '/stopped/d; /dispatch-/p' jobs)" ]
 		s scancel --me
 
 		array=$(submit --array 1-9 --wrap 'sleep 2; echo $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID)) $SLURMD_NODENAME')
@@ -74,6 +87,7 @@ func TestSlurm(t *testing.T) {
 		install_slurm --set shared=/mnt/tmp/work
 		s srun python3 -c 'print("fits:", len(b"x" * (300 << 20)) >> 20)'
 		node=$(nodes)
+		s getent hosts $node
 		s sinfo -h -n $node -o 'size: %c CPU, %m MB'
 		refused 'exceeded its memory of 384 MB' s srun python3 -c 'b"x" * (2000 << 20)'
 		many=$(submit --wrap 'for n in 1 2 3 4; do python3 -c "import time; x = b\"x\" * (200 << 20); time.sleep(3)" & done; wait')
@@ -94,7 +108,36 @@ func TestSlurm(t *testing.T) {
 		eventually "red logs --stderr --all slurm/head | grep 'the shared folder /mnt/tmp/typo is missing'"`,
 		`^last job: started saved started$`,
 		`^first on node1 as nobody$`, `^squares: 285$`, `^nodes of the array: 3$`, `^nodes of the wide job: 3$`, `^fits: 300$`,
-		`^size: 1 CPU, 384 MB$`)
+		`^size: 1 CPU, 384 MB$`, `^fetched: no shared folder$`, `^copied: no shared folder$`)
+}
+
+// The guide's script runs torchrun on two nodes, which find each other by their names, and share a home folder.
+func TestSlurmTorchrun(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/slurm.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := regexp.MustCompile("(?s)```sh\n(#!/bin/bash\n.*?)```").FindSubmatch(guide)
+	if script == nil {
+		t.Fatal("docs/slurm.md has no script for torchrun")
+	}
+	shared := t.TempDir()
+	cluster.Write(t, shared, "train.sh", string(script[1]))
+	if err := os.CopyFS(shared, os.DirFS("testdata/slurm")); err != nil {
+		t.Fatal(err)
+	}
+	runPool(t, shared, "", fmt.Sprintf("torch=%q", installed(t, "training"))+slurmPrelude+`
+		for n in 1 2; do
+			on $n mount -t tmpfs -o mode=755 tmpfs /srv
+			on $n mount --bind --mkdir "$torch" /srv/training/venv
+		done
+		own_user red
+		install_slurm --set shared=/mnt/tmp/work --set mem=2048
+		cp shared/train.py work
+		red exec -i $head -- env PATH=/srv/training/venv/bin:/usr/bin:/bin sbatch --wait <shared/train.sh || { explain; false; }
+		cat work/home/rank{0,1}
+		echo nodes: $(grep -oh 'node[0-9]*' work/home/rank{0,1} | sort)`,
+		`^rank 0 of 2 on node\d: sum 3$`, `^rank 1 of 2 on node\d: sum 3$`, `^nodes: node1 node2$`)
 }
 
 // Jobs survive the loss of their worker, the head and the job scheduler. Borrowed nodes go back, and the idle one goes first.
@@ -209,8 +252,28 @@ func TestSlurmImage(t *testing.T) {
 		job=$(printf '#!/bin/sh\nsrun sh -c "echo in $PWD as $SLURM_JOB_USER"' | red exec -i $head -- sbatch --parsable --nodes 2)
 		job_is $job COMPLETED
 		cat work/slurm-$job.out
+		s srun sh -c 'echo kept >~/note'
+		[ "$(cat work/home/note)" = kept ]
 		refused 'exceeded its memory' s srun python3 -c 'b"x" * (2000 << 20)'`,
 		`^in /shared as root\nin /shared as root$`)
+}
+
+// A Slurm without dynamic nodes is refused by its version, instead of by a line of the generated slurm.conf.
+func TestSlurmVersion(t *testing.T) {
+	t.Parallel()
+	for version, want := range map[string]string{
+		"slurm-wlm 21.08.5": "slurm-wlm 21.08.5 has no dynamic nodes; install Slurm 22.05",
+		"slurm-wlm 22.05.8": "the shared folder /absent is missing",
+		"slurm 23.02.7":     "the shared folder /absent is missing",
+	} {
+		const prepare = `printf '#!/bin/sh\necho %s\n' "$2" >"$1/slurmd" && chmod +x "$1/slurmd"
+			PATH=$1:$PATH POOL_FOLDER=/absent python3 -B -c 'from mezzo_framework.slurm_setup import prepare; prepare(None, "")'`
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", prepare, "sh", t.TempDir(), version)
+		cmd.Dir = "../../sdk/python"
+		if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: got %s (%v), want %s", version, out, err, want)
+		}
+	}
 }
 
 // The head asks for as many nodes as the pending jobs would fill. The lines are as squeue prints them.

@@ -1,8 +1,13 @@
 description = "A Slurm cluster that gets and returns nodes as its queue needs them, with munge's key in the secret slurm-munge-key (Linux)"
 
 variable "image" {
-  description = "An image with Slurm 22.05, munge and Python 3, or none for the machines' own"
+  description = "An image with munge, Slurm 22.05 or later, and Python 3.9 or later, or none for the machines' own"
   default     = "none"
+}
+
+variable "python" {
+  description = "The Python that runs the head and the workers. Your jobs can use another"
+  default     = "python3"
 }
 
 variable "cpus" {
@@ -85,7 +90,14 @@ locals {
   # Tasks without an image see the machine's folders anyway.
   mount = var.image != "none" && var.shared != ""
 
+  # An older Python would fail with a traceback while it imports the modules.
+  prepare = <<-END
+    cd "$MESOS_SANDBOX" || exit
+    "${var.python}" -c 'import sys; sys.version_info >= (3, 9) or sys.exit("Python is older than 3.9; use --set python=PATH")' || exit
+  END
+
   env = {
+    HOME               = "/dev/shm/slurm/home"
     SLURM_CONF         = "/dev/shm/slurm/slurm.conf"
     TMPDIR             = "/dev/shm/slurm/sandbox/tmp"
     POOL_IMAGE         = var.image
@@ -110,7 +122,7 @@ job "slurm/head" {
     dispatches = ["slurm/worker"]
     env        = local.env
     files      = python_modules("slurm")
-    command    = "cd \"$MESOS_SANDBOX\" && exec python3 -B -m mezzo_framework.slurm"
+    command    = "${local.prepare}exec \"${var.python}\" -B -m mezzo_framework.slurm"
 
     secret "slurm-munge-key" { file = "munge.key" }
 
@@ -142,9 +154,10 @@ job "slurm/worker" {
     mem      = var.mem
     gpus     = var.gpus
     networks = ["cluster"]
+    hostname = "{id}"
     env      = local.env
     files    = python_modules("slurm_node")
-    command  = "cd \"$MESOS_SANDBOX\" && exec python3 -B -m mezzo_framework.slurm_node"
+    command  = "${local.prepare}exec \"${var.python}\" -B -m mezzo_framework.slurm_node"
 
     # A job that fills the worker's memory must not end the node.
     labels = { survive_oom = "true" }

@@ -1,5 +1,7 @@
 """A client for Mezzo's job API. Jobs and answers are dictionaries, as in docs/reference/jobs-openapi.json."""
 
+from __future__ import annotations
+
 import base64
 import contextlib
 import http.client

@@ -1,5 +1,7 @@
 """Finds a cluster and the credentials for it, as the mezzo command does."""
 
+from __future__ import annotations
+
 import base64
 import json
 import os
@@ -40,7 +42,7 @@ class Login:
             raise ValueError("a login needs the address of a job scheduler or of a master")
 
     @classmethod
-    def from_environment(cls) -> "Login":
+    def from_environment(cls) -> Login:
         """Read MEZZO_SCHEDULER, MEZZO_TOKEN_FILE and so on. What `mezzo login` has saved fills in the rest."""
         env = {name.removeprefix("MEZZO_"): v for name, v in os.environ.items() if name.startswith("MEZZO_") and v}
         for name in ("TOKEN_FILE", "CA_FILE"):  # a head without an image has them relative to its sandbox

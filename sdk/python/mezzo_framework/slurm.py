@@ -1,7 +1,9 @@
 """Runs the head of the package slurm: slurmctld, and a loop that starts and returns workers as the queue needs them.
 
-Each worker is one dynamic node with the worker's ID as its name. IDs are never used twice.
+Each worker is one dynamic node with the worker's ID as its name and its host name. IDs are never used twice.
 """
+
+from __future__ import annotations
 
 import enum
 import hashlib
@@ -106,6 +108,7 @@ class Autoscaler:
         self.new: set[str] = set()
         """The workers that this head has started, and that haven't had a node yet."""
         self.returned: set[str] = set()
+        """The workers that are still listed, but need no more care."""
         self.paused_until = 0.0
         self.failure = self.reason = ""
 
@@ -137,6 +140,8 @@ class Autoscaler:
     def _observe(self, nodes: dict[str, set[str]]) -> list[Worker]:
         listed, before = self.workers.list(), self.phases
         self.returned &= {w.id for w in listed}
+        # A worker that has already ended when this head first sees it was returned by an earlier head, or has failed since.
+        self.returned |= {w.id for w in listed if w.state is State.ENDED} - before.keys() - self.new
         workers = [w for w in listed if w.id not in self.returned]
         self.new &= {w.id for w in workers} - nodes.keys()
         self.phases = {}
@@ -180,7 +185,9 @@ class Autoscaler:
             self._return(id)
 
     def _return(self, id: str) -> None:
-        self.workers.stop(id)
+        # Without a shared folder, a worker that has had a node holds the only copy of its jobs' output.
+        has_output = id not in self.new and not os.environ["POOL_FOLDER"]
+        self.workers.stop(id, purge=not has_output)
         self.returned.add(id)
         del self.phases[id]
         log.info("returned %s", id)
@@ -198,6 +205,8 @@ class Autoscaler:
 
     def _start(self) -> None:
         number = int(self.counter.read_text() or 0) + 1 if self.counter.exists() else 1
+        while f"node{number}" in self.returned or f"node{number}" in self.phases:  # the counter is on a new volume
+            number += 1
         self.counter.write_text(str(number))
         id = f"node{number}"
         self.workers.start(id, {**self.parameters, "NODE": id})

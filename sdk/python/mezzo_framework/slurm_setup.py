@@ -1,8 +1,10 @@
 """Configures Slurm and munge inside one task of the package slurm. They run as the task's user, without root."""
 
+import contextlib
 import logging
 import os
 import pwd
+import re
 import subprocess
 import time
 from dataclasses import dataclass
@@ -10,6 +12,9 @@ from pathlib import Path
 
 # /dev/shm is the only private folder that has the same path in all tasks, with or without an image.
 HOME = Path("/dev/shm/slurm")
+
+# The first version with dynamic nodes.
+LEAST_VERSION = (22, 5)
 
 # The spare nodes never run. Slurm checks new jobs against them, so it can accept or refuse a job while there are no
 # workers. The partition stays down until the head has drained them.
@@ -25,6 +30,9 @@ StateSaveLocation={home}/sandbox/state/slurmctld
 SlurmdSpoolDir={home}/sandbox/spool
 SlurmctldPidFile={home}/slurmctld.pid
 SlurmdPidFile={home}/slurmd.pid
+# `sacct --completion` reads this file. It says which node has a job's output, after slurmctld has forgotten the job.
+JobCompType=jobcomp/filetxt
+JobCompLoc={home}/sandbox/state/ended-jobs
 MailProg=/bin/true
 CliFilterPlugins=lua
 ProctrackType=proctrack/linuxproc
@@ -43,7 +51,7 @@ PrivateData=cloud
 # These never run. But without them, slurmctld takes the spares for running after a restart, and tries to reach them.
 SuspendProgram=/bin/true
 ResumeProgram=/bin/true
-# Nodes can't resolve each other's names, so they must not forward messages.
+# Dynamic nodes aren't in this file, so slurmd can't forward messages to them.
 TreeWidth=65533
 MaxNodeCount={max_nodes}
 NodeName={pool.spares} {pool.node} State=CLOUD
@@ -135,8 +143,9 @@ def prepare(pool: Pool, controller: str) -> "subprocess.Popen[bytes]":
     """Write the configuration, start munged, and return its process."""
     logging.basicConfig(level=logging.INFO, format="mezzo: %(message)s")
     os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin"
+    _check_version()
     folder = os.environ["POOL_FOLDER"]
-    if folder and not (Path(folder).is_dir() and os.access(folder, os.W_OK | os.X_OK)):
+    if folder and not _is_writable(Path(folder)):
         # Slurm would only say JobLaunchFailure.
         raise SystemExit(
             f"the shared folder {folder} is missing on this machine, or the team's user can't write to it "
@@ -145,8 +154,37 @@ def prepare(pool: Pool, controller: str) -> "subprocess.Popen[bytes]":
     HOME.mkdir(0o755)
     (HOME / "sandbox").symlink_to(Path.cwd())
     Path("tmp").mkdir(exist_ok=True)  # the jobs' TMPDIR, because other teams may share /tmp
+    (HOME / "home").symlink_to(_choose_home(folder))  # the package sets $HOME to this link
     _write_conf(pool, controller)
     return _start_munge()
+
+
+def _check_version() -> None:
+    try:
+        version = slurm("slurmd", "-V").strip()
+    except FileNotFoundError:
+        raise SystemExit("slurmd isn't installed here; see docs/slurm.md") from None
+    found = re.search(r"(\d+)\.(\d+)", version)
+    if found and (int(found[1]), int(found[2])) < LEAST_VERSION:
+        raise SystemExit(f"{version} has no dynamic nodes; install Slurm 22.05 or later, or use --set image=NAME")
+
+
+def _is_writable(folder: Path) -> bool:
+    return os.access(folder, os.W_OK | os.X_OK) and folder.is_dir()
+
+
+def _choose_home(shared: str) -> Path:
+    """Return the user's own home on the machine, or else a folder in the shared one, or else a folder in the sandbox."""
+    own = Path(pwd.getpwuid(os.getuid()).pw_dir)
+    if os.environ["POOL_IMAGE"] in ("none", "") and _is_writable(own):
+        return own
+    if shared:
+        with contextlib.suppress(OSError):
+            Path(shared, "home").mkdir(0o700)
+        if _is_writable(Path(shared, "home")):
+            return Path(shared, "home")
+    Path("home").mkdir(exist_ok=True)
+    return Path.cwd() / "home"
 
 
 def _write_conf(pool: Pool, controller: str) -> None:

@@ -1,5 +1,7 @@
 """Starts and stops the workers of a system that has its own scheduler. Each worker is a dispatch of one job."""
 
+from __future__ import annotations
+
 import enum
 import os
 from collections.abc import Iterable, Mapping
@@ -41,7 +43,7 @@ class Workers:
         self.client, self.job = client, job
 
     @classmethod
-    def from_environment(cls) -> dict[str, "Workers"]:
+    def from_environment(cls) -> dict[str, Workers]:
         """Return the workers of each job in this task's `dispatches`, by the last part of the job's name."""
         if not (names := os.environ.get("MEZZO_DISPATCHES")):
             raise ValueError("MEZZO_DISPATCHES isn't set: run this in a job whose task has `dispatches`")
@@ -60,10 +62,13 @@ class Workers:
             raise ValueError("a worker needs an ID")
         self.client.dispatch(self.job, parameters, id=id)
 
-    def stop(self, id: str) -> None:
-        """Stop a worker, and forget it. It stays in the list until its task has ended."""
+    def stop(self, id: str, *, purge: bool = True) -> None:
+        """Stop a worker, and forget it. It stays in the list until its task has ended.
+
+        Without purge, it then stays in the list as ENDED, so that people can still fetch its logs and files by its name.
+        """
         try:
-            self.client.stop(f"{self.job}/dispatch-{id}", purge=True)
+            self.client.stop(f"{self.job}/dispatch-{id}", purge=purge)
         except Error as e:
             if e.status != 404:
                 raise
