@@ -85,7 +85,8 @@ func everyday() []func(*Options) *cobra.Command {
 			return jobCommand("queue", "List who waits for resources, and why", "  mezzo queue")
 		},
 		func(*Options) *cobra.Command {
-			return jobCommand("workspace", "Work in a container of your own, with a home folder that stays", "  mezzo workspace start --image debian")
+			return jobCommand("workspace", "Work in a container of your own, with a home folder that stays",
+				"  mezzo workspace start --image debian")
 		},
 	}
 }

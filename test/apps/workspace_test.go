@@ -21,7 +21,9 @@ const labPrelude = `
 cluster 2
 as admin agents deactivate m1 >/dev/null
 # lab MEMBERS IDLE
-lab() { printf 'team "lab" {\nowners = ["olga"]\nmembers = %s\nworkspace_idle = "%s"\n}\n' "$1" $2 | as admin team apply --yes - >/dev/null; }
+lab() {
+	printf 'team "lab" {\nowners = ["olga"]\nmembers = %s\nworkspace_idle = "%s"\n}\n' "$1" $2 | as admin team apply --yes - >/dev/null
+}
 everybody='["alice", "bob", "carol", "dave"]'
 lab "$everybody" 8h
 for who in alice bob carol dave olga; do as admin user add $who >$who; done

@@ -104,7 +104,8 @@ func runCell(p *page, link string) {
 	p.until("(document.querySelector('.jp-Notebook .cm-content').focus(), true)")
 	p.do("Input.insertText", fields{"text": `open("answer", "w").write(str(6 * 7)); print("the answer is", 6 * 7)`})
 	const shift = 8
-	p.do("Input.dispatchKeyEvent", fields{"type": "rawKeyDown", "key": "Enter", "code": "Enter", "windowsVirtualKeyCode": 13, "modifiers": shift})
+	shiftEnter := fields{"type": "rawKeyDown", "key": "Enter", "code": "Enter", "windowsVirtualKeyCode": 13, "modifiers": shift}
+	p.do("Input.dispatchKeyEvent", shiftEnter)
 	p.shows("the answer is 42")
 }
 

@@ -152,7 +152,8 @@ func newWorkspaceStop(a *app) (c *cobra.Command) {
 func newWorkspaceDelete(a *app) (c *cobra.Command) {
 	var confirmed bool
 	c = command("delete [PERSON]", "Delete your workspace, with its home folder",
-		"mezzo workspace delete --yes\nmezzo workspace delete bob --yes    # as an owner of the team", func(ctx context.Context, args []string) error {
+		"mezzo workspace delete --yes\nmezzo workspace delete bob --yes    # as an owner of the team",
+		func(ctx context.Context, args []string) error {
 			w, err := chosenWorkspace(ctx, a, c, args)
 			if err != nil {
 				return err

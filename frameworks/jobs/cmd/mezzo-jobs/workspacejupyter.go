@@ -30,7 +30,7 @@ running() {
 		kill -0 "${pid%.json}" 2>/dev/null && return
 	done
 }
-command -v jupyter-lab >/dev/null || { echo "The image has no jupyter-lab in its PATH. Choose another --image, or install it." >&2; exit 1; }
+command -v jupyter-lab >/dev/null || { echo "The image has no jupyter-lab in its PATH. Install it, or change --image." >&2; exit 1; }
 mkdir -p -m 700 $state
 [ -s $state/token ] || cat >$state/token
 token=$(cat $state/token)
