@@ -54,6 +54,11 @@ echo == other settings while it runs
 refused 'is running with .*--mem 64.*workspace stop' as alice workspace start --mem 128
 shell alice 'ls /lost' $small
 
+echo == a program runs out of memory
+shell alice 'dd if=/dev/zero of=/dev/null bs=200M count=1' || true
+sleep 3
+shell alice 'ls /lost'
+
 echo == a lost connection
 shell alice 'setsid sleep 12345 & touch connected; sleep 1000' >log-dropped 2>&1 &
 eventually "shell alice 'ls connected'"

@@ -105,3 +105,32 @@ func TestSpentBudgetHoldsBackOnlyNewWork(t *testing.T) {
 		expect(name, instances)
 	}
 }
+
+func TestUpdateCannotGrowPastASpentBudget(t *testing.T) {
+	w := newGPUWorld(t, gpuMachine)
+	w.start("model", "service", 2, 1, 0, "")
+	w.pass(30)
+	w.Queue.Limiter.Set(nil, spent("gpus"))
+	w.start("model", "service", 2, 1, 4, "")
+	w.pass(30)
+	for _, p := range w.tasks {
+		if p.Version.Spec.Task.GPUs > 0 {
+			t.Errorf("%s has GPUs", p.Instance.ID)
+		}
+	}
+	w.expectLayout(2)
+}
+
+func TestServiceKeepsItsOwnerWhenATeammateScalesIt(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 1, 1)
+	m.submitAs("alice", batchJob("web", 1, 1, 999, asService))
+	m.submitAs("bob", batchJob("web", 2, 1, 999, asService))
+	if owner := m.teams[0].state.Job("web").Owner(); owner != "alice" {
+		t.Errorf("after scaling, the owner is %s", owner)
+	}
+	m.submitAs("bob", batchJob("web", 2, 2, 999, asService))
+	if owner := m.teams[0].state.Job("web").Owner(); owner != "bob" {
+		t.Errorf("after a change of the task, the owner is %s", owner)
+	}
+}

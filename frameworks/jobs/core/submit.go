@@ -165,6 +165,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 			v.Revision = e.RevisionOf(v)
 		}
 		v.Owner = cmp.Or(spec.Person, s.Author)
+		if stored != nil && spec.Type == job.Service && (s.Restart || v.Revision != 0) { // restarted, scaled or rolled back
+			v.Owner = cmp.Or(spec.Person, stored.Owner())
+		}
 		if n >= len(s.Jobs) {
 			v.Reason, v.Owner = "a secret has changed", c.cache.Jobs[spec.Name].Owner()
 		}

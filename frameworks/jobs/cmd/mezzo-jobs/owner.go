@@ -76,6 +76,7 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 		case s.Person != "": // the scheduler refuses, even with --force
 		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || isDeployer(ctx, a, s.Name):
 			warnOfRun(s)
+		case isUnchanged(ctx, a, submission, s.Name): // the run goes on
 		default:
 			return fmt.Errorf("%s has started job %s, and its run hasn't ended; give your job another name, or pass --force to replace that run",
 				s.Owner, s.Name)
@@ -83,6 +84,13 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 	}
 	warnOfOthersRuns(ctx, a, submission.Stop)
 	return nil
+}
+
+// isUnchanged reports whether a submission leaves a job as it is.
+func isUnchanged(ctx context.Context, a *app, submission job.Submission, name string) bool {
+	var plans []job.Plan
+	_ = a.client.Post(ctx, "/v1/plan", submission, &plans) // without a plan, the job counts as changed
+	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 
 // isDeployer reports whether the caller lacks the right to stop a job, which tells a deployer from a member.

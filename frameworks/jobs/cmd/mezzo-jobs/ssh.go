@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // sshEntry describes a workspace to ssh. It checks no host key, because the ProxyCommand verifies the cluster's certificate.
@@ -99,8 +100,11 @@ func installSSHEntry(host, entry string) error {
 	if strings.Contains(string(text), include) || err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	// Below a Host line, the Include would apply only to that host. Writing in place keeps a config that is a symbolic link.
-	return os.WriteFile(config, append([]byte(include+"\n\n"), text...), 0o600)
+	if target, err := filepath.EvalSymlinks(config); err == nil { // keep the link
+		config = target
+	}
+	// Below a Host line, the Include would apply only to that host.
+	return atomicfile.Write(config, append([]byte(include+"\n\n"), text...), 0o600)
 }
 
 // sshScript runs the SSH server. The server is the shell's child, so that it can leave the process group that exec kills.

@@ -79,6 +79,8 @@ func (s workspaceSettings) spec(person string) job.Spec {
 		Task: job.Task{
 			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home, sshmount.Variable: "true"},
 			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
+			// A program that runs out of memory must not end the person's shells and other programs.
+			Labels:  map[string]string{"survive_oom": "true"},
 			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true}},
 			// On the agent's network, only a task's own ports can be forwarded. The person's servers must not find this one in $PORT.
 			Ports: []job.Port{{Name: jupyterPort}}, NoPortCheck: true,

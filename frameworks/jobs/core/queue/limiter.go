@@ -70,15 +70,22 @@ func (l *Limiter) admits(e *cache.Entry, d *placement.Demand) int {
 	if s.Gang && n < wanted {
 		return 0
 	}
-	return min(wanted, max(n, l.established(e)-len(d.Peers)))
+	return min(wanted, max(n, l.established(e, s)-len(d.Peers)))
 }
 
-// established returns how many instances a service has reached. Those are always replaced, after a crash and in an update.
-func (l *Limiter) established(e *cache.Entry) int {
-	if stable := e.Version(e.Stable); stable != nil && stable.Time.After(e.StopTime) {
-		return max(e.Deployment.Healthy, l.cache.CountOf(&stable.Spec))
+// established returns how many instances a service has reached. Those are always replaced, after a crash and in an update to next,
+// unless next needs more of a limited resource.
+func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
+	stable := e.Version(e.Stable)
+	if stable == nil || !stable.Time.After(e.StopTime) {
+		return e.Deployment.Healthy
 	}
-	return e.Deployment.Healthy
+	for n, more := range amountsOf(&next.Task).Minus(amountsOf(&stable.Spec.Task)) {
+		if more > 0 && l.limit[n] != fleet.Unlimited()[n] {
+			return 0
+		}
+	}
+	return max(e.Deployment.Healthy, l.cache.CountOf(&stable.Spec))
 }
 
 // holdBack records why none of a demand's instances may start.
