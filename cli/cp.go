@@ -23,8 +23,8 @@ into a task, its image needs sh and tar.
 
 If the task has ended, or its image has no tar, you can still copy out of its sandbox. A relative PATH then starts in the sandbox.
 
-With --all, FROM is JOB:PATH, and each index of that batch job is copied into the folder TO/INDEX. If an index hasn't succeeded, or its files
-can't be fetched, the command names the index, copies the others, and exits with 1.`
+With --all, FROM is JOB:PATH, and each index of that batch job is copied into the folder TO/INDEX. If an index hasn't succeeded, or
+its files can't be fetched, the command names the index, copies the others, and exits with 1.`
 
 // copyCommand is `mezzo cp`.
 type copyCommand struct {

@@ -56,7 +56,8 @@ func newMpirun(o *Options) *cobra.Command {
 	}
 	fl, ofRun := cmd.Flags(), &pflag.FlagSet{}
 	f.add(ofRun)
-	for name := range strings.FieldsSeq("disk name user role env secret stored-secret label uri image pull volume network constraint timeout grace quiet") {
+	const shared = "disk name user role env secret stored-secret label uri image pull volume network constraint timeout grace quiet"
+	for name := range strings.FieldsSeq(shared) {
 		fl.AddFlag(ofRun.Lookup(name))
 	}
 	fl.Lookup("user").Usage = "`USER` to run as (default: your username or your team's user)"

@@ -17,7 +17,7 @@ import (
 func (f *runFlags) addJobFlags(cmd *cobra.Command, o *Options) {
 	f.jobs.addSchedulerFlag(cmd, o)
 	cmd.Flags().StringVar(&f.jobs.team, "team", "", "run as a job of the team `NAME`")
-	cmd.Flags().StringArrayVar(&f.uploads, "upload", nil, "send a `FOLDER` or a file of this machine into the sandbox, and start there (repeatable)")
+	cmd.Flags().StringArrayVar(&f.uploads, "upload", nil, "send a local `FOLDER` or file into the sandbox, and start there (repeatable)")
 }
 
 // needsJob reports whether the flags ask for something that only the job scheduler can do.

@@ -48,7 +48,7 @@ func TestMembersRunCommandsAsJobs(t *testing.T) {
 	says(t, s.as("alice", "run", "--name", "My_Test", "--", "printf", "%s-%s", "a b", "$c"), 0, "a b-$c", "task my-test-", "runs on")
 	says(t, s.as("alice", "run", "--", "kill -9 $$"), 137)
 	says(t, s.as("alice", "run", "--timeout", "1s", "--grace", "1s", "--", "sleep 1000"), 125, "longer than the timeout")
-	says(t, s.as("alice", "run", "--health-cmd", "false", "--health-interval", "100ms", "--health-grace", "0s", "--", "sleep 1000"), 125, "ealth check")
+	says(t, s.as("alice", "run", "--health-cmd=false", "--health-interval=100ms", "--health-grace=0s", "--", "sleep 1000"), 125, "ealth check")
 	says(t, s.as("alice", "run", "--port", "0", "--", `[ "$PORT" -gt 0 ] && sleep 1`), 0, "/tcp is at")
 	says(t, s.as("alice", "run", "--cpus", "1000", "--", "true"), 125, "no agent has", "--wait")
 	says(t, s.as("alice", "run", "--user", "root", "--", "true"), 125, "root")

@@ -22,8 +22,7 @@ import (
 // exitNotRun is the exit code for a command that didn't run to completion. `docker run` uses the same code.
 const exitNotRun = 125
 
-// exitNotRead is the exit code of `mezzo logs` if nobody reads its output any more, as after `| head`.
-const exitNotRead = 141
+const exitNotRead = 141 // from `mezzo logs`, if nobody reads its output any more, as after `| head`
 
 // exitError ends the program with a code. Without a cause, it prints nothing.
 type exitError struct {
@@ -97,7 +96,8 @@ func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, er
 	})()
 	var copies errgroup.Group
 	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
-		args := slices.Concat([]string{"logs", "--follow", "--ignore-interrupts", "--by-id", "--file=" + file, "--framework=" + s.Framework}, o.login)
+		args := []string{"logs", "--follow", "--ignore-interrupts", "--by-id", "--file=" + file, "--framework=" + s.Framework}
+		args = append(args, o.login...)
 		child := exec.CommandContext(rest, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // ours
 		child.Stdout, child.Stderr = to, os.Stderr
 		copies.Go(func() error {
