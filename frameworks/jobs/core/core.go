@@ -48,13 +48,13 @@ type Core struct {
 
 	Fleet     *fleet.Fleet
 	Queue     *queue.Queue
+	Runs      *batch.Runs
 	Rollouts  *rollout.Rollouts
 	Scalers   *autoscale.Scalers
 	Transfers *transfer.Transfers
 	volumes   *volume.Volumes
 	placers   *placement.Placers
 	cache     *cache.Cache
-	runs      *batch.Runs
 	// failedParts has the statuses that wait for the status of a holder, by holder; see noteHolders.
 	failedParts map[string][]*mesos.TaskStatus
 
@@ -72,7 +72,7 @@ func New(s *job.State, seed string) *Core {
 	c.placers = placement.New(c.State, c.Fleet, c.volumes)
 	c.cache = cache.New(c.State, c.Fleet, c.volumes)
 	c.Queue = queue.New(c.State, c.Fleet, c.volumes, c.placers, c.cache, c.launch)
-	c.runs = batch.New(c.State, c.volumes, c.cache, c.Queue)
+	c.Runs = batch.New(c.State, c.volumes, c.cache, c.Queue, func(e *cache.Entry) { c.stop(e, false, c.NewID()) })
 	c.Rollouts = rollout.New(c.State, c.Fleet, c.volumes, c.placers, c.cache, c.Queue)
 	c.Scalers = autoscale.New(c.State, c.cache)
 	purge := func(e *cache.Entry) { c.stop(e, true, c.NewID()) }
@@ -80,7 +80,7 @@ func New(s *job.State, seed string) *Core {
 	c.cache.Secrets, c.cache.Notes = s.Secrets, s.Notes
 	c.cache.OnEnd = func(e *cache.Entry, i *job.Instance) {
 		c.Queue.NoteFreed(e, i)
-		c.runs.CountEnd(e, i)
+		c.Runs.CountEnd(e, i)
 	}
 	for _, j := range s.Jobs() {
 		c.renumberOld(c.cache.Load(j, s.Instances(j.Name)))
@@ -149,15 +149,15 @@ func (c *Core) Visited(v volume.Visit, f volume.Findings) { c.volumes.Visited(v,
 // review compares a job with what it should be. It ends instances, and notes which ones to launch.
 func (c *Core) review(e *cache.Entry) {
 	c.Queue.NoteReview(e)
-	c.runs.ExpireDispatches(e)
-	c.runs.ExpireOneOff(e)
-	c.runs.ExpireLease(e, c.Fleet.Connected)
+	c.Runs.ExpireDispatches(e)
+	c.Runs.ExpireOneOff(e)
+	c.Runs.ExpireLease(e, c.Fleet.Connected)
 	c.replaceLost(e)
 	switch {
 	case e.Stopped:
 		c.reviewStopped(e)
 	case e.Spec().Type == job.Batch:
-		c.runs.Review(e)
+		c.Runs.Review(e)
 	default:
 		c.Rollouts.Review(e)
 	}

@@ -97,7 +97,7 @@ func TestParameterizedJobsAndEndedDispatchesCountAsNoInstances(t *testing.T) {
 	for n := range 5 {
 		_, err := w.dispatch("t", fmt.Sprint(n), "1")
 		if w.must(err); n == 3 { // one more would exceed the team's memory
-			w.runs.End(w.cache.Jobs["t/dispatch-0"], job.Failed, "")
+			w.Runs.End(w.cache.Jobs["t/dispatch-0"], job.Failed, "")
 		}
 	}
 }

@@ -65,7 +65,8 @@ func TestSpentBudgetHoldsBackOnlyNewWork(t *testing.T) {
 	w := newWorld(t, "r0", "r1")
 	expect := func(name string, instances int) {
 		t.Helper()
-		if j := w.state.Job(name); len(w.state.Instances(name)) != instances || j.Deployment.Phase == job.Failed || j.LastRun().Phase == job.Failed {
+		j := w.state.Job(name)
+		if len(w.state.Instances(name)) != instances || j.Deployment.Phase == job.Failed || j.LastRun().Phase == job.Failed {
 			t.Fatalf("%s has %d instances, want %d: %+v", name, len(w.state.Instances(name)), instances, j)
 		}
 	}

@@ -57,9 +57,9 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 			e.Emptied, r.Note = left, cmp.Or(r.Note, left)
 			// Those after s.Jobs are here for their secrets, which can wait for the next run.
 			if resumes {
-				c.runs.Resume(e)
+				c.Runs.Resume(e)
 			} else if v.Spec.Type == job.Batch && n < len(s.Jobs) && (v.Spec.Cron == nil || s.Restart) {
-				c.runs.Start(e)
+				c.Runs.Start(e)
 			}
 		}
 		r.Versions[e.Name] = e.Current().Number
@@ -100,7 +100,7 @@ func (c *Core) stop(e *cache.Entry, purge bool, deployment string) {
 	if purge {
 		c.volumes.ReleaseAll(e.Name)
 	}
-	c.runs.End(e, job.Stopped, "the job was stopped")
+	c.Runs.End(e, job.Stopped, "the job was stopped")
 	c.Rollouts.Begin(e, job.Deployment{ID: deployment}, job.Running)
 }
 
@@ -272,7 +272,7 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	}
 	id := c.NewID()
 	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
-		c.runs.Start(e)
+		c.Runs.Start(e)
 	}
 	c.releaseWorkers(e)
 	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
@@ -297,16 +297,6 @@ func (c *Core) ResetDelay(name string) error {
 	e, err := c.cache.Get(name)
 	if err == nil {
 		e.ForgetFailures()
-		c.cache.Touch(e)
-	}
-	return err
-}
-
-// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
-func (c *Core) RenewLease(name string) error {
-	e, err := c.cache.Get(name)
-	if err == nil && e.Spec().Leased {
-		e.LeaseEnd = c.Now.Add(job.LeaseTime)
 		c.cache.Touch(e)
 	}
 	return err

@@ -92,7 +92,7 @@ func TestLeasedJobEndsOnlyWithoutItsClient(t *testing.T) {
 		}
 		for range renewals {
 			w.pass(100)
-			w.must(w.RenewLease("once"))
+			w.must(w.Runs.RenewLease("once"))
 		}
 		w.pass(100)
 		has("during the lease", job.Running, 1)

@@ -76,7 +76,7 @@ func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	c.Look(len(c.cache.Jobs))
 	stopped = c.cache.Find(func(e *cache.Entry) bool { return slices.Contains(unneeded, e.Spec().DispatchOf) && !batch.Spent(e) })
 	for _, e := range stopped {
-		c.runs.End(e, job.Stopped, fmt.Sprintf("its head %s no longer needs it", head.Name))
+		c.Runs.End(e, job.Stopped, fmt.Sprintf("its head %s no longer needs it", head.Name))
 		c.stop(e, false, head.Deployment.ID)
 	}
 	return stopped

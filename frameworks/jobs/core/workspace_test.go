@@ -14,7 +14,7 @@ func TestIdleWorkspaceStopsOnlyAfterItsNotice(t *testing.T) {
 	id := w.state.Instances("a")[0].ID
 	expectAfter := func(idle, timeout time.Duration, announced bool) {
 		t.Helper()
-		w.NoteIdle(id, idle, timeout)
+		w.Runs.NoteIdle(id, idle, timeout)
 		w.pass(20)
 		if w.state.Job("a").Stopped {
 			t.Fatalf("it has stopped after %v of %v", idle, timeout)
@@ -29,7 +29,7 @@ func TestIdleWorkspaceStopsOnlyAfterItsNotice(t *testing.T) {
 	expectAfter(time.Hour, 0, false)
 	expectAfter(time.Hour, timeout, true) // the team has just lowered the timeout
 	expectAfter(time.Hour, timeout, true) // 20 of the notice's 30 seconds have passed
-	w.NoteIdle(id, time.Hour, timeout)
+	w.Runs.NoteIdle(id, time.Hour, timeout)
 	w.pass(20)
 	if j := w.state.Job("a"); !j.Stopped || j.LastRun().Message != "it was idle for 2m0s" || len(w.state.Instances("a")) > 0 {
 		t.Errorf("the job hasn't stopped for being idle: %+v", j.LastRun())

@@ -144,6 +144,10 @@ func (s *Spec) normalize(p *problems) {
 	}
 	p.require(steps <= maxJobSteps, "the regular expressions are too slow to match together; use fewer or shorter ones, and avoid counts such as {100}")
 	s.checkNetworks(p)
+	s.normalizeCron(p)
+}
+
+func (s *Spec) normalizeCron(p *problems) {
 	if c := s.Cron; c != nil {
 		p.require(s.Type == Batch, `cron needs type = "batch"`)
 		p.choice("cron.overlap", &c.Overlap, "skip", "wait", "replace")

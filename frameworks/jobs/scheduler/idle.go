@@ -14,6 +14,6 @@ func MarkIdle(ctx context.Context, t *Team, name string, ids []string) error {
 
 // RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
 func RenewLease(ctx context.Context, t *Team, name string) error {
-	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.RenewLease(name) })
+	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name) })
 	return err
 }

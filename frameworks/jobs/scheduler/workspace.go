@@ -97,6 +97,6 @@ func (s *session) measureWorkspaces(ctx context.Context, state *job.State, insta
 		a := activities[i.ID]
 		a.observe(reports[i.ID], state.Job(i.Job).TaskOf(i).Request().GPUAmount() > 0)
 		idle, timeout := a.idle, idleTimeout(s.team)
-		s.post(func() { s.core.NoteIdle(i.ID, idle, timeout) })
+		s.post(func() { s.core.Runs.NoteIdle(i.ID, idle, timeout) })
 	}
 }

@@ -43,7 +43,7 @@ func Data() *Schema {
 		"workspace_idle":    {Type: String, Description: "in a shared team, how long a workspace may be idle; it grants nothing"},
 		"max_priority":      {Type: Number, Description: "in a shared team, the highest priority that its members may give a job"},
 		"person_limit":      {Type: Object, Description: "in a shared team, the most that one person's jobs may use at once", Additional: amount},
-		"budget":            {Type: Object, Description: "in a shared team, the resource-hours that its jobs may use in a month", Additional: amount},
+		"budget":            {Type: Object, Description: "in a shared team, the resource-hours for each month", Additional: amount},
 		"id":                {Type: String, Description: "in a shared team, what tells it from an earlier team of the same name"},
 	}}
 	return &Schema{Draft: draft, Title: "The data.json of Mezzo's shipped policies", Type: Object, Properties: map[string]*Schema{

@@ -37,7 +37,8 @@ func newJob(t *testing.T, fields string) *batchJob {
 	fl := fleet.New(s, nil)
 	vs := volume.New(s, fl, nil, nil)
 	c := cache.New(s, fl, vs)
-	b := &batchJob{New(s, vs, c, queue.New(s, fl, vs, placement.New(s, fl, vs), c, nil)), t, c.Load(&job.Job{Name: "a", Versions: []*job.Version{v}}, nil)}
+	runs := New(s, vs, c, queue.New(s, fl, vs, placement.New(s, fl, vs), c, nil), nil)
+	b := &batchJob{runs, t, c.Load(&job.Job{Name: "a", Versions: []*job.Version{v}}, nil)}
 	c.OnEnd = b.CountEnd
 	if v.Spec.Cron == nil {
 		b.Start(b.e)

@@ -66,3 +66,13 @@ func (rs *Runs) ExpireLease(e *cache.Entry, connected time.Time) {
 		rs.End(e, job.Failed, "the scheduler has lost contact with the command that started the job")
 	}
 }
+
+// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
+func (rs *Runs) RenewLease(name string) error {
+	e, err := rs.cache.Get(name)
+	if err == nil && e.Spec().Leased {
+		e.LeaseEnd = rs.Now.Add(job.LeaseTime)
+		rs.cache.Touch(e)
+	}
+	return err
+}

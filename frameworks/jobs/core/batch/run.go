@@ -23,11 +23,12 @@ type Runs struct {
 	volumes *volume.Volumes
 	cache   *cache.Cache
 	queue   *queue.Queue
+	stop    func(*cache.Entry)
 }
 
-// New returns the runs of the jobs in a cache.
-func New(s *step.State, vs *volume.Volumes, c *cache.Cache, q *queue.Queue) *Runs {
-	return &Runs{State: s, volumes: vs, cache: c, queue: q}
+// New returns the runs of the jobs in a cache. stop stops a job, as a user's request would.
+func New(s *step.State, vs *volume.Volumes, c *cache.Cache, q *queue.Queue, stop func(*cache.Entry)) *Runs {
+	return &Runs{State: s, volumes: vs, cache: c, queue: q, stop: stop}
 }
 
 // Review reconciles a batch job with its current run. It starts and ends runs, and requests the missing instances.
