@@ -59,6 +59,10 @@ func (c *copyCommand) downloadIndex(ctx context.Context, t jobtask.Task, from, f
 	if err, found := away.Load(t.Agent); found {
 		return fmt.Errorf("%v", err)
 	}
+	// A team shares its job names, so a teammate's run can have replaced the run whose results are in the folder.
+	if _, err := os.Stat(folder); err == nil && t.Teammate != "" {
+		return fmt.Errorf("%s exists, and these results are from %s's run; copy them into another folder", folder, t.Teammate)
+	}
 	if err := os.MkdirAll(folder, 0o777); err != nil { //nolint:gosec // the user's umask applies
 		return err
 	}

@@ -89,9 +89,13 @@ wait $waiting
 cat log-away
 
 echo == delete
+as alice workspace stop
+as alice job volume move lab_workspace-of-alice --to m1
+eventually 'as alice job volume list | grep workspace-of-alice.retired'
 refused 'add --yes' as alice workspace delete
 as alice workspace delete --yes
 refused 'no workspace' as alice workspace start
+eventually '! as olga job volume list | grep workspace-of-alice'
 shell alice 'echo "the new home has [$(ls | grep kept)]"' $small
 
 echo == a person is removed

@@ -59,6 +59,7 @@ func TestLimitsOfATeamsPeople(t *testing.T) {
 	s.awaitOutput("alice", "waiting for other instances of alice to end, because the team's person_limit is 0.5 cpus", "queue")
 	t.Log(says(t, s.as("alice", "queue"), 0, "can never start: it needs 1 cpus at once"))
 	s.awaitTasks("alice", "sweep", 2)
+	says(t, s.as("bob", "run", "--cpus=1", "--", "true"), 125, "can never start")
 }
 
 // The budget lasts for about two seconds.
@@ -88,4 +89,19 @@ func TestJobsWaitForTheTeamsBudget(t *testing.T) {
 	s.setLab("budget = { cpus = 100 }")
 	s.awaitTasks("bob", "late", 1)
 	t.Log(says(t, s.as("bob", "usage", "--by", "person"), 0, "of 100 CPU-hours left"))
+}
+
+func TestTeammatesResultsReplaceNoFiles(t *testing.T) {
+	t.Parallel()
+	s, results := startLab(t, ""), t.TempDir()
+	sweep := func(who string) {
+		text := fmt.Sprintf("job \"sweep\" {\ntype = \"batch\"\ntask { command = \"echo %s >score\" }\n}\n", who)
+		says(t, s.as(who, "job", "run", cluster.Write(t, t.TempDir(), "job.hcl", text)), 0)
+	}
+	sweep("alice")
+	says(t, s.as("alice", "cp", "--all", "sweep:score", results), 0)
+	says(t, s.as("alice", "cp", "--all", "sweep:score", results), 0)
+	sweep("bob")
+	says(t, s.as("alice", "cp", "--all", "sweep:score", results), 1, "from bob's run")
+	says(t, s.as("alice", "cp", "--all", "sweep:score", t.TempDir()), 0)
 }

@@ -48,6 +48,9 @@ func (l *lister) sendResult(s *api.Status, i *job.Instance) error {
 		return err
 	}
 	tasks[0].Label = strconv.Itoa(i.Index)
+	if !s.Mine {
+		tasks[0].Teammate = s.Owner
+	}
 	return l.report(tasks[0])
 }
 

@@ -21,6 +21,8 @@ type Task struct {
 	Ended bool `json:"ended,omitempty"`
 	// New is set if the task was launched after the command began.
 	New bool `json:"new,omitempty"`
+	// Teammate is who started the job, if that is somebody else. It's set only with --results.
+	Teammate string `json:"teammate,omitempty"`
 }
 
 // RunCommand is the hidden command below `mezzo job` that takes over from `mezzo run`. Its argument is the job in JSON.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -134,6 +135,9 @@ func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Stat
 			s.Waiting = "no job scheduler answers; trying again"
 		} else if err != nil || done(s) {
 			return s, err
+		}
+		if strings.Contains(s.Waiting, "can never start") {
+			return s, errors.New(s.Waiting)
 		}
 		if !o.quiet && s.Waiting != said && s.Waiting != "" && s.Waiting != job.WaitingForOffers {
 			warn("%s waits: %s", o.spec.Name, s.Waiting)

@@ -182,8 +182,12 @@ func (w workspace) delete(ctx context.Context) error {
 	if err := w.app.submit(ctx, stop); err != nil {
 		return err
 	}
+	homes := map[string]bool{}
 	for _, v := range volumes {
-		if !slices.Contains(v.Jobs, w.name) || !strings.HasSuffix(v.Name, w.name) {
+		homes[v.Name] = homes[v.Name] || slices.Contains(v.Jobs, w.name) && strings.HasSuffix(v.Name, w.name)
+	}
+	for _, v := range volumes {
+		if !homes[v.Name] && !homes[job.RetiredFrom(v.Name)] { // a move leaves a retired copy behind
 			continue
 		}
 		if _, err := w.app.client.DeleteVolume(ctx, job.VolumeRequest{Volume: v.Name, On: v.Host}); err != nil {
