@@ -16,7 +16,6 @@ func Become(program string, arguments []string) error {
 	return fmt.Errorf("run %s: %w; all of Mezzo's programs must be in one folder", path, become(path, arguments))
 }
 
-// programPath returns the path of another Mezzo program.
 func programPath(program string) (string, error) {
 	self, err := os.Executable()
 	if err == nil {

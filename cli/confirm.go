@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ConfirmChange returns nil if the user agrees to a change that the command has just described. Without a terminal, it needs --yes.
+// ConfirmChange asks the user to confirm a change, and returns nil if the user agrees. Without a terminal, only --yes confirms it.
 func ConfirmChange(cmd *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil

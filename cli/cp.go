@@ -26,7 +26,6 @@ If the task has ended, or its image has no tar, you can still copy out of its sa
 With --all, FROM is JOB:PATH, and each index of that batch job is copied into the folder TO/INDEX. If an index hasn't succeeded, or
 its files can't be fetched, the command names the index, copies the others, and exits with 1.`
 
-// copyCommand is `mezzo cp`.
 type copyCommand struct {
 	framework string
 	all       bool
@@ -113,7 +112,7 @@ func (c *copyCommand) download(ctx context.Context, found foundTask, from, to st
 }
 
 // copySides splits both arguments into a task and a path. A job in a group, as in shop/web:data, looks like a local
-// path, so it counts as a task only if the other argument doesn't name a task.
+// path. So such an argument counts as a task only if the other argument doesn't name a task.
 func copySides(first, second string) (source, from, target, to string) {
 	for _, notInTask := range []string{`/\`, `\`} {
 		source, from = taskPath(first, notInTask)

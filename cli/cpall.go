@@ -53,8 +53,8 @@ func (c *copyCommand) downloadAll(ctx context.Context, job, from, to string) err
 	return fmt.Errorf("some indexes are missing; copied %d to %s", copied.Load(), to)
 }
 
-// downloadIndex copies into the folder of one index. away has the error of each agent that hasn't answered, so that the
-// agent's other indexes don't wait for it again.
+// downloadIndex copies the files of one index into folder. The away map records the error of each agent that didn't
+// answer, so that the other indexes on that agent fail without waiting.
 func (c *copyCommand) downloadIndex(ctx context.Context, t jobtask.Task, from, folder string, away *sync.Map) error {
 	if err, found := away.Load(t.Agent); found {
 		return fmt.Errorf("%v", err)

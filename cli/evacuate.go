@@ -22,7 +22,7 @@ import (
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
-// stopTime is how long frameworks get after the deadline to take their remaining tasks out of service discovery.
+// stopTime is the extra time that frameworks get, after the drain's deadline, to remove their remaining tasks from service discovery.
 const stopTime = 20 * time.Second
 
 var errReactivated = errors.New("the agent was reactivated")
@@ -36,7 +36,7 @@ type evacuation struct {
 	deadline time.Time
 	// deactivated is set once the drain is announced. noticed is set once the master may have stored a drain notice.
 	deactivated, noticed bool
-	// movers has the IDs of the frameworks to wait for. A framework that has been connected at any time is expected to reconnect.
+	// movers has the IDs of the frameworks to wait for. If one of these frameworks disconnects, the drain waits for it to reconnect.
 	movers map[string]bool
 	said   map[string]bool
 	// held describes a task that must stay to preserve a quorum, according to the frameworks' latest reports.
@@ -113,7 +113,8 @@ func (s *evacuationState) present() map[string]bool {
 	return present
 }
 
-// needsWindow reports whether the drain needs a maintenance window to reach all frameworks. An existing window hides a notice.
+// needsWindow reports whether to announce the drain with a maintenance window instead of a drain notice. Old masters
+// and frameworks don't support notices, and frameworks can't see a notice while a window exists.
 func (s *evacuationState) needsWindow() bool {
 	return s.NoticeDeadline == nil || s.window != nil || slices.ContainsFunc(s.frameworks, func(f *operator.Response_GetFrameworks_Framework) bool {
 		return f.GetConnected() && !evacuate.UnderstandsNotices(f.GetFrameworkInfo())
@@ -210,8 +211,8 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 	}
 }
 
-// look returns what the drain still waits for, and announces the drain again if needed. Another drain may have replaced
-// or removed the announcement, or an older master or scheduler, which needs a window, may have become the leader.
+// look returns what the drain is still waiting for, and announces the drain again if needed. That happens if another drain
+// replaced or removed the announcement, or if the new leader is an older master or scheduler that needs a maintenance window.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
 	if err != nil {
@@ -240,8 +241,8 @@ func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) erro
 	return e.announce(ctx, s)
 }
 
-// waitingFor describes the frameworks that have yet to move tasks, and prints their notes. It ignores reports for
-// another start time.
+// waitingFor describes the frameworks that still have tasks to move, and prints their notes. A framework's progress
+// counts only if its report is about the announcement with the given start time.
 func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 	present, waiting := s.present(), map[string]bool{}
 	e.held = ""
@@ -269,7 +270,7 @@ func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 	return slices.Sorted(maps.Keys(waiting))
 }
 
-// drain sends DRAIN_AGENT. The master refuses the call while the schedule has a window from a killed or concurrent drain.
+// drain sends DRAIN_AGENT. If another drain's maintenance window makes the master refuse the call, drain removes the window and retries.
 func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent) error {
 	for tries := 1; ; tries++ {
 		_, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})

@@ -52,7 +52,7 @@ func (r fileReader) follow(ctx context.Context, ended <-chan struct{}, away func
 	return r.sandbox.FollowFrom(ctx, r.to, r.file, offset, ended, away)
 }
 
-// copiers follow several files at once. If one copier fails, the others continue, unless nobody reads the output any more.
+// copiers follows several files at once. A failure in one file doesn't stop the others, unless the output pipe is broken.
 type copiers struct {
 	cmd   *cobra.Command
 	group errgroup.Group
@@ -124,7 +124,7 @@ func (l *labels) writer(out io.Writer, name string) *lineWriter {
 	return wholeLines(out, paletteOf(out).paint(l.colors[name], fmt.Sprintf("%-*s | ", l.width, name)))
 }
 
-// wholeLines returns a line-buffered writer, so that several files can share out.
+// wholeLines returns a line-buffered writer, so that the lines of several files don't get mixed when they're written to the same output.
 func wholeLines(out io.Writer, label string) *lineWriter {
 	if _, ok := screen(out); ok {
 		return &lineWriter{to: out, label: label, clean: withoutControls}

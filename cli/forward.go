@@ -29,7 +29,6 @@ machine: by default the same, or any free one if it's 0.
 It runs until you press Ctrl-C. If the instance ends, its connections end too, and new ones go to the job's next
 instance. You need the same rights as for mezzo exec.`
 
-// forwarding is one run of 'mezzo forward'.
 type forwarding struct {
 	jobLookup
 	options        *Options
@@ -128,8 +127,8 @@ func (f *forwarding) open(ctx context.Context, ports []*forwardedPort) error {
 	return nil
 }
 
-// find returns the task for new connections. Once a job is gone, its name could match another team's job, or the start
-// of another job's task IDs. So later tasks must have the same name and framework as the first task.
+// find returns the task that new connections go to. Every later task must have the same name and framework as the first
+// task, because once a job is gone, its name could match another team's job or a prefix of another job's task IDs.
 func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 	ref, owner := f.ref, f.owner
 	if f.last != nil {

@@ -37,8 +37,8 @@ func parseForwardedPorts(args []string) (all []*forwardedPort, err error) {
 	return all, nil
 }
 
-// listen listens until ctx ends. Clients resolve localhost to either 127.0.0.1 or ::1, so listen needs both addresses
-// if the machine has both. Otherwise, a client could send its password to another program.
+// listen opens the local port until ctx ends. It binds both 127.0.0.1 and ::1 if the machine has both, because localhost
+// can resolve to either. Otherwise, another program could listen on the free address and receive a client's password.
 func (p *forwardedPort) listen(ctx context.Context) error {
 	port := p.local
 	if port == "" {

@@ -125,7 +125,7 @@ func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
 	return errors.Is(err, client.ErrNotFound)
 }
 
-// explain replaces a "not found" error if the real cause is a missing permission, which masters and agents also report as "not found".
+// explain replaces a "not found" error with errOnlyJob if the real cause is a missing permission. Masters and agents hide that cause.
 func (l *jobLookup) explain(ctx context.Context, c *client.Client, err error) error {
 	if (leader.IsStatus(err, http.StatusNotFound) || errors.Is(err, client.ErrNotFound)) && l.hidesTasks(ctx, c) {
 		return errOnlyJob
@@ -133,9 +133,8 @@ func (l *jobLookup) explain(ctx context.Context, c *client.Client, err error) er
 	return err
 }
 
-// foundTask is a task and its sandbox.
 type foundTask struct {
-	// task has only its IDs and a state, TASK_RUNNING or TASK_FINISHED, if it comes from the scheduler.
+	// task is incomplete if it comes from the scheduler: it has only IDs and a state, which is TASK_RUNNING or TASK_FINISHED.
 	task    *mesos.Task
 	sandbox *client.Sandbox
 	// among is the number of the master's tasks with the requested name. It's 0 if the task comes from the scheduler.
@@ -187,8 +186,8 @@ func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (foun
 	return found, err
 }
 
-// schedulerKnowsBetter reports whether ref may be a job for which the master's answer is wrong. Once the master has forgotten a
-// job, the job's name can match the start of another job's task IDs. The master also doesn't know an instance's main task.
+// schedulerKnowsBetter reports whether the master may have returned the wrong task for a job named ref. The master doesn't know which
+// task is an instance's main task. And once it has forgotten a job, it can mistake the job's name for a prefix of another job's task IDs.
 func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
 	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
 		tasks, err := c.Tasks(ctx)
@@ -205,7 +204,7 @@ func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, tas
 
 func namesJob(ref, job string) bool { return job != "" && client.TaskName(ref) == client.TaskName(job) }
 
-// jobOf returns the job and the team in a task's labels. They're empty unless the job scheduler has launched the task.
+// jobOf returns the job name and team name from a task's labels. Both names are empty unless the job scheduler launched the task.
 func jobOf(task *mesos.Task) (job, team string) {
 	for _, l := range task.GetLabels().GetLabels() {
 		switch l.GetKey() {

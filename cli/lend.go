@@ -40,7 +40,7 @@ func (f *lendFlags) given() bool {
 	return slices.ContainsFunc([]string{"lend", "notice", "borrow"}, f.set.Changed)
 }
 
-// check returns an error unless the flags make sense for a role with these guarantees.
+// check validates the flags, and returns an error if the role would lend more than it's guaranteed.
 func (f *lendFlags) check(role string, guarantees quotaFlag) error {
 	var terms lending.RoleTerms
 	f.apply(&terms)
@@ -124,8 +124,8 @@ type quotaRole struct {
 	Borrow   bool               `json:"borrow,omitempty"`
 }
 
-// withLending adds each role's lending and borrowing amounts to roles. The master doesn't know that lent resources can be
-// reclaimed, so it reports a shortfall for lenders. withLending drops that shortfall unless the lender is actually waiting.
+// withLending adds each role's lent and borrowed amounts to roles. The master reports a quota shortfall for lenders, because it doesn't
+// know that they can reclaim what they lent. withLending clears that shortfall unless the lender is actually waiting for resources.
 func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
 	all := make([]quotaRole, len(roles))
 	for n, r := range roles {

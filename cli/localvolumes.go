@@ -113,8 +113,8 @@ func binarySize(bytes uint64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0") + units[0]
 }
 
-// changeLocalVolume sets up a command whose first two arguments name an agent and a volume. change returns a
-// description of what it did.
+// changeLocalVolume sets up a command whose first two arguments are an agent and a volume. The change function makes
+// the change, and returns a description of it to print.
 func (o *Options) changeLocalVolume(cmd *cobra.Command, change func(c *client.Client, at *client.Agent, driver string, args []string) (string, error)) {
 	driver := cmd.Flags().String("driver", "local", "`DRIVER` of the volume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

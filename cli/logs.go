@@ -120,7 +120,7 @@ func (l *logs) run(ctx context.Context, ref string) error {
 	return l.followTask(ctx, found)
 }
 
-// readers returns a reader for each file to print. A single file without a label isn't buffered by line.
+// readers returns a reader for each file to print. Output is line-buffered only if there's a label or more than one file.
 func (l *logs) readers(sandbox *client.Sandbox, label string, lines int) (all []fileReader) {
 	files, out := []string{l.file}, l.cmd.OutOrStdout()
 	if l.stderr {

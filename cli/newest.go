@@ -17,7 +17,6 @@ func sayWhich(cmd *cobra.Command, task *mesos.Task, among int) {
 	}
 }
 
-// findContainer returns the container of the task that ref means.
 func findContainer(cmd *cobra.Command, c *client.Client, ref, framework string) (*client.Container, error) {
 	box, task, among, err := c.FindNewestContainer(cmd.Context(), ref, framework)
 	sayWhich(cmd, task, among)

@@ -17,7 +17,7 @@ import (
 // imageUserLabel asks for Docker's rule: users are looked up in the image, and the default is the image's USER, or root.
 const imageUserLabel = "image_user"
 
-// leastUser is the user to choose if a team has several, because this user owns nothing and exists on every machine.
+// leastUser is the default if a team may use several users. This user owns nothing, and exists on every machine.
 const leastUser = "nobody"
 
 func (f *runFlags) addIdentityFlags(fl *pflag.FlagSet) {
@@ -25,7 +25,7 @@ func (f *runFlags) addIdentityFlags(fl *pflag.FlagSet) {
 	fl.StringVar(&f.role, "role", "", "use this `ROLE`'s share of the cluster (default: *, or your team's only role)")
 }
 
-// addUser sets the task's user from --user, and asks for Docker's rule if the task has an image.
+// addUser sets the task's user from --user. If the task has an image, addUser also adds imageUserLabel.
 func (f *runFlags) addUser(t *mesos.TaskInfo) error {
 	if f.user != "" {
 		t.Command.User = &f.user
@@ -46,8 +46,8 @@ func asksForImageUser(t *mesos.TaskInfo) bool {
 	return false
 }
 
-// chooseIdentity replaces the framework's default role and user if policies deny them, but allow others. If it can't
-// find out what is allowed, it keeps the defaults, and the master says what's wrong.
+// chooseIdentity picks a role and a user that the policies allow, in case they deny the framework's defaults. If it
+// can't find out what is allowed, it keeps the defaults and lets the master report any problem.
 func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Job) error {
 	if f.role != "" && f.user != "" || f.needsJob() {
 		return nil

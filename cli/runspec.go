@@ -11,16 +11,16 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// object is a part of a job in JSON. This program doesn't contain the job scheduler's types, because it has to start quickly.
+// object is a piece of a job's JSON. The job scheduler's own types aren't used, because linking them would slow this program's startup.
 type object map[string]any
 
-// add appends a block to the blocks with a name.
+// add appends block to the list that is stored under name.
 func (o object) add(name string, block object) {
 	blocks, _ := o[name].([]object)
 	o[name] = append(blocks, block)
 }
 
-// jobSpec returns a batch job that does the same as a task that was made from the flags. Its name is the task's, with a random ending.
+// jobSpec converts the task that was built from the flags into a batch job. The job's name is the task's name plus a random suffix.
 func (f *runFlags) jobSpec(job client.Job) object {
 	name := regexp.MustCompile(`[^a-z0-9]+`).ReplaceAllString(strings.ToLower(job.Task.GetName()), "-")
 	name = strings.TrimLeft(fmt.Sprintf("%.40s-%s", strings.Trim(name, "-"), strings.ToLower(rand.Text()[:8])), "-")

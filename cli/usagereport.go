@@ -98,7 +98,7 @@ func (r *usageReport) add(to *usageRecord, hours map[string]float64) {
 	}
 }
 
-// resources returns the standard resources, so that a CSV file always has their columns, followed by any others that were used.
+// resources returns the resource columns. The standard resources always come first, followed by any others that appear in the records.
 func (r *usageReport) resources() []string {
 	usual, others := []string{"cpus", "gpus", "mem", "disk"}, map[string]bool{}
 	for _, record := range r.Records {
@@ -111,7 +111,7 @@ func (r *usageReport) resources() []string {
 	return append(usual, slices.Sorted(maps.Keys(others))...)
 }
 
-// rows returns the table. It has a column for the start of each record if stepped is set.
+// rows returns the report as a table. If stepped is set, the first column is each record's start time.
 func (r *usageReport) rows(columns []string, stepped bool) Rows {
 	const minute = "2006-01-02 15:04"
 	rows := Rows{Header: slices.Clone(columns), Empty: "No usage that you may see was recorded in this time.", Value: r, cut: []string{"framework"}}
@@ -147,7 +147,6 @@ func (r *usageReport) rows(columns []string, stepped bool) Rows {
 	return rows
 }
 
-// figures returns a record's numbers for the table.
 func (r *usageRecord) figures(resources []string) (cells []string) {
 	for _, name := range resources {
 		hours := r.Hours[name]

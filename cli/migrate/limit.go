@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// limit is a restriction of tasks that Mesos doesn't have, or has only with certain isolators.
+// limit is a restriction that Mezzo puts on tasks, and that Mesos either lacks or enforces only with certain isolators.
 type limit struct {
 	name string
 	// needs names the block that the limit depends on. The value inContainers stands for the Linux launcher.

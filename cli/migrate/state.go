@@ -19,7 +19,7 @@ import (
 // Result is what becomes of an Entry.
 type Result string
 
-// The results. An entry is Kept if the destination has a different value, which stays.
+// The possible results. Kept means that the destination already has a different value, and keeps that value.
 const (
 	Copied    Result = "copied"
 	Replaced  Result = "replaced"
@@ -151,8 +151,8 @@ func (s State) Compare(destination State, overwrite bool) {
 	}
 }
 
-// Write sends the entries that are Copied or Replaced to a Mezzo master, and removes nothing there. The master accepts all
-// entries of a kind, or none. It's told to accept guarantees that exceed its cluster, because most agents have yet to move.
+// Write sends the entries marked Copied or Replaced to a Mezzo master, and removes nothing there. Each kind of entry is written
+// atomically. Because most agents haven't moved yet, Write forces the master to accept guarantees that exceed the cluster's resources.
 func (s State) Write(ctx context.Context, c *client.Client) error {
 	quotas, weights, schedule := &master.Call_UpdateQuota{Force: new(true)}, &master.Call_UpdateWeights{}, &maintenance.Schedule{}
 	for _, e := range s {

@@ -131,8 +131,8 @@ var (
 	escapeOrSpace = regexp.MustCompile(`\\(?s:.)|[ \t]+$`)
 )
 
-// parseEnvironmentFile returns the variables in a file, and the first line that is neither an assignment nor a comment, or 0. Like
-// systemd, it skips such lines.
+// parseEnvironmentFile returns the variables in a file. Like systemd, it skips lines that are neither assignments nor
+// comments. The result skipped is the number of the first such line, or 0.
 func parseEnvironmentFile(text, file string) (variables map[string]flag, skipped int, err error) {
 	variables = map[string]flag{}
 	line, counted := 1, 0
@@ -185,11 +185,11 @@ func (m *Migration) readEnvironmentFile(file string, variables map[string]flag) 
 	maps.Copy(variables, found)
 }
 
-// bareJSON matches a value from which a shell would remove the quotes that JSON needs.
+// bareJSON matches an assignment of unquoted JSON. A shell would strip the double quotes inside the value, and break the JSON.
 var bareJSON = regexp.MustCompile(`(?m)^\w+=[\[{]+"`)
 
-// readDefaults reads a defaults file that no service refers to. It's parsed as a shell script, unless it only makes
-// sense to systemd.
+// readDefaults reads a defaults file that no service refers to. It parses the file as a shell script, unless the file
+// is only valid as a systemd EnvironmentFile.
 func (m *Migration) readDefaults(file string, variables map[string]flag) {
 	text, _ := m.readFile(file) // readVariables reports the error
 	_, skipped, err := parseEnvironmentFile(text+"\n", file)

@@ -17,8 +17,8 @@ type Place[T any] struct {
 	Group string
 }
 
-// Arrange returns the groups that have room for n members. The smallest comes first, which leaves the larger ones for larger gangs.
-// If no group has enough room, it returns the largest. Filling a group's places in their order uses as few agents as possible.
+// Arrange returns the groups that have room for n members, smallest first, so that large groups stay free for large gangs. If no group
+// has enough room, it returns the largest group. Each group's places are sorted so that filling them in order uses the fewest agents.
 func Arrange[T any](places []Place[T], n int) (groups [][]Place[T]) {
 	members, room := map[string][]Place[T]{}, map[string]int{}
 	var names []string
@@ -37,7 +37,7 @@ func Arrange[T any](places []Place[T], n int) (groups [][]Place[T]) {
 	return groups
 }
 
-// pack sorts places from largest to smallest. As the last place that the gang needs, it picks the smallest one that is big enough.
+// pack sorts places from largest to smallest, except that the last of the n members go to the smallest place that can hold them.
 func pack[T any](places []Place[T], n int) []Place[T] {
 	slices.SortStableFunc(places, func(a, b Place[T]) int { return b.Room - a.Room })
 	for at := range places {
@@ -57,7 +57,7 @@ func pack[T any](places []Place[T], n int) []Place[T] {
 	return places
 }
 
-// Period is the shortest time for which a Hold keeps offers, and the shortest pause afterward. Each lasts up to twice as long.
+// Period is the minimum time for which a Hold keeps offers, and also the minimum pause afterward. Randomness can make either twice as long.
 const Period = 2 * time.Second
 
 // maxDoublings limits how many times the pause doubles after failed holds. Longer pauses help when many gangs compete.

@@ -45,7 +45,7 @@ type Standing struct {
 	Owner bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
-	// Workers has the jobs that a head may dispatch. A head has no other standing.
+	// Workers lists the jobs that the caller may dispatch if the caller is a head job. A head has no other rights.
 	Workers []string
 }
 
@@ -62,7 +62,7 @@ func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows is the fallback for the allow rules when the policies don't govern jobs. It grants the same rights as the shipped policies.
+// allows reports whether s permits an action, for use when the policies don't govern jobs. It matches the shipped policies' allow rules.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

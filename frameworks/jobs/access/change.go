@@ -23,7 +23,7 @@ const maxAttempts = 20
 type Change struct {
 	job.Submission
 
-	// Scaled names the jobs in which only the number of instances changes. Their update settings are derived from that number.
+	// Scaled names the jobs whose only change is the instance count. Their update settings may differ too, since they derive from it.
 	Scaled []string
 	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A job keeps its claims when its author leaves, but loses them when its team loses the right to them. So the policies are also asked with
-// the team's own identity: when a user makes a claim, to learn whether the team has that right too, and again whenever the policies change.
+// A job keeps its claims (hosts, ports and front doors) when its author leaves, but loses them when its team loses the right to them.
+// So the scheduler also queries the policies with the team's own identity: when a user makes a claim, and whenever the policies change.
 
 // askAsTeam returns an Authorize function that uses the team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
@@ -29,7 +29,7 @@ func askAsTeam(t *scheduler.Team) Authorize {
 	}
 }
 
-// claimant asks one revision of the policies about a team's claims. Its methods return scheduler.ErrStale if the revision has changed.
+// claimant checks a team's claims against one revision of the policies. Its methods return scheduler.ErrStale if the revision changes.
 type claimant struct {
 	team     *Team
 	revision string
@@ -56,7 +56,7 @@ func (c claimant) decide(ctx context.Context, action authorizer.Action, versions
 
 // ruling is what the policies say about the claims of a job.
 type ruling struct {
-	// denied has a reason for each claim that the team lacks.
+	// denied maps each claim that the team may not make to the reason.
 	denied map[string]string
 	// frozen is set if a rule denies all changes, as in a change freeze. Such a denial isn't about claims, so it revokes no routes.
 	frozen bool
@@ -91,7 +91,7 @@ func needs(s *job.Spec, action authorizer.Action) bool {
 	return len(routesFor(s, action)) > 0 || action == authorizer.ManageFrontDoor && s.Task.FrontDoor != nil
 }
 
-// examine finds out which of a version's claims a denial is about.
+// examine splits a denial of a whole version into denials of its individual claims.
 func (c claimant) examine(ctx context.Context, action authorizer.Action, v *job.Version, denial verdict) (ruling, error) {
 	r := ruling{denied: map[string]string{}}
 	general, err := c.decide(ctx, authorizer.RunJob, v)
@@ -115,7 +115,7 @@ func (c claimant) examine(ctx context.Context, action authorizer.Action, v *job.
 	return r, err
 }
 
-// forEachClaim returns a copy of a version for each host or port that needs an action, with only the routes for that host or port.
+// forEachClaim splits a version into one copy per host or port that needs the action. Each copy has only that host's or port's routes.
 func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Version) {
 	for _, claim := range v.Spec.Claimed() {
 		part := *v

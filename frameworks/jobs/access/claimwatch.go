@@ -17,7 +17,7 @@ import (
 const (
 	// claimRound is the interval for polling the revisions of the policies and the teams.
 	claimRound = 2 * time.Second
-	// claimLifetime limits how long an answer is cached while both revisions stay the same. Policies can depend on time or on servers.
+	// claimLifetime is how long to cache an answer if neither revision changes. Policies can also depend on the time or on other servers.
 	claimLifetime = 10 * time.Minute
 )
 
@@ -25,7 +25,7 @@ const (
 type claimWatch struct {
 	claimant
 
-	// teams is the revision of the shared teams, which the policies' revision doesn't cover. changed is when either last changed.
+	// teams is the shared teams' revision, which is separate from the policies' revision. changed is when either revision last changed.
 	teams   string
 	changed time.Time
 	// checks has each job's last check, by job name.
@@ -77,7 +77,7 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 	return failed
 }
 
-// check rechecks a job's claims when due. Revoking a claim takes denials in two rounds, so a quickly undone mistake is harmless.
+// check rechecks a job's claims when due. It revokes a claim only after two denials in a row, so a quickly undone mistake is harmless.
 func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	last := w.checks[j.Name]
 	// The authorizer can learn of team changes later than the scheduler, so after a change, ask again with exponential backoff.

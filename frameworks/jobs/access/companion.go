@@ -36,7 +36,7 @@ func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts [
 	return verdicts, nil
 }
 
-// forEachTask returns a copy of a job for each of its tasks, with that task's labels and singleFields. List fields still cover all tasks.
+// forEachTask returns one copy of a job per task. Each copy has that task's labels and singleFields, but its list fields cover all tasks.
 func forEachTask(o object) (copies []object) {
 	j, isJob := o.(*jobObject)
 	if !isJob || len(j.version.Spec.Task.Containers) == 0 {

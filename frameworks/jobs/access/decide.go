@@ -68,8 +68,8 @@ func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	return batch, nil
 }
 
-// filter is like decide, but evaluates the predicate in a, the answer to a question without objects. It asks the master
-// only if a has no predicate.
+// filter is like decide, but decides locally with the predicate a.Filter, which comes from an earlier question without
+// objects. It asks the master only if that predicate is nil.
 func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a remoteauth.Answer, objects []object) ([]verdict, error) {
 	if a.Filter == nil {
 		return p.decide(ctx, c, action, objects)
@@ -81,7 +81,7 @@ func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Actio
 	return all, nil
 }
 
-// SeesWhole reports for each of a caller's teams whether the caller may view its jobs, whatever their names.
+// SeesWhole reports, for each of the teams, whether the caller may view that team's jobs regardless of their names.
 func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bool, error) {
 	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	if err != nil {
@@ -145,7 +145,7 @@ func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part 
 // Allowed reports whether the request may proceed.
 func (p Permit) Allowed() bool { return p.allowed }
 
-// Refuse writes the denial to the audit log, and returns a 403 error. advice tells the caller who may make the request.
+// Refuse writes the denial to the audit log, and returns a 403 error. The advice text tells the caller who may make the request.
 func (p Permit) Refuse(ctx context.Context, advice string) error {
 	if p.reason != "" {
 		advice += ", unless the policies say otherwise: " + p.reason

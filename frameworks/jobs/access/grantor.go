@@ -15,11 +15,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A head has the rights of its job.Grantor, and only while that user still has them. The scheduler stores no user
-// credentials, so it asks the masters about the grantor by signing in as the shared team, which requires the cluster's
-// key. For a team block, only membership counts.
+// A head has the rights of its job.Grantor, but only while that user still has them. The scheduler stores no user
+// credentials, so it signs in as the shared team, with the cluster's key, to ask the masters about the grantor. For a
+// team that is defined by a team block, the scheduler checks only that the grantor is still a member.
 
-// absentCaller returns a Caller that represents a grantor in policy questions, although the grantor didn't send the request.
+// absentCaller returns a Caller for asking the policies about a grantor, who didn't send the current request.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
 	who := remoteauth.Identity{Principal: g.Principal, Groups: g.Groups, Claims: g.Claims}
 	return Caller{Identity: who, team: t.Name, via: askAsTeam(t)}
@@ -38,7 +38,7 @@ func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, err
 	return answer.User, err
 }
 
-// headGrants returns the grantor for each head that the allowed steps run, by job name.
+// headGrants maps the name of each head job that the steps run to that job's grantor.
 func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Grantor, error) {
 	var g *job.Grantor
 	if c := t.caller; c.Principal != "" {

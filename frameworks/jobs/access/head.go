@@ -31,11 +31,11 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 	return false
 }
 
-// grants returns the steps that delegate the caller's rights over workers to heads. versions has the steps that create
-// new versions of any jobs.
+// grants returns the steps that delegate the caller's rights over workers to heads. The versions argument has the
+// request's steps that create new job versions.
 //
-// The masters can't check a head's token. So whenever a head or one of its workers gets a new version, the policies are
-// asked whether the caller may do everything that the token allows. WorkersOf asks again for each of the head's requests.
+// The masters can't check a head's token. So whenever a head or one of its workers gets a new version, the scheduler asks the
+// policies whether the caller may do everything that the token allows. WorkersOf asks again for each of the head's requests.
 func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads maps each worker to one of its heads
 	var workers []string

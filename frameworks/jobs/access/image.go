@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// For an image that is pushed without a job, the policies see a job with the image's name.
+// When an image is pushed without a job, the policies are asked about an imaginary job that has the image's name.
 var (
 	opTagImage    = operation{authorizer.RunJob, "upload", "TAG_IMAGE", "push"}
 	opRemoveImage = operation{authorizer.StopJob, "purge", "REMOVE_IMAGE", "remove"}

@@ -8,7 +8,7 @@ import (
 )
 
 // Refusals maps each action on a job (stop, restart, scale, promote, rollback) to the reason why the caller may not
-// perform it. Allowed actions are left out. Nothing is attempted, so there are no audit records.
+// perform it. Allowed actions are left out. Refusals doesn't attempt the actions, so it writes no audit records.
 func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, error) {
 	j, state, err := t.Job(ctx, name)
 	if err != nil {

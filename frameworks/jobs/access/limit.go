@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
-// decidePriorities denies a priority above the team's max_priority, except to owners and admins. Everybody may restart a job
-// that already has such a priority, and may update a service that has it.
+// decidePriorities denies steps that run a job above the team's max_priority, unless the caller is an owner or an
+// admin. It doesn't deny restarting a job, or updating a service without raising its priority.
 func decidePriorities(t *Team, steps []step, verdicts []verdict) {
 	limit := scheduler.SettingsOf(t.team).MaxPriority
 	if limit == nil || t.standing.Owner {

@@ -33,14 +33,14 @@ func routesFor(s *job.Spec, action authorizer.Action) (routes []job.Route) {
 	return routes
 }
 
-// lacksSharedRight reports whether to deny a route or front door when the policies don't govern jobs. Without logins,
-// everybody is an administrator. Without any policies, nobody could grant a host to a team, so every team may claim hosts.
+// lacksSharedRight reports whether to deny a route or front door when the policies don't govern jobs. Only administrators get them, with
+// two exceptions. Without logins, everybody does. Without any policies, every team may claim routes, since nothing could grant them.
 func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolicies bool) bool {
 	guarded := action == authorizer.ManageFrontDoor || slices.Contains(routeActions, action) && hasPolicies
 	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin
 }
 
-// sharedRights returns the actions that a step needs besides its own, each with its object. stored is nil if the job doesn't exist.
+// sharedRights returns the extra actions that a step needs for routes and front doors, with their objects. For a new job, stored is nil.
 func (t *Team) sharedRights(s step, stored *job.Job) map[authorizer.Action]object {
 	o, isJob := s.object.(*jobObject)
 	rights := map[authorizer.Action]object{}
@@ -58,13 +58,13 @@ func (t *Team) sharedRights(s step, stored *job.Job) map[authorizer.Action]objec
 	return rights
 }
 
-// hasFrontDoor reports whether a job is a front door, or can become one again when an update fails.
+// hasFrontDoor reports whether a job is a front door, or would become a front door again if a failed update were rolled back.
 func hasFrontDoor(j *job.Job) bool {
 	stable := j.Version(j.Stable)
 	return j.Spec().Task.FrontDoor != nil || stable != nil && stable.Spec.Task.FrontDoor != nil
 }
 
-// decideSharedRights denies each allowed step that lacks one of its sharedRights. It updates all in place.
+// decideSharedRights denies any step that lacks one of its sharedRights. It updates the steps' verdicts in place.
 func (t *Team) decideSharedRights(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}

@@ -134,8 +134,8 @@ func (o *jobObject) Each(yield func(string, authorizer.Value) bool) {
 	}
 }
 
-// commandsOf returns every command that a job's task runs, including those of its checks and containers. Variables in
-// the arguments are expanded as for the instance with index 0. domain is the team's DNS domain.
+// commandsOf returns every command that a job's task runs, including those of its checks and containers. It expands
+// variables in the arguments with the values for instance 0, using domain as the team's DNS domain.
 func commandsOf(s job.Spec, domain string) []string {
 	t := s.Task
 	args := job.FillReferences(t.Args, s.MemberVariables(0, domain))

@@ -13,18 +13,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A personal job belongs to one person, and so does a home volume. Only that person and the team's owners may change or use
-// them. The scheduler enforces that for its own API, whatever the policies allow. The policies enforce it for the job's tasks.
+// A personal job or a home volume belongs to one person. Only that person and the team's owners may change or use it. The scheduler
+// enforces this rule in its own API, whatever the policies allow. The policies enforce it for direct access to the job's tasks.
 
 const (
-	// personalProbe is the operation with which the scheduler asks whether the policies protect the tasks of personal jobs.
-	// Policies that do so deny the operation to everybody, with the reason personalProof.
+	// personalProbe is a dummy operation that tests whether the policies protect the tasks of personal jobs. If they do,
+	// they deny the operation to everybody, and give personalProof as the reason.
 	personalProbe = "probe_personal"
 	personalProof = "these policies protect personal tasks"
 )
 
-// person returns whose personal jobs the caller may use. Teammates can take the token of a head that isn't personal, so such a
-// head stands for nobody.
+// person returns the person whose personal jobs the caller may use. It returns "" for a head job that isn't personal,
+// because any teammate can get that head's token.
 func (c Caller) person() string {
 	if c.HeadOf != nil {
 		return c.HeadOf.Spec().Person
@@ -35,8 +35,8 @@ func (c Caller) person() string {
 // Owns reports whether the caller of t is the owner of a job.
 func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
 
-// markPersonal returns copies of some jobs with Spec.Person set, and with their person as the user if the team asks for that.
-// A job gets a person other than the caller only if the stored job already has that person, as when an owner restarts the job.
+// markPersonal returns copies of the jobs with Spec.Person set. If the team has personal_users, it also makes that person the tasks'
+// default user. The person is the caller, unless the stored job already has the spec's person, as when an owner restarts the job.
 func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
 	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
@@ -56,7 +56,7 @@ func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	return marked
 }
 
-// runAsPerson makes a job's person the user of the tasks that name no user.
+// runAsPerson sets the user of each task that doesn't name a user to the job's person.
 func runAsPerson(s *job.Spec) {
 	s.Task.Containers = slices.Clone(s.Task.Containers)
 	for _, task := range s.Task.AllTasks() {
@@ -74,7 +74,7 @@ func personOf(j *job.Job) string {
 	return j.Spec().Person
 }
 
-// decidePersonal denies each allowed step that touches what belongs to another person. It updates all in place.
+// decidePersonal denies any step that touches another person's job or volume. It updates the steps' verdicts in place.
 func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) error {
 	state := t.state()
 	var launches []int
@@ -109,7 +109,7 @@ func protectsPersonalTasks(ctx context.Context, t *Team) (bool, error) {
 	return err == nil && strings.Contains(answer.Decisions[0].Reason, personalProof), err
 }
 
-// launching returns the spec of which a step can start instances, or nil.
+// launching returns the job's spec if the step can start instances of it, or else nil.
 func (s step) launching() *job.Spec {
 	o, isJob := s.object.(*jobObject)
 	if isJob && (s.running() != nil || s.operation == opScale || s.operation == opDispatch) {
@@ -139,7 +139,7 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	return ""
 }
 
-// ownershipRefusal returns why the caller may not touch the jobs and home volumes of the people with some keys, or "".
+// ownershipRefusal returns why the caller may not touch the jobs and home volumes of the people that keys identify, or "" if allowed.
 func ownershipRefusal(t *Team, keys []string) string {
 	key := foreignKey(t.caller.person(), keys)
 	if key == "" || t.standing.Owner {
@@ -166,7 +166,7 @@ func keysOf(state *job.State, s step) (keys []string) {
 	return keys
 }
 
-// foreignKey returns the first key that isn't that of a person, or "".
+// foreignKey returns the first key that doesn't belong to the given person, or "".
 func foreignKey(person string, keys []string) string {
 	for _, key := range keys {
 		if key != job.WorkspaceKey(person) {
@@ -176,14 +176,14 @@ func foreignKey(person string, keys []string) string {
 	return ""
 }
 
-// setsPersonLabel looks at Docker parameters, which become labels only after the scheduler has dropped the task's reserved labels.
+// setsPersonLabel reports whether a Docker parameter sets the person label. That would bypass the scheduler's removal of reserved labels.
 func setsPersonLabel(s *job.Spec) bool {
 	return slices.ContainsFunc(s.Task.AllTasks(), func(t *job.Task) bool {
 		return slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.Contains(p, "="+team.PersonLabel) })
 	})
 }
 
-// userRefusal returns why a job can't run in a team with personal_users, or "". users has the team's users.
+// userRefusal returns why a job can't run in a team with personal_users, or "". The users argument lists the team's allowed users.
 func userRefusal(s *job.Spec, users []string) string {
 	if s.Person == "" {
 		return "the team has personal_users, and this version is from before that; run the job's file again"

@@ -43,7 +43,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	return t.censorPlans(ctx, plans, len(runs), denied)
 }
 
-// foresee returns the policies' objections to running the jobs. blind is set if the caller may neither run nor view one of the jobs.
+// foresee returns the policies' denials of the jobs. The result blind is set if there's a job that the caller may neither run nor view.
 func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ denials, blind bool, _ error) {
 	verdicts, err := t.decideSteps(ctx, runs)
 	if err != nil {
@@ -80,8 +80,8 @@ func (d denials) alone(runs []step) (plans []job.Plan) {
 	return plans
 }
 
-// censorPlans adds the denials to the plans, and hides what the caller may not view. The plans from index submitted on
-// are for other jobs whose secrets would change.
+// censorPlans adds the denials to the plans, and hides what the caller may not view. The entries in plans[submitted:]
+// are for jobs that weren't submitted, but whose secrets would change.
 func (t *Team) censorPlans(ctx context.Context, plans []job.Plan, submitted int, denied denials) (shown []job.Plan, _ error) {
 	state, objects := t.state(), make([]object, len(plans))
 	for n, p := range plans {

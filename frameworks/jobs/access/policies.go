@@ -29,7 +29,7 @@ const (
 	quickTime, outageTime = time.Second, 5 * time.Second
 	// staleTime is how long, during an outage, an expired answer can still grant rights beyond the caller's standing.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce limits concurrent questions to the master per principal and team. Admission control doesn't cover streams.
+	// questionsAtOnce limits concurrent questions to the master per principal and team, because admission control doesn't limit streams.
 	questionsAtOnce = 4
 	// maxAnswers is the capacity of the answer cache.
 	maxAnswers = 2000
@@ -60,8 +60,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns the answer to use while no master can decide a question. If the cached answer is old, or the teams
-// have changed since, the caller may have lost the rights that the answer grants, so only its denials count.
+// inOutage returns the answer to use while no master is available. If the cached answer is old, or the teams have
+// changed, the caller may have lost rights since then. In that case, only the answer's denials still apply.
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():
@@ -72,7 +72,7 @@ func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	return remembered{r.Answer, time.Now().Add(outageTime), epoch}
 }
 
-// NewPolicies returns Policies with an empty cache. The caller must change epoch when the teams change, which expires the cache.
+// NewPolicies returns Policies with an empty cache. Whenever the teams change, the caller must change epoch to expire the cache.
 func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 	answers, _ := lru.New[answerKey, remembered](maxAnswers) // the size is valid
 	return &Policies{authorize: authorize, answers: answers, epoch: epoch}

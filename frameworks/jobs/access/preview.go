@@ -10,9 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// IsPreview reports whether a job is part of a preview copy of the group named original. That is true if the job's group
-// is already a preview, or if the job's group is new and the original exists. A wrong answer would give the copy the
-// original's data, so a caller who may view the job gets the true answer even without the right to view the original.
+// IsPreview reports whether a job is part of a preview copy of the group named original. That is true if the job's
+// group is already a preview, or if the job's group is new and the original exists.
+//
+// A wrong answer would give the copy the original's data. So the answer takes hidden jobs into account if the caller may view this job.
 func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
 	view, err := t.List(ctx)
 	if err != nil {
@@ -51,7 +52,7 @@ func previewMakers(state *job.State) map[string]string {
 	return makers
 }
 
-// markPreviews sets Spec.PreviewBy. A job added to a preview inherits the preview's creator, so the creator can still remove every job.
+// markPreviews sets Spec.PreviewBy. A job that joins an existing preview gets that preview's creator, who can thus remove all its jobs.
 func markPreviews(t *Team, jobs []job.Spec) {
 	state := t.state()
 	var makers map[string]string

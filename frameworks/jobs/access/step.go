@@ -55,7 +55,7 @@ type step struct {
 	target, detail string
 	// job is the name of the job that the decision depends on, if there is one.
 	job string
-	// missing is the error that the core returns if that job doesn't exist. It's nil if the step would create the job.
+	// missing is the error that the core returns if the step's job doesn't exist. It's nil if the step would create the job.
 	missing error
 	// relabeled is the stored job if the step would change its labels, or else nil. The policies are asked about the
 	// stored job, too. Otherwise, anyone who may run jobs with some label could overwrite all other jobs.
@@ -164,8 +164,8 @@ func (t *Team) onNote(op operation, note string) step {
 	return step{operation: op, object: t.unstored(op.name, ""), target: "note " + audit.ID(note)}
 }
 
-// operationFor returns the operation that submitting a spec amounts to. j can be nil. It compares the spec with the job, because
-// clients scale a job by submitting the whole spec. Anything that starts a stopped job or a batch job counts as running it.
+// operationFor classifies the submission of a spec as a run, a restart or a scale. Clients scale a job by submitting its whole spec,
+// so operationFor compares the spec with the stored job j, which can be nil. Starting a stopped job or a batch job is never a scale.
 func (ch Change) operationFor(j *job.Job, spec job.Spec) operation {
 	if j == nil {
 		return opRun

@@ -28,8 +28,8 @@ type demands struct {
 	mainImages, profiles []string
 }
 
-// describeTasks returns a job's input fields "users", "audiences" and "task". It reads them from the tasks that the
-// master would get, so a Docker parameter can't hide a setting. It modifies the tasks.
+// describeTasks returns a job's policy input fields "users", "audiences" and "task". It reads the values from the tasks
+// that the master would get, so a Docker parameter can't hide a setting. It modifies the tasks.
 func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[string]any {
 	d := demands{lists: map[string][]string{}, amounts: map[string]float64{}}
 	for _, t := range tasks {
@@ -98,7 +98,7 @@ func (d *demands) addResources(all []*mesos.Resource) {
 	}
 }
 
-// addGPUPart counts a part of a GPU as gpus, although only the GPU's holder has that resource.
+// addGPUPart adds a task's GPU fraction to the gpus amount. The task has only a label for it; the GPU's holder has the actual resource.
 func (d *demands) addGPUPart(labels *mesos.Labels) {
 	for _, l := range labels.GetLabels() {
 		if l.GetKey() == gpupart.FractionLabel {

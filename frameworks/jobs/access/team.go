@@ -30,13 +30,13 @@ type Team struct {
 	filtered time.Time
 }
 
-// Team returns a caller's view of a team. outside is the error message for non-members, which tells them what to do.
+// Team returns a caller's view of a team. The outside argument is the error message that tells non-members what to do.
 func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string) *Team {
 	c.team = t.Name
 	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}
 }
 
-// NoTeam returns an empty team that denies everything with a message, so that the audit log shows what a caller without a team tried.
+// NoTeam returns a stand-in for a caller who has no team. It denies every request with refusal, so the audit log shows what was tried.
 func NoTeam(c Caller, refusal string) *Team {
 	return &Team{team: &scheduler.Team{}, caller: c, outside: refusal}
 }
@@ -119,8 +119,8 @@ func (t *Team) refuse(ctx context.Context, action, object, what string, v verdic
 	return rest.NewError(http.StatusForbidden, text)
 }
 
-// conceal returns the error for a job that is hidden or doesn't exist, so that the caller can't tell which. An outsider
-// gets notFound only for a name that the policies would let the outsider view.
+// conceal returns the error for a job that is hidden or doesn't exist, so that the caller can't tell which. Outsiders
+// get a 403 error instead of notFound, unless the policies would let them view a job with that name.
 func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 	if !t.IsOutsider() {
 		return notFound

@@ -78,8 +78,8 @@ func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]s
 	return hidden, err
 }
 
-// Admits reports whether the caller may use the team at all. An outsider must be able to view one of its jobs, or a job
-// with the given name. The name can be empty.
+// Admits reports whether the caller may use the team at all. An outsider is admitted only if allowed to view one of the
+// team's jobs, or a job with the given name. The name can be empty.
 func (t *Team) Admits(ctx context.Context, v View, name string) (bool, error) {
 	if !t.IsOutsider() || len(v.Visible.Jobs()) > 0 {
 		return true, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run
-// the job. Revealing, replacing or deleting the data requires the right to stop the job, as abandoning the data does.
+// A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run the job.
+// Exporting, replacing or deleting the data requires the right to stop the job, which is also the right needed to abandon the data.
 var (
 	volumeOperations = map[job.OperationKind]operation{
 		job.BackUpVolume:  {authorizer.RunJob, "back_up_volume", "BACK_UP_VOLUME", "back up a volume of"},
@@ -36,7 +36,7 @@ type Volumes struct {
 // VolumesOf returns a team's local volumes.
 func VolumesOf(t *Team) Volumes { return Volumes{t, scheduler.VolumesOf(t.team)} }
 
-// List returns the local volumes of the jobs that the caller may view. A volume without a job requires the right to view all jobs.
+// List returns the local volumes of the jobs that the caller may view. Unused volumes are listed only if the caller may view all jobs.
 func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	t := vs.team
 	view, err := t.List(ctx)

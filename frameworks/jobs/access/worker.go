@@ -39,7 +39,7 @@ func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	return scheduler.MarkIdle(ctx, t.team, name, ids)
 }
 
-// RenewLease needs the right to stop the job, because a lease decides when the job ends. Like MarkIdle, it records only denials.
+// RenewLease renews a job's lease. That needs the right to stop the job, since the lease decides when it ends. Only denials are audited.
 func RenewLease(ctx context.Context, t *Team, name string) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opStop, name, "")(state)); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// from adds the caller to a request's context. team is empty for a request that concerns all teams.
+// from adds the caller to a request's context. The team is empty for a request that concerns all teams.
 func (s *Server) from(r *http.Request, who access.Caller, team string) *http.Request {
 	c := rest.Caller{Principal: server.Principal{Name: who.Principal, Groups: who.Groups}, Address: r.RemoteAddr, Auditor: s.Audit}
 	if team != "" {

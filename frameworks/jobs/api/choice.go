@@ -17,8 +17,8 @@ func teamIn(r *http.Request) string {
 	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
 }
 
-// chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams: whoever
-// manages a team's group can add the sender to it, and that team's members could then read the sender's jobs and secrets.
+// chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams.
+// Otherwise, someone could add the sender to their own team, receive the sender's requests, and read the jobs and secrets in them.
 func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	roster, name := s.Roster(), teamIn(r)
 	found := roster.candidates(who, name, isWatch(r))
@@ -43,8 +43,8 @@ func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	return nil, rest.NewError(http.StatusForbidden, s.notAMember(who, name))
 }
 
-// candidates returns the teams that a request may be meant for, according to the roster. Anybody can name a team.
-// Without a name, teams that the sender may change take precedence over teams that the sender may only view.
+// candidates returns the teams in the roster that a request may be meant for. If the request names a team, membership
+// doesn't matter. Otherwise, teams that the sender may change take precedence over teams that the sender may only view.
 func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*Team {
 	for _, fits := range []func(*Team) bool{
 		func(t *Team) bool { return name == t.Name || name == "" && who.Principal == t.Principal },
@@ -108,7 +108,7 @@ func (s *Server) notAMember(who access.Caller, name string) string {
 	return fmt.Sprintf("%s isn't a member of %s%s", who.Name(), which, where)
 }
 
-// payer returns the principal that admission control charges. To protect a team's share, only members and load balancers draw on it.
+// payer returns whom admission control charges for a request. Only a team's members and load balancers may use up the team's share.
 func payer(who access.Caller, s access.Standing, t *Team) string {
 	if s.Membership != "" {
 		return t.Name

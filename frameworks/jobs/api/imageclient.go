@@ -41,7 +41,7 @@ type Push struct {
 	Image v1.Image
 	// Job is a job that uses the image. The policies authorize the push against Job, or against Name if Job is nil.
 	Job *job.Spec
-	// Progress, if set, receives the number of bytes sent so far and the total to send. It's called on another goroutine.
+	// Progress, if not nil, is called on another goroutine with the number of bytes sent so far and the total to send.
 	Progress func(sent, total int64)
 }
 
@@ -89,8 +89,8 @@ func (p Push) report(sent, total int64) {
 	}
 }
 
-// offerBlobs returns the blobs that must be sent, and their total size. Each offer includes the size of the blobs before it.
-// That way, an image that doesn't fit is refused before anything is sent, and its last layers don't evict its first layers.
+// offerBlobs returns the blobs that must be sent, and their total size. The size in each blob's offer includes the missing blobs
+// before it. That way, an image that doesn't fit is refused before anything is sent, and its last layers don't evict its first layers.
 func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []blob) (lacking []blob, size int64, _ error) {
 	for _, b := range blobs {
 		offer.Size = size + b.size

@@ -50,8 +50,8 @@ func (s *Server) pages() map[string]http.Handler {
 	}
 }
 
-// pageAtMaster returns the URL of the job pages on the leading master, where users only have to sign in once. It returns "" if the
-// master doesn't serve those pages or doesn't answer, or if the browser came through a reverse proxy and so may not reach the master.
+// pageAtMaster returns the URL of the job pages on the leading master, where users only have to sign in once. It returns "" if the master
+// doesn't serve those pages or doesn't answer. It also returns "" behind a reverse proxy, where the browser may not reach the master.
 func (s *Server) pageAtMaster(r *http.Request) string {
 	if s.IsListed == nil || !s.IsListed() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("X-Forwarded-Proto") != "" {
 		return ""
@@ -96,7 +96,8 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that the caller belongs to or may view. A partly visible team is listed only if it's chosen or the only team.
+// usable returns the teams that the caller belongs to or may view. If the caller may view only some of a team's jobs,
+// that team is listed only if the request names it, or if there is no other team.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)
@@ -134,7 +135,7 @@ type Demand struct {
 	Since       time.Time `json:"since"`
 }
 
-// demandOf returns nil unless a job is in the queue.
+// demandOf returns what a queued job asks for, or nil if the job isn't in the queue.
 func demandOf(j *job.Job) *Demand {
 	if !j.Queued {
 		return nil

@@ -23,11 +23,11 @@ type Team struct {
 	// Deployers maps each deployer to the patterns of the jobs that it may deploy.
 	Deployers map[string][]string
 	Directory *discovery.Directory
-	// Routes gets the team's requests, with an access.Team in their context. Other APIs can be added.
+	// Routes serves the team's requests, which have an access.Team in their context. Other APIs can add their own routes to it.
 	Routes http.ServeMux
 }
 
-// admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
+// admits reports whether the caller is a member of the team. An anonymous caller never gets the rights of a named principal.
 func (t *Team) admits(who access.Caller) bool {
 	return who.Principal == t.Principal || who.In(t.Members)
 }

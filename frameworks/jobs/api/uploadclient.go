@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxSends is the maximum number of attempts to send an upload.
 const maxSends = 3
 
 // UploadLimits returns the team's upload limits and usage.
@@ -26,14 +25,14 @@ func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ e
 	return limits, err
 }
 
-// Upload sends an archive unless the scheduler has it, and reports whether it was sent. It returns once a majority of
-// the schedulers has the archive. progress is called on another goroutine, with the number of bytes sent.
+// Upload sends an archive unless the scheduler already has it, and reports whether it was sent. It returns once a majority
+// of the schedulers has the archive. It calls the progress function on another goroutine, with the number of bytes sent.
 func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) (sent bool, _ error) {
 	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(archive, 0, offer.Size)), nil }
 	return c.upload(ctx, digest, offer, open, progress)
 }
 
-// offer reports whether a majority of the schedulers has an upload. It waits while they copy it.
+// offer offers an upload, and reports whether a majority of the schedulers has it. If they're still copying the upload, offer waits.
 func (c *Client) offer(ctx context.Context, digest string, offer job.UploadOffer) (stored bool, _ error) {
 	for {
 		var receipt job.UploadReceipt
@@ -48,7 +47,7 @@ type opener func() (io.ReadCloser, error)
 
 func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffer, open opener, progress func(int64)) (sent bool, _ error) {
 	for attempt := 1; ; attempt++ {
-		// Sending the offer also moves the client on to a working scheduler.
+		// Sending the offer first also makes the client fail over to a working scheduler.
 		if stored, err := c.offer(ctx, digest, offer); err != nil || stored {
 			return attempt > 1, err
 		}

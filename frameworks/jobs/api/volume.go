@@ -41,7 +41,7 @@ func requestIn(r *http.Request) (job.VolumeRequest, error) {
 	}, nil
 }
 
-// archiveWriter sends the response's header only with the archive's first bytes, so that an earlier error can set the status.
+// archiveWriter delays the response header until the archive's first bytes, so that an error before then can still set the status.
 type archiveWriter struct {
 	http.ResponseWriter
 

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// directTimeout is the dial timeout for an agent when a tunnel is the fallback. A firewall may silently drop the connection.
+	// directTimeout is the dial timeout for an agent if a tunnel is available. It's short because a firewall may silently drop packets.
 	directTimeout = 2 * time.Second
 	// detourTime is how long an instance's connections go through the master before its agent is tried again.
 	detourTime = time.Minute
@@ -24,7 +24,7 @@ type Option func(*balancer)
 // Tunnel opens a local address that forwards to an instance's port, until ctx ends.
 type Tunnel func(ctx context.Context, instance, port string) (address string, err error)
 
-// Through makes the balancer use tunnels to the instances whose agents it can't reach.
+// Through makes the balancer fall back to a tunnel when it can't reach an instance's agent directly.
 func Through(tunnel Tunnel) Option {
 	return func(b *balancer) {
 		b.detours = &detours{tunnel: tunnel}
@@ -32,7 +32,7 @@ func Through(tunnel Tunnel) Option {
 	}
 }
 
-// detours has a fallback route to each target. A nil *detours has none.
+// detours holds a fallback route to each target. A nil *detours is valid, and has no routes.
 type detours struct {
 	tunnel Tunnel
 

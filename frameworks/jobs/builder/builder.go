@@ -81,7 +81,7 @@ func findProgram() (string, error) {
 // String returns the builder's name, such as "docker".
 func (b *Builder) String() string { return b.kind }
 
-// Close deletes the temporary files. The builder keeps its images, which are its cache.
+// Close deletes the temporary files. It doesn't delete the builder's own images, which serve as the build cache.
 func (b *Builder) Close() { _ = os.RemoveAll(b.scratch) }
 
 // Build builds an image, and gives it a local tag. The build's paths are relative to dir.

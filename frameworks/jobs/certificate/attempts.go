@@ -13,7 +13,7 @@ import (
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
-	// shortPause caps the backoff if the server was unreachable, or if the job has changed since, for example after its team fixed DNS.
+	// shortPause is a lower cap on the backoff. It applies if the server was unreachable, or if the job has changed since the last attempt.
 	shortPause = 15 * time.Minute
 )
 
@@ -30,7 +30,7 @@ type attempts struct {
 	RetryAfter time.Time `json:"retry_after,omitzero"`
 }
 
-// next returns the earliest time for another attempt. changed is when the route's job last changed.
+// next returns the earliest time for another attempt, given the time at which the route's job last changed.
 func (a attempts) next(changed time.Time) time.Time {
 	if a.Count == 0 {
 		return time.Time{}

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// maxCertificates limits the certificates in a secret, because ordering the chain takes a signature check for each pair.
+// maxCertificates limits the number of certificates in a secret, because sorting them into a chain checks a signature for each pair.
 const maxCertificates = 10
 
 // bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable
@@ -176,7 +176,7 @@ func assemble(key crypto.Signer, encoded [][]byte) (candidate, error) {
 	return candidateOf(text, leaf), nil
 }
 
-// leafOf returns the key's certificate that expires last, or nil.
+// leafOf returns the certificate that matches the key, or nil. If several match, it returns the one that expires last.
 func leafOf(key crypto.Signer, all []*x509.Certificate) (leaf *x509.Certificate) {
 	public, ok := key.Public().(interface {
 		Equal(other crypto.PublicKey) bool

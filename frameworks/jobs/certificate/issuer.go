@@ -101,8 +101,8 @@ func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
 	return client, nil
 }
 
-// retryBackoff retries a request a few times, for example after a stale nonce. A rate limit ends the order instead, and
-// its Retry-After is stored.
+// retryBackoff lets the ACME client retry a request a few times, for example after a stale nonce. A rate-limited
+// request isn't retried: the order fails, and the keeper stores the server's Retry-After time.
 func retryBackoff(n int, _ *http.Request, response *http.Response) time.Duration {
 	const maxRetries = 5
 	if n > maxRetries || response.StatusCode == http.StatusTooManyRequests {

@@ -17,13 +17,13 @@ import (
 const (
 	// round is the interval at which the keeper checks routes, secrets and expiry dates.
 	round = 500 * time.Millisecond
-	// retention is how long an ACME certificate is kept after its host's last route is gone. Servers limit duplicate certificates per week.
+	// retention is how long to keep an ACME certificate after its host's last route is gone, because ACME servers rate-limit reissues.
 	retention = 7 * 24 * time.Hour
-	// maxOutdated limits the bytes of certificates that a team keeps after they have left its secrets. It equals the limit on secrets.
+	// maxOutdated limits the bytes of certificates that a team still serves after removing them from its secrets. It equals the secret quota.
 	maxOutdated = 4 << 20
 )
 
-// Keeper stores a certificate for each host that has a route. Only the leading scheduler runs one, and it continues from what is stored.
+// Keeper stores a certificate for each host that has a route. Only the leading scheduler runs a Keeper. It resumes from the stored state.
 type Keeper struct {
 	// State returns what is stored under a team's name, or under StoreName.
 	State func(name string) *job.State
@@ -149,7 +149,7 @@ func (k *Keeper) putTexts(changes map[string][]byte) {
 	maps.DeleteFunc(k.texts, func(digest string, _ []byte) bool { return !used[digest] })
 }
 
-// outdatedCertificates adds up the certificates that hosts keep after their secrets have changed. The teams' quotas don't count these.
+// outdatedCertificates adds up the sizes of certificates that hosts still serve after their secrets changed. Team quotas miss those.
 type outdatedCertificates struct {
 	counted map[[2]string]bool // by team and digest
 	sizes   map[string]int     // by team
@@ -165,7 +165,7 @@ func (o outdatedCertificates) add(h host, size int) bool {
 	return o.counted[key]
 }
 
-// review updates a host's team, and its certificate from a secret. It reports whether the secret has a valid certificate for the host.
+// review updates a host's team, and loads the host's certificate from the claim's secret. It reports whether that certificate is valid.
 func (k *Keeper) review(h *host, c Claim, now time.Time) bool {
 	if h.Own.PEM != "" { // format 5 of the store has a copy for each host
 		own, text := h.Own.split()
@@ -211,7 +211,7 @@ func (k *Keeper) readSecret(s secretName) (candidate, error) {
 	return p.candidate, p.err
 }
 
-// retire returns what to keep of a host that has no routes: its ACME certificate and failed attempts, in case the routes come back.
+// retire strips a host that has no routes down to its ACME certificate and failed attempts, which are kept in case the routes come back.
 func retire(h host, now time.Time) host {
 	h.Own, h.OwnProblem, h.Waiting, h.Unused = bundle{}, "", "", cmp.Or(h.Unused, now)
 	if now.Sub(h.Unused) >= retention || !h.Issued.exists() && h.Attempts.Count == 0 {

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// All teams share one account, for which Let's Encrypt allows 300 orders in three hours. So that one team can't use them all
-	// up, each team has a token bucket. Hosts that have failed before leave the last tokens to the team's other hosts.
+	// All teams share one account, for which Let's Encrypt allows 300 orders in three hours. Each team has a token bucket, so that
+	// no team can use up those orders. Retries can't take a bucket's last spareOrders tokens, which are saved for first attempts.
 	orderBurst    = 50
 	orderInterval = 2 * time.Minute
 	spareOrders   = 10

@@ -19,13 +19,13 @@ import (
 // replicates, encrypts and backs them up like other secrets. No team can have this name, so no API exposes them.
 const StoreName = "/certificates"
 
-// The names of the secrets in that state.
+// The names of the secrets in the StoreName state.
 const (
 	accountKeyEntry = "account-key"
 	// thumbprintEntry exists only while ACME is on.
 	thumbprintEntry = "thumbprint"
 	hostPrefix      = "host/"
-	// bundlePrefix plus a digest is the entry for the PEM text of a certificate from a secret. Thousands of hosts can share an entry.
+	// bundlePrefix, followed by a digest, names the entry with the PEM text of a secret's certificate. Many hosts can share that entry.
 	bundlePrefix = "bundle/"
 )
 
@@ -99,7 +99,7 @@ func (s Stored) tls() frontdoor.TLS {
 	return all
 }
 
-// ForDoors returns the front doors' certificate source. state must return the state named StoreName. Don't modify the results.
+// ForDoors returns the front doors' certificate source, given a function that returns the StoreName state. Don't modify the results.
 func ForDoors(state func() *job.State) frontdoor.Certificates {
 	var mu sync.Mutex
 	var decoded *job.State

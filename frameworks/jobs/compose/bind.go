@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// claimFolders records the bind mounts that the service writes to. Their readers must see the writes, so they can't get a copy.
+// claimFolders records the bind mounts that the service writes to. Services that read those paths need a shared volume, not a copy.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
 		switch info, err := os.Stat(v.Source); {
@@ -28,8 +28,8 @@ func (s *service) claimFolders() {
 	}
 }
 
-// storageFor chooses a volume or a read-only copy for a mounted file. Most such files are settings that merely lack :ro. So a service
-// with replicas or routes gets a copy: a volume would pin it to one machine, and make updates drop requests. Call it before translate.
+// storageFor chooses a volume or a read-only copy for a mounted file. A service with replicas or routes gets a copy, because a volume
+// would pin it to one machine and make updates drop requests. Most such files are only read anyway. Call storageFor before translate.
 func (s *service) storageFor(target string) Storage {
 	if storage, chosen := s.storage[Mount{s.spec.Name, target}]; chosen {
 		return storage
@@ -131,7 +131,7 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 	}
 }
 
-// fileVolume stores a writable file in a named volume. Services that only read it also need the upload, which says which file to mount.
+// fileVolume stores a writable file in a named volume. Even a read-only mount gets the upload, which says which file to mount.
 func (s *service) fileVolume(v *types.ServiceVolumeConfig, name string, k key) {
 	volume := s.addVolumeFor(v, name)
 	s.seed(v)
@@ -161,8 +161,8 @@ func (s *service) seed(v *types.ServiceVolumeConfig) {
 	u.Sync, u.Owner = true, s.ownerOf(v.Source)
 }
 
-// ownerOf returns the owner for a path's files when a root service fills its volume. Root can write to any file, so a
-// non-root writer gets the files if there is one. Otherwise, the files keep their local owner, as under Docker.
+// ownerOf returns who should own the files that a root service copies from source into a volume. If a non-root service writes to
+// them, its user owns them, since root can write to them anyway. Otherwise, the files keep their local owner, as under Docker.
 func (t *translator) ownerOf(source string) job.Owner {
 	for _, writer := range t.writers[source] {
 		uid, gid, _ := strings.Cut(t.model.Services[writer.name].User, ":")

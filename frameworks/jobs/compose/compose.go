@@ -89,7 +89,7 @@ type Note struct {
 	Line int // 0 if it's unknown
 	Text string
 
-	// topic is shared by all notes of the same kind, so they can be condensed. subject names the service, volume or variable.
+	// topic is the same for all similar notes, so that they can be condensed. subject names the service, volume or variable.
 	topic, subject string
 }
 

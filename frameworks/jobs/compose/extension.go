@@ -70,7 +70,7 @@ func (s *service) extendType() {
 	}
 }
 
-// extend applies the remaining x-mezzo blocks, which override the translation of the service's other keys.
+// extend applies the remaining x-mezzo blocks. They override the settings translated from the service's other keys.
 func (s *service) extend() {
 	x := s.decodeExtension(extension{Update: s.spec.Update})
 	s.spec.Update = x.Update

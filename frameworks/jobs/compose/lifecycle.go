@@ -44,7 +44,7 @@ func (s *service) dependencies() {
 	}
 }
 
-// dependencyOptions translates restart and required. As under Docker, links imply restart.
+// dependencyOptions translates a dependency's `restart` and `required` keys. As under Docker, `links` implies `restart`.
 func (s *service) dependencyOptions(other *service, d *types.ServiceDependency) {
 	options := job.Dependency{Job: other.spec.Name, Restart: take(&d.Restart), Optional: !take(&d.Required)}
 	if options.Optional && d.Condition == types.ServiceConditionHealthy {

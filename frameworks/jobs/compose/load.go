@@ -104,7 +104,7 @@ func (r *report) explain(err error) error {
 	if len(k) == 1 && !r.has(key{"services"}) {
 		err = fmt.Errorf(`%w; a Compose file has its services below the key "services"`, err)
 	}
-	// Include the notes so far, because an unset variable is the usual cause of an empty image, port or path.
+	// Add the earlier notes to the error, because they name unset variables, the usual cause of an empty image, port or path.
 	all := []error{r.find(k).wrap(err)}
 	for _, n := range r.notes {
 		all = append(all, errors.New(n.String()))

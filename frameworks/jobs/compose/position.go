@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// key is the path to a value, such as {"services", "web", "ports", "80"}. Merging files renumbers lists, so a list item
-// is identified by part of its text. An empty string matches any item.
+// key is the path to a value, such as {"services", "web", "ports", "80"}. A list item is identified by part of its
+// text, because merging files changes list indexes. An empty string matches any item.
 type key []string
 
 func (k key) with(more ...string) key { return slices.Concat(k, more) }
@@ -18,7 +18,7 @@ func (k key) String() string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(k), func(part string) bool { return part == "" }), ".")
 }
 
-// position is the location of a key in a file, or of the longest prefix of the key that was found.
+// position is a key's location in a file. If the key isn't in the file, it's the location of the key's closest ancestor that is.
 type position struct {
 	file string
 	line int

@@ -13,7 +13,7 @@ func (t *translator) previewDefinitions() {
 		if bool(v.External) || v.Name != t.model.Name+"_"+name || v.Driver != "" && v.Driver != job.LocalDriver {
 			t.result.Replaced = append(t.result.Replaced, v.Name)
 		}
-		// Clear the driver too, because its options can point to the original's data whatever the volume's name.
+		// Clear the driver too, because its options can point to the original's data even under a new volume name.
 		v.Name, v.External, v.Driver, v.DriverOpts = t.volumeName(name), false, "", nil
 		t.model.Volumes[name] = v
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// report collects the notes about a project.
 type report struct {
 	*sources
 	notes []Note
@@ -55,7 +54,7 @@ func (r *report) finish() ([]Note, error) {
 	return r.notes, errors.Join(refusals...)
 }
 
-// Condense keeps only the first note on each topic, and adds the subjects of the other notes to its text.
+// Condense keeps only the first note on each topic, and appends the subjects of the dropped notes to that note's text.
 func Condense(all []Note) (short []Note) {
 	others := map[string][]string{}
 	for _, n := range all {

@@ -113,7 +113,7 @@ func fileMode(mode *types.FileMode) job.Mode {
 	return job.Mode(fmt.Sprintf("%04o", int64(*mode)))
 }
 
-// fileOwner returns "" if neither ID is set. Otherwise, a missing ID is 0, as under Docker.
+// fileOwner combines a user ID and a group ID. It returns "" if both are empty. A single missing ID defaults to 0, as under Docker.
 func fileOwner(uid, gid string) job.Owner {
 	if uid+gid == "" {
 		return ""

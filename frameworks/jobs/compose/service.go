@@ -180,7 +180,7 @@ func (s *service) kernel() {
 
 const useSidecar = "to share namespaces between containers, run `mezzo job convert`, and make one a sidecar of the other"
 
-// parameter adds a key's values as `docker run` options, and refuses the values that agents don't support.
+// parameter translates a Compose key's values into the named `docker run` option. It refuses the values that agents don't support.
 func (s *service) parameter(from, name string, values ...string) {
 	for _, value := range values {
 		if value == "" {

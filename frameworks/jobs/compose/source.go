@@ -108,8 +108,8 @@ var (
 	spaceIndent = regexp.MustCompile(`(?m)^ +[^\s#]`)
 )
 
-// parseWithoutTabs parses an invalid file again with its tab indentation replaced by spaces. It gives up if other lines are
-// indented with spaces: the structure then depends on the tab width, and a wrong guess could move a key to another service.
+// parseWithoutTabs retries a file that failed to parse, after replacing its tab indentation with spaces. It gives up if the file
+// mixes tabs and spaces: the structure then depends on the tab width, and a wrong guess could move a key to another service.
 func (s *source) parseWithoutTabs(invalid error) error {
 	first := tabIndent.FindIndex(s.content)
 	if first == nil {
@@ -131,7 +131,7 @@ func (s *source) tabError() error {
 
 func (s *source) lineAt(offset int) int { return 1 + bytes.Count(s.content[:offset], []byte("\n")) }
 
-// readReferences reads the files that a file includes or extends. It skips missing files, whose names may need compose-go's interpolation.
+// readReferences reads the files that a file includes or extends. It skips missing files, whose names may contain unexpanded variables.
 func (all *sources) readReferences(from *source) error {
 	for _, name := range from.references() {
 		if all.named(name) != nil {
@@ -181,7 +181,6 @@ func (s *source) resolve(name string) string {
 	return filepath.Join(filepath.Dir(s.name), name)
 }
 
-// byPrecedence returns the files from highest to lowest precedence.
 func (all *sources) byPrecedence() []*source {
 	list := slices.Clone(all.merged)
 	slices.Reverse(list)

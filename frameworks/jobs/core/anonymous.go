@@ -15,14 +15,14 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Only an agent can read an image, but only the scheduler can name volumes so that policies see them. So the agent
-// refuses the first launch of a job with Spec.KeepImageVolumes, and reports the image's VOLUME paths. The job then gets
-// an anonymous volume for each path, and later versions keep these volumes.
+// Only an agent can read an image's VOLUME paths, but the scheduler must name the volumes, so that policies see them.
+// So the agent refuses the first launch of a job with Spec.KeepImageVolumes, and reports the paths. The scheduler then
+// gives the job an anonymous volume for each path, and later versions keep these volumes.
 
-// maxImagePath limits the paths that an agent reports, because the job stores them.
+// maxImagePath limits the length of a path that an agent reports, because the path is stored with the job.
 const maxImagePath = 255
 
-// imageVolumesIn returns the image's VOLUME paths that the status reports as having no mount in the task.
+// imageVolumesIn returns the image's VOLUME paths that have no mount in the task, according to the task's status.
 func imageVolumesIn(s *mesos.TaskStatus) (paths []string) {
 	for _, l := range s.GetLabels().GetLabels() {
 		if l.GetKey() == job.ImageVolumesLabel && len(l.GetValue()) <= job.MaxSize {
@@ -130,8 +130,8 @@ func (c *Core) checkAnonymous(versions []*job.Version) error {
 	return nil
 }
 
-// replaceLost restarts the indexes of a service that have lost their anonymous volumes. The lost machine may come back,
-// so an index keeps waiting as long as no other machine can run it.
+// replaceLost restarts a service's indexes with empty volumes if the machine with their anonymous volumes is lost. If
+// no other machine can run an index, the index keeps its volumes and waits, because the lost machine may come back.
 func (c *Core) replaceLost(e *cache.Entry) {
 	s := e.Spec()
 	if !s.Task.HasVolume(isAnonymous) || !c.Fleet.Listed || e.Stopped && !e.Purge {

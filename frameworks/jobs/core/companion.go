@@ -12,7 +12,7 @@ import (
 )
 
 // The agent starts an instance's init steps one by one, and then the main task with its sidecars. The instance takes its status
-// from the main task, but ends only after all of its tasks have ended, because only then are its ports and volumes free.
+// from the main task. But it ends only after all of its tasks have ended, because its ports and volumes are in use until then.
 
 // initRunning is the suffix of an instance's message while an init step runs.
 const initRunning = " is running"
@@ -58,8 +58,8 @@ func describeMember(i *job.Instance, n, main int) string {
 	return "task " + i.Containers[n].Name
 }
 
-// noteEnd sets the instance's message to the reason why one of its tasks ended, unless an earlier failure was the cause.
-// After a failure, the agent kills the other tasks, and their statuses can arrive before the failed task's status.
+// noteEnd sets the instance's message to the reason why task n ended. After one task fails, the agent kills the rest, and their statuses
+// can arrive in any order. So only the task that caused the failure may overwrite the message once the instance is being killed.
 func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) {
 	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
@@ -91,7 +91,7 @@ func outcome(i *job.Instance, main int) int {
 	return main
 }
 
-// endMembers ends an instance whose members have all ended. last is the final member's status.
+// endMembers ends an instance whose members have all ended, given the status of the member that ended last.
 func (c *Core) endMembers(i *job.Instance, main int, last *mesos.TaskStatus) {
 	decisive := i.Containers[outcome(i, main)]
 	whole := &mesos.TaskStatus{

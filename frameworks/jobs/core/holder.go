@@ -23,7 +23,7 @@ func assignGPU(i *job.Instance, v *job.Version, at *placement.Candidate) {
 	at.Room.TakePart(i.GPU)
 }
 
-// noteHolders notes what a task's status says about shared GPUs. It reports whether the status needs no more work.
+// noteHolders updates the shared GPUs from a task's status. It reports whether the status is fully handled.
 func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	holders, id, phase := &c.Fleet.Holders, s.GetTaskId().GetValue(), phaseOf(s)
 	i := c.cache.Instances[id]
@@ -40,7 +40,7 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 		c.updateHolder(h, s)
 		return true
 	}
-	// Reconciliation doesn't say why a part has failed. So a new leader first waits to hear whether the holder has ended, too.
+	// Reconciliation doesn't say why a part has failed. Postpone the failure until we know whether the part's holder has ended, too.
 	if i != nil && phase == job.Failed && s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION && holders.IsUnaccounted(i.GPU.Holder) {
 		c.failedParts[i.GPU.Holder] = append(c.failedParts[i.GPU.Holder], s)
 		return true

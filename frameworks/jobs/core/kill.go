@@ -46,8 +46,8 @@ func killReason(s *mesos.TaskStatus) job.KillReason {
 	return ""
 }
 
-// maxGPUFailures is how many failures of GPUs a job is excused for in a day. A program can itself put a GPU into need of a reset, and
-// with unlimited replacements, that program would break one GPU after another.
+// maxGPUFailures is how many GPU failures per day a job may have without using up retries. The limit exists because a
+// program can itself crash a GPU, and with unlimited replacements it would crash one GPU after another.
 const maxGPUFailures = 3
 
 // excuseGPUFailure dismisses an instance whose GPU has failed, so that the replacement uses no retry. Instances that ran at the same time

@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkMemberNames rejects a job name such as etcd/0 if the job etcd tells its tasks the DNS names of its indexes. In DNS, a job's
-// name takes precedence over an index's name, so the members would mistake etcd/0 for their peer. specs has all of the team's jobs.
+// checkMemberNames rejects job names that would shadow the DNS name of another job's member. For example, if the members of the job
+// etcd find each other by DNS, they would mistake a job named etcd/0 for their peer 0. The specs must include all of the team's jobs.
 func checkMemberNames(specs map[string]*job.Spec) error {
 	told := map[string]string{}
 	for name, s := range specs {

@@ -63,8 +63,8 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	}
 }
 
-// updatePod applies a container's status to the instance, as if the pod were one task. If the container succeeded, the pod
-// keeps running. If the container ended in any other way, the others are killed. The instance ends with its last container.
+// updatePod applies a container's status to the instance, as if the pod were one task. If the container succeeded, the pod keeps running.
+// If the container ended in any other way, the pod's remaining containers are killed. The instance ends with its last container.
 func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus) {
 	phase := phaseOf(s)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })

@@ -51,7 +51,6 @@ func (a *app) exportVolume(ctx context.Context, r job.VolumeRequest, file string
 	return a.show(result, func() { say("%s: exported %s to %s", r.Volume, formatSize(size), file) })
 }
 
-// download writes a volume's files as a tar archive, and returns its size.
 func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (int64, error) {
 	archive, err := a.client.Export(ctx, r)
 	if err != nil {
@@ -73,7 +72,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	return size, fmt.Errorf("the export of %s broke off: %w", r.Volume, err)
 }
 
-// resultAfterBreak waits briefly for the scheduler to record why an operation's stream ended. It returns nil for an unknown operation.
+// resultAfterBreak returns the operation whose stream broke, or nil if it's unknown. It waits briefly for the scheduler to record why.
 func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	for began := time.Now(); ; {
 		v, _ := a.volumeWithOperation(ctx, id) // the caller has the stream's error

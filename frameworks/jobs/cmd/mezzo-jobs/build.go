@@ -57,7 +57,7 @@ func skipPulledBuilds(jobs []job.Spec) {
 	}
 }
 
-// build runs each of the jobs' builds, and replaces it with the resulting image's name and digest. It sends nothing.
+// build runs the jobs' builds. In each task, it replaces the build settings with the built image's name and digest. It sends nothing.
 func (b *imageBuilds) build(ctx context.Context, jobs []job.Spec) error {
 	for n := range jobs {
 		for _, t := range jobs[n].Task.WithBuild() {
@@ -114,7 +114,7 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 }
 
 // send sends the layers that the scheduler lacks. No job uses the images yet, so the scheduler may evict earlier images to fit
-// later ones. send therefore makes a second pass in reverse order, which fails with a quota error if the images don't all fit.
+// later ones. To catch that, send makes a second pass in reverse order, which fails with a quota error if the images don't all fit.
 func (b *imageBuilds) send(ctx context.Context) error {
 	again := slices.Clone(b.pushes[:max(len(b.pushes)-1, 0)])
 	slices.Reverse(again)

@@ -44,8 +44,9 @@ func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compo
 	return storage
 }
 
-// compareFillings checks each upload that has filled a volume for changes since the job's stable version, and tells the user what
-// happens to them. A new digest would replace the job's instances, so an upload whose changes won't be sent keeps its old digest.
+// compareFillings finds the uploads that have filled a volume and have changed since the job's stable version. It tells
+// the user whether the changes will reach the volume. If they won't, the upload keeps its old digest, because a new
+// digest would replace the job's instances.
 func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
 	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
@@ -130,8 +131,8 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version, or the current task if the job is a batch job or was never stable. Those
-// jobs and stopped jobs count as idle. The task is empty for a new job, and after an error, which the submission will report.
+// deployedTask returns the task of a job's stable version. For a batch job, or a job that was never stable, it returns the current
+// task. The result idle is set in those two cases, and for a stopped job. The task is empty if the job is new or the lookup fails.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision

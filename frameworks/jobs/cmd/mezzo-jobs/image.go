@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// imageCommands are the commands for the images that the schedulers keep.
 type imageCommands struct{ *app }
 
 func newImage(a *app) *cobra.Command {

@@ -36,7 +36,6 @@ var (
 	composeKey     = regexp.MustCompile(`(?m)^(services|include)\s*:`)
 )
 
-// text returns the content without a byte order mark.
 func (in *input) text() []byte { return bytes.TrimPrefix(in.content, []byte("\uFEFF")) }
 
 func (in *input) kind() fileKind {

@@ -76,8 +76,8 @@ func (o oneOff) submit(ctx context.Context, s job.Submission) error {
 	return o.app.client.Post(context.WithoutCancel(ctx), "/v1/jobs", s, new(job.Receipt))
 }
 
-// follow prints the command's output, and returns the command's instance once it has ended. If ctx ends, follow stops the
-// job, and goes on until the command has ended or has had enough time to do so.
+// follow prints the command's output, and returns the command's instance once the command has ended. If ctx ends,
+// follow stops the job, but keeps printing until the command ends or its kill timeout has run out.
 func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, error) {
 	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || startedIn(s) != nil })
 	if err != nil {
@@ -123,8 +123,8 @@ func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, er
 	return startedIn(s), nil
 }
 
-// await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. Tasks go on while
-// the schedulers are down, and so does await.
+// await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. It keeps
+// polling while the schedulers are down, because tasks keep running without them.
 func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Status, error) {
 	said := ""
 	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); ; {

@@ -35,8 +35,8 @@ func (f *ownerFilter) apply(all []api.Status) []api.Status {
 	return slices.DeleteFunc(all, func(s api.Status) bool { return f.hides(s.Owner, s.Mine) })
 }
 
-// othersRuns returns those of some jobs that another person has started, and that are batch jobs with an active run. It ignores
-// errors, because whoever may not view jobs can still run them, and the change itself reports any other problem.
+// othersRuns returns the named jobs that are batch jobs with an active run started by another person. It ignores
+// errors, because a user who may not view jobs can still run them, and the submission will report any other problem.
 func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	var all []api.Status
 	if len(names) == 1 { // a script that submits many jobs must not list all of them each time
@@ -51,7 +51,7 @@ func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	})
 }
 
-// warnOfOthersRuns says whose runs a change of some jobs concerns.
+// warnOfOthersRuns prints a warning for each of the named jobs that has an active run started by another person.
 func warnOfOthersRuns(ctx context.Context, a *app, names []string) {
 	for _, s := range othersRuns(ctx, a, names) {
 		warnOfRun(s)
@@ -62,8 +62,8 @@ func warnOfRun(s api.Status) {
 	warn("warning: %s has started job %s, and its run hasn't ended", s.Owner, s.Name)
 }
 
-// guardOthersRuns returns an error if a submission would end another person's run, unless force is set. Cron jobs, groups and
-// the jobs of deployers are often shared on purpose, so for those it only warns.
+// guardOthersRuns returns an error if a submission would end another person's run, unless force is set. It only warns
+// if the job is likely shared on purpose: it's a cron job, it's in a group, or the caller is a deployer.
 func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
 	var names []string
 	for _, spec := range submission.Jobs {
@@ -86,14 +86,13 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 	return nil
 }
 
-// isUnchanged reports whether a submission leaves a job as it is.
 func isUnchanged(ctx context.Context, a *app, submission job.Submission, name string) bool {
 	var plans []job.Plan
 	_ = a.client.Post(ctx, "/v1/plan", submission, &plans) // without a plan, the job counts as changed
 	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 
-// isDeployer reports whether the caller lacks the right to stop a job, which tells a deployer from a member.
+// isDeployer reports whether the caller is a deployer rather than a member. Unlike members, deployers may not stop the job.
 func isDeployer(ctx context.Context, a *app, name string) bool {
 	var refusals map[string]string
 	return a.client.Get(ctx, "/v1/refusals/"+url.PathEscape(name), &refusals) == nil && refusals["stop"] != ""

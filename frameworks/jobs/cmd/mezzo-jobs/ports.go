@@ -7,11 +7,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxListedInstances limits how many instances of a job printPorts lists.
 const maxListedInstances = 5
 
-// printPorts prints the address of each port that has a preferred number, because the port may have gotten a different
-// number. For a preview, it prints all ports.
+// printPorts prints the addresses of the ports that asked for a preferred number, because they may have gotten a
+// different number. For a preview, it prints all ports.
 func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	if a.detach || a.output == "json" {
 		return

@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// member is a job of a group, with its history.
 type member struct {
 	api.Status
 
@@ -89,7 +88,8 @@ func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	return back, nil
 }
 
-// undo adds this job's rollback of the deployment at the given time to back. It fails if the user could have meant a later change.
+// undo adds to back whatever reverts this job's part of the deployment made at the given time. It fails if the job was
+// stopped or got a new secret after that, because the user may have meant to undo that change instead.
 func (m member) undo(back *job.Submission, at time.Time) error {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
 	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {
@@ -126,7 +126,7 @@ func (m member) addTo(s *job.Submission, spec job.Spec) {
 	s.Jobs, s.Expect[m.Name] = append(s.Jobs, spec), m.Number
 }
 
-// lastTime returns when a user last created the job or made a change that matches changes. It's zero if the history has neither.
+// lastTime returns when a user last made a change that the changes function accepts. Creating the job counts. It's zero if there is none.
 func (m member) lastTime(changes func(from, to api.Revision) bool) time.Time {
 	versions := slices.DeleteFunc(slices.Clone(m.versions), isScaledCopy)
 	for n, v := range slices.Backward(versions) {

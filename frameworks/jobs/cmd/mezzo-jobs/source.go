@@ -38,7 +38,7 @@ type source struct {
 	values   settings
 	compose  compose.Options
 	allNotes bool
-	// deniesLimits asks the cluster whether the policies force Options.FixedMemory on a project. It's nil for offline commands.
+	// deniesLimits asks the cluster whether its policies require Options.FixedMemory for a project. It's nil for offline commands.
 	deniesLimits func(context.Context, *loaded) bool
 	// app is used to ask the cluster whether a project is a preview. It's nil for offline commands.
 	app *app
@@ -46,7 +46,6 @@ type source struct {
 	preview *pflag.Flag
 }
 
-// loaded holds the jobs that were read from the user's files.
 type loaded struct {
 	// Jobs are normalized.
 	Jobs []job.Spec
@@ -81,7 +80,7 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 	if len(files) > 1 {
 		return s.loadCompose(ctx, files)
 	}
-	// A job file can have any name, and can embed other formats. So try other formats only if it doesn't parse as a job file.
+	// A job file can have any name, and can embed other formats. So try other formats only if the file doesn't parse as a job file.
 	file := files[0]
 	jobs, err := file.jobs(s.values)
 	if err != nil {

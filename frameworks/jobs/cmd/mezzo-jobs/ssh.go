@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// sshEntry describes a workspace to ssh. It checks no host key, because the ProxyCommand verifies the cluster's certificate.
+// sshEntry is a workspace's block in the ssh config. Host key checks are off, because the ProxyCommand verifies the cluster's certificate.
 const sshEntry = `Host %s
   ProxyCommand %s
   StrictHostKeyChecking no
@@ -43,8 +43,8 @@ func newSSHConfig(a *app) (c *cobra.Command) {
 	return c
 }
 
-// sshHost returns a workspace's host name and its ProxyCommand. Editors run that command in another folder, without the shell's variables,
-// and perhaps after the person has logged in to another cluster. So the command names everything in full.
+// sshHost returns a workspace's host name and its ProxyCommand. The command spells out every path and login setting, because
+// editors run it in another folder, without the shell's variables, and perhaps after the user has logged in to another cluster.
 func sshHost(a *app) (host string, proxy []string) {
 	proxy = []string{mezzoPath(), "workspace", "ssh-proxy"}
 	add := func(flag, value string) {
@@ -72,7 +72,7 @@ func sshHost(a *app) (host string, proxy []string) {
 	return regexp.MustCompile(`[^a-z0-9.]+`).ReplaceAllString(strings.ToLower(host), "-"), proxy
 }
 
-// quoteProxyCommand protects a command from the shell, and from ssh's own tokens, such as %h.
+// quoteProxyCommand quotes a command so that neither the shell nor ssh expands anything in it, such as ssh's token %h.
 func quoteProxyCommand(system string, command []string) string {
 	var words []string
 	for _, word := range command {
@@ -85,7 +85,7 @@ func quoteProxyCommand(system string, command []string) string {
 	return strings.ReplaceAll(strings.Join(words, " "), "%", "%%")
 }
 
-// installSSHEntry gives a host a file of its own, and makes ~/.ssh/config include those files.
+// installSSHEntry writes a host's entry to its own file in ~/.ssh/mezzo, and makes ~/.ssh/config include that folder's files.
 func installSSHEntry(host, entry string) error {
 	const include = "Include mezzo/*"
 	home, err := os.UserHomeDir()
@@ -103,11 +103,11 @@ func installSSHEntry(host, entry string) error {
 	if target, err := filepath.EvalSymlinks(config); err == nil { // keep the link
 		config = target
 	}
-	// Below a Host line, the Include would apply only to that host.
+	// The Include goes first, because below a Host line it would apply only to that host.
 	return atomicfile.Write(config, append([]byte(include+"\n\n"), text...), 0o600)
 }
 
-// sshScript runs the SSH server. The server is the shell's child, so that it can leave the process group that exec kills.
+// sshScript runs the SSH server as a child of the shell, so that the server can leave the process group that `mezzo exec` kills.
 const sshScript = `server=$MESOS_SANDBOX/` + sshmount.File + `
 if [ -x "$server" ]; then "$server"; exit; fi
 echo "mezzo: this workspace has no SSH server; once an operator has upgraded its agent, stop the workspace and connect again" >&2`

@@ -48,8 +48,8 @@ func (a *app) digestUploads(ctx context.Context, dir string, jobs []job.Spec) er
 	return (&uploader{client: a.client, dir: dir}).prepare(ctx, jobs)
 }
 
-// omitJobFile leaves a job file out of the uploads of its arrays. Otherwise, raising mem in that file would change the uploads, too,
-// and all indexes would run again.
+// omitJobFile excludes the job file from the uploads of the array jobs that it defines. Otherwise, any edit to the
+// file, such as raising mem, would also change the uploads, and all indexes would run again.
 func omitJobFile(jobs []job.Spec, file string) {
 	for n := range jobs {
 		for _, up := range jobs[n].Task.AllUploads() {

@@ -57,7 +57,6 @@ func (a *app) newVolumeList() *cobra.Command {
 		})
 }
 
-// showVolume shows the details of every volume with the given name.
 func (a *app) showVolume(all []job.VolumeStatus, name string) error {
 	named := slices.DeleteFunc(all, func(v job.VolumeStatus) bool { return v.Name != name })
 	if len(named) == 0 {

@@ -29,9 +29,9 @@ func newWorkspace(a *app) *cobra.Command {
 // workspace is one person's workspace in a team. It's a batch job that never finishes, with the home folder on a local volume.
 type workspace struct {
 	app *app
-	// name is that of the job, and that of the home volume without the team's prefix.
+	// name is the job's name. It's also the home volume's name, without the team's prefix.
 	person, name string
-	// login has the flags that say where the masters are, and who asks.
+	// login holds the flags for the masters' addresses and the user's credentials.
 	login []string
 }
 
@@ -80,10 +80,10 @@ func (w workspace) notPrivate() error {
 		"upgrade the schedulers, and remove the job with: mezzo job stop --purge %[1]s", w.name)
 }
 
-// exec returns a `mezzo exec` of a command in the workspace. s must have a running instance.
+// exec returns a `mezzo exec` process that runs a command in the workspace. The status s must have a running instance.
 func (w workspace) exec(s api.Status, flags []string, command ...string) *exec.Cmd {
 	task := []string{"--framework=" + s.Framework, runningIn(s).ID, "--"}
-	// It has no context, because `mezzo exec` gets Ctrl-C itself, and passes it on.
+	// No context is needed, because `mezzo exec` gets Ctrl-C itself and passes it on.
 	return exec.Command(mezzoPath(), slices.Concat([]string{"exec"}, flags, w.login, task, command)...) //nolint:gosec,noctx // ours
 }
 
@@ -167,7 +167,7 @@ func newWorkspaceDelete(a *app) (c *cobra.Command) {
 	return c
 }
 
-// delete removes the job, and then its home volume. The stop can take long, so it comes first, as a step that can be repeated.
+// delete removes the job, and then its home volume. It first only stops the job, because that step is slow but safe to interrupt.
 func (w workspace) delete(ctx context.Context) error {
 	stop := job.Submission{Stop: []string{w.name}}
 	if err := w.app.submit(ctx, stop); err != nil {

@@ -19,9 +19,9 @@ import (
 // jupyterPort is the name of the workspace's port for JupyterLab.
 const jupyterPort = "jupyter"
 
-// jupyterScript starts JupyterLab unless it's running, and prints its token. It reads a new token from standard input, because a
-// session's arguments go into the audit trail. JupyterLab gets a session of its own, so that its kernels survive a lost connection.
-// Its settings are flags, which win over an image's configuration that turns the token off, or listens on all addresses.
+// jupyterScript starts JupyterLab unless it's running, and prints its token. The script reads a new token from stdin, because
+// the arguments of `mezzo exec` go into the audit trail. It uses setsid, so that JupyterLab's kernels survive a lost connection.
+// It passes the settings as flags, to override an image's configuration that disables the token or listens on all addresses.
 const jupyterScript = `
 state=/dev/shm/mezzo-jupyter
 running() {
@@ -45,7 +45,7 @@ done
 echo "$token"
 `
 
-// serveJupyter starts JupyterLab, and forwards it until Ctrl-C, or until the workspace stops.
+// serveJupyter starts JupyterLab, and forwards its port until the user presses Ctrl-C or the workspace stops.
 func (w workspace) serveJupyter(ctx context.Context, s api.Status) error {
 	starter := w.exec(s, []string{"-i"}, "/bin/sh", "-c", jupyterScript)
 	starter.Stdin, starter.Stderr = strings.NewReader(rand.Text()), os.Stderr
@@ -62,7 +62,7 @@ func (w workspace) serveJupyter(ctx context.Context, s api.Status) error {
 	return w.watch(ctx, s)
 }
 
-// watch reports changes of the workspace's state, such as the notice that it's idle. It returns when ctx or the instance in s ends.
+// watch prints changes of the workspace's state, such as becoming idle. It returns when ctx ends or the running instance ends.
 func (w workspace) watch(ctx context.Context, s api.Status) error {
 	id, said := runningIn(s).ID, workspaceState(s)
 	for backoff.Sleep(ctx, 2*time.Second) == nil {

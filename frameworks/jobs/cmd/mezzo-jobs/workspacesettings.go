@@ -15,16 +15,14 @@ import (
 // keepAlive is a workspace's command. It survives a `killall sleep`, and fails in an image that has no sleep.
 const keepAlive = `while command -v sleep >/dev/null; do sleep 86400; done; exit 127`
 
-// imageKey is where a workspace's Meta has the image as the person has named it. The scheduler may add a digest to the task's image.
+// imageKey is the Meta key for a workspace's image, exactly as the user typed it. The scheduler may add a digest to the task's image.
 const imageKey = "image"
 
-// workspaceSettings are what a person can choose about a workspace.
 type workspaceSettings struct {
 	image           string
 	cpus, mem, gpus float64
 }
 
-// defaultSettings are those of a new workspace.
 var defaultSettings = workspaceSettings{cpus: 1, mem: 2048}
 
 // addFlags adds a flag for each setting. The current values are the defaults.
@@ -35,7 +33,7 @@ func (s *workspaceSettings) addFlags(f *pflag.FlagSet) {
 	f.Float64Var(&s.gpus, "gpus", s.gpus, "`NUMBER` of GPUs, or a part of one GPU, such as 0.25")
 }
 
-// with returns the settings, changed by the flags that a command line has.
+// with returns a copy of the settings with the given command-line flags applied.
 func (s workspaceSettings) with(given *pflag.FlagSet) workspaceSettings {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	s.addFlags(own)
@@ -43,7 +41,7 @@ func (s workspaceSettings) with(given *pflag.FlagSet) workspaceSettings {
 	return s
 }
 
-// settingsOf undoes workspaceSettings.spec.
+// settingsOf extracts the settings from a workspace's job. It's the inverse of workspaceSettings.spec.
 func settingsOf(spec job.Spec) workspaceSettings {
 	t := &spec.Task
 	return workspaceSettings{image: cmp.Or(spec.Meta[imageKey], t.Image), cpus: t.CPUs, mem: t.Mem, gpus: t.Request().GPUAmount()}
@@ -54,7 +52,7 @@ func (s workspaceSettings) String() string {
 	return fmt.Sprintf("--image %s --cpus %g --mem %g --gpus %g", s.image, s.cpus, s.mem, s.gpus)
 }
 
-// check returns the problems that the scheduler couldn't name by their flags.
+// check validates the settings before the scheduler does, so that errors can name the flags.
 func (s workspaceSettings) check() error {
 	switch {
 	case s.image == "":
@@ -67,7 +65,6 @@ func (s workspaceSettings) check() error {
 	return nil
 }
 
-// homeOf returns the path of a person's home folder.
 func homeOf(person string) string { return "/home/" + job.WorkspaceKey(person) }
 
 // spec returns the job of a person's workspace.
@@ -82,7 +79,7 @@ func (s workspaceSettings) spec(person string) job.Spec {
 			// A program that runs out of memory must not end the person's shells and other programs.
 			Labels:  map[string]string{"survive_oom": "true"},
 			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true}},
-			// On the agent's network, only a task's own ports can be forwarded. The person's servers must not find this one in $PORT.
+			// On the agent's network, only declared ports can be forwarded. Keep this port out of $PORT, so the user's servers don't take it.
 			Ports: []job.Port{{Name: jupyterPort}}, NoPortCheck: true,
 			NoAddressEnv: true, EnvAliases: map[string]string{"MEZZO_JUPYTER_PORT": "PORT0"},
 		},

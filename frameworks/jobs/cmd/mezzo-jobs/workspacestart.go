@@ -59,7 +59,7 @@ func (w workspace) ensureRunning(ctx context.Context) (api.Status, error) {
 	return w.start(ctx, new(pflag.FlagSet))
 }
 
-// start is like ensureRunning, but applies the settings among some flags. It can create the workspace, and never ends one that is running.
+// start is like ensureRunning, but first applies the settings in flags. It can create a workspace, but never restarts a running one.
 func (w workspace) start(ctx context.Context, flags *pflag.FlagSet) (api.Status, error) {
 	s, spec, err := w.find(ctx)
 	current := defaultSettings
@@ -92,7 +92,7 @@ func (w workspace) start(ctx context.Context, flags *pflag.FlagSet) (api.Status,
 	return w.confirmStart(ctx)
 }
 
-// confirmStart waits for a new instance, and tries its shell. Even an instance without a shell can be running for a moment.
+// confirmStart waits for a new instance, and checks that it has a shell. An instance without a shell can briefly appear to be running.
 func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	s, err := w.awaitRunning(ctx)
 	if err != nil {

@@ -26,12 +26,12 @@ func New(s *step.State, c *cache.Cache) *Scalers {
 	return &Scalers{State: s, cache: c, byJob: map[string]*scaler{}}
 }
 
-// Autoscaling follows Kubernetes' Horizontal Pod Autoscaler. Each round of measurements recommends the count that would bring the
-// average usage to its target. Scaling up is immediate. Scaling down only goes to the highest count recommended within down_after.
+// Autoscaling works like Kubernetes' Horizontal Pod Autoscaler. Each round of measurements recommends the count that would bring the
+// average usage to its target. Scaling up is immediate. Scaling down never goes below the highest count recommended within down_after.
 const (
 	// tolerance is how far the usage can be from its target before the count changes.
 	tolerance = 0.1
-	// One round can double the count, or add leastStep instances if that is more.
+	// One round can at most double the count or add leastStep instances, whichever adds more.
 	leastStep = 4
 )
 
@@ -85,7 +85,7 @@ func ruling(j *job.Job) *job.Spec {
 	return &j.Current().Spec
 }
 
-// Applies reports whether Measured needs the usage of a job's instances.
+// Applies reports whether a job is currently autoscaling, in which case Scalers.Measured needs the usage of its instances.
 func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
 
 // KeepCount stores an autoscaling job's count. An update's new min and max apply only after the update has succeeded.
@@ -99,7 +99,7 @@ func (ss *Scalers) KeepCount(e *cache.Entry) {
 	}
 }
 
-// Measured scales the jobs based on a round of measurements. failures maps each agent that didn't answer to its error.
+// Measured scales the jobs based on a round of measurements. The failures map has the error of each agent that didn't answer.
 func (ss *Scalers) Measured(usage map[step.Task]Usage, failures map[string]string) {
 	for _, e := range ss.cache.Find(func(e *cache.Entry) bool { return Applies(&e.Job) }) {
 		ss.cache.Modify(e)
@@ -121,7 +121,7 @@ func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
 }
 
 // loadOf collects a job's load. An instance that is no longer ready counts only if its usage is above the target, since it may be
-// too busy to pass its checks. Low usage on such an instance only means that it gets no requests, not that the job is too big.
+// too busy to pass its checks. Its low usage would only show that it gets no requests, not that the job has too many instances.
 func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	targets, previous := ruling(&e.Job).Autoscale, ss.scalerOf(e).previous
 	ss.scalerOf(e).previous = map[string]Usage{}
@@ -160,8 +160,8 @@ func needed(used []float64, instances, count int, target float64) (int, *int) {
 		sum += percent
 	}
 	average, now := sum/float64(len(used)), float64(count)
-	// Instances without data count as idle when scaling up, and as busy when scaling down.
-	// The average is multiplied by at most count, so an update's surge instances don't make the job grow.
+	// Instances without data count as idle when scaling up, and as busy when scaling down. Scaling up considers no more
+	// than count instances, so that an update's surge instances don't make the job grow.
 	least := average * float64(min(len(used), count)) / target
 	most := (sum + float64(instances-len(used))*max(100, target)) / target
 	switch {

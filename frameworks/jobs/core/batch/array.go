@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxPaused is how many indexes of an array may wait for a retry before new indexes stop starting. If that many
-	// have failed, something is probably wrong with all indexes.
+	// maxPaused is how many indexes of an array may wait for a retry. At that number, no new indexes start, because
+	// something is probably wrong with all of them.
 	maxPaused = 100
 	// retrySize is the approximate size of a job.Retry in bytes, in the core and in the store.
 	retrySize = 80
@@ -20,7 +20,7 @@ const (
 	endedSize = 1 << 10
 )
 
-// beginArray prepares an array's run as it starts. The run keeps the previous run's progress, unless a dependency has run since then.
+// beginArray prepares an array's new run. The run keeps its inherited progress, unless the count changed or a dependency ran again.
 func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
 	if count := *e.Spec().Count; stale || run.Array.Count != count {
@@ -28,7 +28,7 @@ func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	}
 }
 
-// reviewArray ends the active run or requests its next indexes. own has the run's instances.
+// reviewArray either ends an array's active run or requests its next indexes. The own slice has that run's instances.
 func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 	run := e.LastRun()
 	a, v := &run.Array, e.Version(run.Version)
@@ -48,7 +48,7 @@ func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 	}
 }
 
-// nextInArray returns the next indexes to launch, at most free of them. Retries come before new indexes.
+// nextInArray returns the next indexes to launch, up to the number of free slots. Retries come before new indexes.
 func (rs *Runs) nextInArray(e *cache.Entry, free int) (indexes []int) {
 	a, paused := &e.LastRun().Array, 0
 	for _, r := range a.Again {
@@ -102,7 +102,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// interruptArray records which indexes are still active when the run ends, so that a later run can resume them.
+// interruptArray is called when a run ends. It records the indexes that are still active, so that a later run can resume them.
 func interruptArray(e *cache.Entry) {
 	a := &e.LastRun().Array
 	for _, i := range e.Instances {
@@ -123,8 +123,8 @@ func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 	return before.Revision == v.Revision && reflect.DeepEqual(before.Spec, v.Spec)
 }
 
-// Resumes reports whether a new version continues an array that hasn't succeeded. The work must be the same. Resources,
-// secrets, constraints and limits may differ, because users change them to make the remaining indexes succeed.
+// Resumes reports whether a new version continues an unfinished or failed array, instead of starting it over. The version must do the
+// same work. Resources, secrets, constraints and limits may differ, because users change those to make the remaining indexes succeed.
 func Resumes(e *cache.Entry, v *job.Version) bool {
 	run, next := e.LastRun(), &v.Spec
 	if e.Purge || run.Phase == job.Succeeded || run.Array.Count == 0 || run.Array.Count != *next.Count || !next.IsArray() || next.Cron != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// KeptDispatches is how many successful dispatches a team keeps. It keeps the same number of failed or stopped dispatches.
+	// KeptDispatches is how many successful dispatches a team keeps. Failed and stopped dispatches have a separate limit of the same size.
 	KeptDispatches = 100
 	// ResultTime is the minimum time that an ended dispatch is kept, so that waiting clients can read its result.
 	ResultTime = 30 * time.Second
@@ -19,7 +19,8 @@ const (
 // Spent reports whether a job is a dispatch that has ended. Such a job runs again only on request.
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
-// ExpireDispatches purges the oldest ended dispatches beyond KeptDispatches, if e is an ended dispatch. Call it first in e's review.
+// ExpireDispatches purges the team's oldest ended dispatches beyond KeptDispatches. It does nothing unless e is itself
+// an ended dispatch. Call it at the start of e's review.
 func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
 		return
@@ -55,8 +56,8 @@ func (rs *Runs) ExpireOneOff(e *cache.Entry) {
 	}
 }
 
-// ExpireLease ends the run of a job whose client has gone. A client can't renew its lease while no scheduler leads, so the lease
-// lasts at least job.LeaseTime from the time at which this scheduler connected to the master.
+// ExpireLease ends a job's run if the client has stopped renewing the job's lease. Clients can't renew while there is
+// no leading scheduler, so no lease expires until job.LeaseTime after this scheduler connected to the master.
 func (rs *Runs) ExpireLease(e *cache.Entry, connected time.Time) {
 	if !e.Spec().Leased || !e.LastRun().Phase.Active() || connected.IsZero() {
 		return
@@ -67,7 +68,7 @@ func (rs *Runs) ExpireLease(e *cache.Entry, connected time.Time) {
 	}
 }
 
-// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
+// RenewLease extends the lease of a job with Spec.Leased to job.LeaseTime from now.
 func (rs *Runs) RenewLease(name string) error {
 	e, err := rs.cache.Get(name)
 	if err == nil && e.Spec().Leased {

@@ -26,7 +26,7 @@ type Runs struct {
 	stop    func(*cache.Entry)
 }
 
-// New returns the runs of the jobs in a cache. stop stops a job, as a user's request would.
+// New returns the Runs for the jobs in a cache. The stop function must stop a job just as a user's request would.
 func New(s *step.State, vs *volume.Volumes, c *cache.Cache, q *queue.Queue, stop func(*cache.Entry)) *Runs {
 	return &Runs{State: s, volumes: vs, cache: c, queue: q, stop: stop}
 }
@@ -62,7 +62,6 @@ func (rs *Runs) Review(e *cache.Entry) {
 	}
 }
 
-// beginRun lets a pending run launch instances.
 func (rs *Runs) beginRun(e *cache.Entry, run *job.Run) {
 	run.Phase, run.Started, run.Version = job.Running, rs.Now, e.Current().Number
 	if e.ForgetFailures(); e.Spec().IsArray() {
@@ -157,8 +156,8 @@ func (rs *Runs) countAttempt(e *cache.Entry, i *job.Instance) {
 
 const restarting = "its gang starts again"
 
-// reviewGang ends all instances of a gang unless every index is running or has succeeded. That also cleans up if the
-// scheduler was killed in the middle of a start or a preemption.
+// reviewGang restarts a whole gang if any of its indexes is neither running nor finished. That also cleans up after a
+// scheduler that was killed in the middle of starting or preempting the gang.
 func (rs *Runs) reviewGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	run, size := e.LastRun(), *v.Spec.Count
 	if job.Count(own, job.Live)+run.Succeeded == size {
@@ -175,8 +174,8 @@ func (rs *Runs) reviewGang(e *cache.Entry, v *job.Version, own []*job.Instance) 
 	rs.queue.Request(e, &placement.Demand{Version: v, Indexes: job.FreeIndexes(nil, 0, size, nil)})
 }
 
-// failGang ends the run of a gang that has used up its retries. A gang with GPUs first waits for its other instances to end, because one
-// of them may yet report that its GPU was the cause.
+// failGang ends the run of a gang that has used up its retries. If the gang has GPUs, failGang first waits for all
+// instances to end, because one of them may still report that a broken GPU caused the failure.
 func (rs *Runs) failGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	if len(own) > 0 && v.Spec.Task.GPUs > 0 {
 		return
@@ -185,7 +184,7 @@ func (rs *Runs) failGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	rs.End(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", e.LastRun().Failures, i.Index, i.Message))
 }
 
-// countMember records how an instance of a gang ended. The other instances usually fail with it, and their failures don't count.
+// countMember records how an instance of a gang ended. Only the first failure counts, because it usually makes the rest of the gang fail.
 func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	run := e.LastRun()
 	if i.Phase == job.Succeeded {

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// NoteIdle records for how long a workspace's instance is known to have been idle. It announces the stop when a quarter of the
-// timeout is left, and stops the workspace once the timeout and that notice have both run out. A timeout of 0 means never.
+// NoteIdle handles a report of how long a workspace's instance has been idle. When a quarter of the timeout is left, it sets IdleStop
+// to warn the user. It stops the workspace once the timeout has expired and IdleStop has passed. A timeout of 0 never expires.
 func (rs *Runs) NoteIdle(id string, idle, timeout time.Duration) {
 	i := rs.cache.Instances[id]
 	if i == nil || i.Phase != job.Running {

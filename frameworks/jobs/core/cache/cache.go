@@ -1,5 +1,5 @@
-// Package cache has a team's jobs and instances in memory. It moves instances through their phases, and works out what to store. It doesn't decide
-// which instances a job should have.
+// Package cache holds a team's jobs and instances in memory. It moves instances through their phases, and works out
+// what to store. It doesn't decide which instances a job should have.
 package cache
 
 import (
@@ -137,7 +137,7 @@ func (c *Cache) Spend(e *Entry) bool {
 	return c.Budget >= 0
 }
 
-// Get returns the job with a name, or an error for the user.
+// Get returns the named job, or a user-facing "not found" error.
 func (c *Cache) Get(name string) (*Entry, error) {
 	if e := c.Jobs[name]; e != nil {
 		return e, nil
@@ -145,7 +145,7 @@ func (c *Cache) Get(name string) (*Entry, error) {
 	return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
 }
 
-// CountOf returns how many instances a job should have with a spec.
+// CountOf returns how many instances a job should have under the given spec.
 func (c *Cache) CountOf(s *job.Spec) int {
 	if s.Autoscale == nil {
 		return *s.Count

@@ -45,8 +45,8 @@ func (c *Cache) Collect() {
 	clear(c.edited)
 }
 
-// unstored returns a job's versions that aren't stored yet, and records which stored versions the job keeps. Otherwise,
-// an update would write the whole history again while other teams wait.
+// unstored returns a job's versions that aren't stored yet, and lists the stored versions to keep in the step's output.
+// That saves an update from rewriting the job's whole history while other teams wait.
 func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version) {
 	var kept []int
 	for _, v := range e.Versions {
@@ -72,7 +72,7 @@ func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	}
 }
 
-// overlap finds the run of elements in old that is also a prefix of list.
+// overlap returns the span of old whose elements match the start of list.
 func overlap[T any](old, list []T) (s job.Span) {
 	for n := range old {
 		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {

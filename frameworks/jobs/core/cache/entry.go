@@ -35,7 +35,7 @@ type Entry struct {
 	Stalled bool
 	// Move is the instance that is being replaced to rebalance the job, if any.
 	Move Move
-	// Blocked is when the job first failed to replace its instances that have outdated files, or zero.
+	// Blocked is when the job first failed to replace the instances whose files are outdated, or zero.
 	Blocked time.Time
 	// PerMachine is the Demand.PerMachine of the job's latest demand for member instances.
 	PerMachine int
@@ -45,11 +45,11 @@ type Entry struct {
 	Returning time.Time
 	// Amended is when volumes were last added for the VOLUME paths of the job's image.
 	Amended time.Time
-	// Killing is the time until which an agent may still be killing a task that the master has reported as gone.
+	// Killing is set when the master reports a task as gone. Until this time, the task's agent may still be killing it.
 	Killing time.Time
 	// FirstSince is when the job became first in the queue, or zero. It's reset whenever the job launches an instance.
 	FirstSince time.Time
-	// GPUFailures has the recent times at which an instance lost its GPU, and was replaced without using a retry.
+	// GPUFailures has the times of recent GPU failures for which an instance was replaced without using a retry.
 	GPUFailures []time.Time
 
 	stored job.Job
@@ -79,12 +79,12 @@ func (e *Entry) Stall(why string) {
 	}
 }
 
-// Anchored reports whether local data ties an instance to its agent. A replacement would run on the same agent, so it can't be moved.
+// Anchored reports whether local data ties an instance to its agent. Such an instance can't be moved by replacing it.
 func (e *Entry) Anchored(i *job.Instance) bool {
 	return i.Reservation != "" || e.Spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
 }
 
-// MoveAdvice returns the command that moves an Anchored instance and all of its local volumes. It's not for persistent volumes.
+// MoveAdvice returns the command that moves an Anchored instance with its local volumes. Don't call it for persistent volumes.
 func (e *Entry) MoveAdvice(i *job.Instance) string {
 	volumes := e.TaskOf(i).Volumes
 	first := volumes[slices.IndexFunc(volumes, job.Volume.Local)]
@@ -129,8 +129,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced saves a service instance's Replaced count for its successor if the next phase means failure or loss.
-// This can't wait until the instance has ended, because the successor may start before then.
+// passOnReplaced saves a service instance's Replaced count for its successor, if the instance is about to fail or be
+// lost. That can't wait until the instance has ended, because the successor may start before then.
 func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable

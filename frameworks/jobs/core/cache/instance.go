@@ -14,7 +14,7 @@ import (
 // Proven is how long an instance must run for earlier failures to be forgotten.
 const Proven = time.Minute
 
-// maxEarlyFailures caps the failure count, and so the backoff, while a job fails only because other jobs haven't started; see isEarly.
+// maxEarlyFailures caps the failure count, and thus the backoff, of a job that fails because others haven't started yet; see isEarly.
 const maxEarlyFailures = 3
 
 // instanceTransitions maps each phase to the phases that an instance can enter next. An instance begins in Starting.
@@ -98,8 +98,8 @@ func (c *Cache) DismissNow(i *job.Instance, why string) {
 	}
 }
 
-// needsDrain reports whether an instance may have clients that need time to switch to another instance. On the network
-// "cluster", a service can have clients without a port block. Those clients can switch only if another instance serves.
+// needsDrain reports whether an instance may have clients that need time to switch to another instance. On the network "cluster",
+// even a service without a port block can have clients. It's drained only if another instance is serving, so that they can switch.
 func (e *Entry) needsDrain(i *job.Instance) bool {
 	task := e.TaskOf(i)
 	switch {
@@ -140,7 +140,7 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	delete(c.Instances, i.ID)
 	c.volumes.RemoveWriter(i, e.TaskOf(i))
 	c.volumes.Records.NoteEnded(i, e.TaskOf(i))
-	// Keep the job small: users only see the first port.
+	// To keep the stored job small, keep only the first port. It's the only port that users see.
 	kept := new(*i)
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
 	e.Ended, e.Revived = append(e.Ended, kept), false
@@ -224,7 +224,7 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 	}
 }
 
-// MustAwait reports whether an unreachable instance can't be replaced until the master reports its end, or a user abandons it.
+// MustAwait reports whether an unreachable instance's replacement must wait until the instance is known to have ended, or is abandoned.
 func (c *Cache) MustAwait(i *job.Instance) bool {
 	e := c.Jobs[i.Job]
 	return e.Spec().AtMostOne && !c.fleet.HasSuccessor(i) || c.volumes.MayWrite(i, e.VersionOf(i))

@@ -33,7 +33,7 @@ func (c *Cache) Blocker(e *Entry) string {
 	return e.Unrendered(e.Current())
 }
 
-// phaseFor returns the phase that a dependent job sees for e, which can be nil. If onlyStart is set, a started job counts as Succeeded.
+// phaseFor returns e's phase as a dependent job sees it. The entry can be nil. If onlyStart is set, a started job counts as Succeeded.
 func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:
@@ -48,7 +48,7 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	return e.LastRun().Phase
 }
 
-// lagsRollbackOf reports whether e's update is waiting for a dependency's update that has been rolled back. before is the dependency.
+// lagsRollbackOf reports whether e's update is still pending, and the given dependency was rolled back after that update was submitted.
 func (e *Entry) lagsRollbackOf(before *Entry) bool {
 	return before != nil && before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time)
 }
@@ -74,7 +74,7 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted wakes the jobs that depend on i's job through after_start, or through an optional dependency, whose timeout starts now.
+// NoteStarted wakes the jobs that wait for i's job to start. It also wakes optional dependents, because their timeout starts now.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
 		concerned := slices.Contains(o.Spec().AfterStart, i.Job) || o.Spec().DependencyOn(i.Job).Optional
@@ -85,8 +85,8 @@ func (c *Cache) NoteStarted(i *job.Instance) {
 	c.Look(len(c.dependents[i.Job]))
 }
 
-// isEarly reports whether a service's new instance started while another job in its group is still pulling its image. Docker Compose pulls
-// all images first, so such an instance may fail only because the other job isn't up yet. The failure isn't held against the service.
+// isEarly reports whether a service's new instance started while another job in its group is still pulling its image. The instance may
+// then fail only because that job isn't up yet, so its failure doesn't count. Docker Compose avoids this by pulling all images first.
 func (c *Cache) isEarly(i *job.Instance) bool {
 	e, group := c.Jobs[i.Job], path.Dir(i.Job)
 	if group == "." || i.Started.IsZero() || e.Deployment.Phase != job.Running {

@@ -80,7 +80,7 @@ func (c *Cache) HasRoomFor(v *job.Version) bool {
 	return size <= MaxHistory
 }
 
-// WithoutPurged removes purged jobs from a stored spec's dependencies, so that they don't block a rollback or a secret change.
+// WithoutPurged removes purged jobs from a spec's dependencies, so that the missing jobs don't block a rollback or a secret change.
 func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
 	s.After, s.AfterStart = c.existing(s.After), c.existing(s.AfterStart)
 	s.Dependencies = slices.DeleteFunc(slices.Clone(s.Dependencies), func(d job.Dependency) bool { return c.Jobs[d.Job] == nil })
@@ -117,7 +117,7 @@ func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, e
 	return used, nil
 }
 
-// SizeOf estimates the versions' size in bytes. One secret can be in thousands of versions, so it stops counting past MaxHistory.
+// SizeOf estimates the versions' size in bytes. It stops counting past MaxHistory, because thousands of versions can repeat a big secret.
 func SizeOf(versions []*job.Version) (size int) {
 	for n := 0; n < len(versions) && size <= MaxHistory; n++ {
 		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded
@@ -174,7 +174,7 @@ func (c *Cache) TouchDependents(e *Entry) {
 	}
 }
 
-// link indexes a job as a dependent of its current version's dependencies, and as a user of its volumes.
+// link adds a job to two indexes: the dependents of the jobs that it depends on, and the users of its volumes.
 func (c *Cache) link(e *Entry) {
 	c.volumes.AddUser(&e.Job)
 	before := e.Spec().Predecessors()

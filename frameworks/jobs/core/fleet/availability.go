@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// HeadStart is how long before an agent's maintenance its instances move away.
+// HeadStart is how far ahead of an agent's maintenance its instances start to move away.
 const HeadStart = time.Hour
 
 // notice announces that an agent will be unavailable.
@@ -19,7 +19,7 @@ type notice struct {
 	near       bool
 }
 
-// Announce records an inverse offer for an agent's maintenance. end is zero if the maintenance has no planned end.
+// Announce records an inverse offer for an agent's maintenance. The end time is zero if the maintenance has no planned end.
 func (fl *Fleet) Announce(offer, agent string, start, end time.Time) {
 	fl.notices[agent] = &notice{offer, start, end, fl.notices[agent] != nil && fl.notices[agent].near}
 }
@@ -33,8 +33,8 @@ func (fl *Fleet) Retract(offer string) {
 	}
 }
 
-// WatchNotices marks agents as leaving when their maintenance is near, and accepts the inverse offer of each such agent
-// once it's empty. It reports whether any agent began or stopped leaving.
+// WatchNotices marks agents as leaving when their maintenance is near. Once such an agent has no instances, it accepts
+// the agent's inverse offer. It reports whether the set of leaving agents has changed.
 func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool) {
 	if len(fl.notices) == 0 {
 		return false
@@ -53,7 +53,7 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 		case !near:
 			fl.WakeAt(n.start.Add(-HeadStart))
 		case n.offer != "" && !used[agent]:
-			// The master doesn't say when accepted maintenance is canceled. So the notice expires, unless the agent's offers renew it.
+			// The master doesn't tell us if maintenance is canceled after we accept it. So let the notice expire unless offers renew it.
 			fl.Out.Vacated, n.offer, n.end = append(fl.Out.Vacated, n.offer), "", step.Earlier(n.end, fl.Now.Add(step.Patience))
 		}
 		fl.WakeAt(n.end)

@@ -28,7 +28,7 @@ type Agent struct {
 	Closed, Draining bool
 	// Deactivated agents were closed by an operator.
 	Deactivated bool
-	// Reregistered is set if the agent has reconnected, rather than joined for the first time, so it may already be running tasks.
+	// Reregistered is set if the agent has reconnected instead of joining for the first time. It may already be running tasks.
 	Reregistered bool
 	// Refusal says why the agent refuses new tasks, if it does.
 	Refusal string
@@ -57,7 +57,7 @@ type Fleet struct {
 	Listed bool
 	// Connected is when the connection to the master began, or zero if there is none.
 	Connected time.Time
-	// Rights changes through SetRights.
+	// Rights must only be changed through SetRights.
 	Rights  PortRights
 	Holders Holders
 
@@ -76,7 +76,7 @@ type Fleet struct {
 	held *holdIndex
 }
 
-// New returns a fleet without agents. clones is job.State.Clones.
+// New returns a fleet without agents. The clones map comes from job.State.Clones.
 func New(s *step.State, clones map[string]string) *Fleet {
 	return &Fleet{
 		State: s, Agents: map[string]*Agent{}, clones: clones, refusals: map[string]refusal{}, notices: map[string]*notice{},
@@ -124,7 +124,7 @@ func (fl *Fleet) NoteOffer(o Offer) *Agent {
 	return &a
 }
 
-// Snapshot returns a function that copies this list of agents into another fleet. Another goroutine may call that function.
+// Snapshot copies the current agents, and returns a function that loads the copy into another fleet. Any goroutine may call the function.
 func (fl *Fleet) Snapshot() func(*Fleet) {
 	agents, region, rights := maps.Clone(fl.Agents), fl.region, fl.Rights
 	for id, a := range agents {
@@ -177,7 +177,7 @@ func (fl *Fleet) address(h job.Home) Machine {
 	return Machine{Host: h.Host, Port: h.Port}
 }
 
-// noteClones finds and stores the listed agents that share a host name and port. An agent stays marked once it has been a clone.
+// noteClones marks the listed agents that share a host name and port as clones, and stores the marks. A mark is never removed.
 func (fl *Fleet) noteClones(agents []*Agent) {
 	listed, found := make(map[Machine]int, len(agents)), map[string]string{}
 	for _, a := range agents {

@@ -56,7 +56,8 @@ func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	return instances
 }
 
-// keptBy returns the port numbers that an instance asked for and its job still keeps. An ended instance lists only its first port.
+// keptBy returns the port numbers that an instance asked for and that its job still keeps. It goes by the instance's
+// spec, because an ended instance lists only its first port.
 func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 	v := j.VersionOf(i)
 	if v == nil {
@@ -120,7 +121,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 			slices.Sort(numbers)
 			index.doors = append(index.doors, doorHold{h, fl.RulesOf(h.spec), numbers})
 		} else if a := fl.AgentAt(h.home); a != nil {
-			// A stopped job may have lost its port to another job. If both held it, neither could start, so the latest launch wins.
+			// Two jobs can hold a port if one took it while the other was stopped. They would block each other, so the latest launch wins.
 			at := agentPort{a.ID, h.number}
 			if rival := index.kept[at]; rival == nil || rival.launched.Before(h.launched) {
 				index.kept[at] = h
@@ -130,8 +131,8 @@ func (fl *Fleet) indexHolds() *holdIndex {
 	return index
 }
 
-// Holder returns another job's hold that keeps the named job from using a port on an agent, or nil. A job holds no
-// ports on agents that no longer match its constraints.
+// Holder returns another job's hold on an agent's port, or nil if the named job may use the port. A hold doesn't apply
+// on agents that no longer match its job's constraints.
 func (fl *Fleet) Holder(name string, a *Agent, number int, protocol string) *Hold {
 	if fl.held == nil {
 		fl.held = fl.indexHolds()

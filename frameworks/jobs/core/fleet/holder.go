@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Holder is a task that holds a whole GPU for the instances that have parts of that GPU.
+// Holder is a task that holds a whole GPU, which instances then share. Those instances are called the holder's parts.
 type Holder struct {
 	ID, Agent string
 	Borrowed  bool
@@ -14,7 +14,7 @@ type Holder struct {
 	Parts []*job.Instance
 }
 
-// InUse reports whether any part is meant to keep running. Other holders get no new parts, so that their GPUs become free.
+// InUse reports whether any part is meant to keep running. A holder that isn't in use gets no new parts, so that its GPU becomes free.
 func (h *Holder) InUse() bool { return h != nil && slices.ContainsFunc(h.Parts, job.Live) }
 
 // Holders indexes the team's holders. It's derived from the instances, so nothing else has to be stored.
@@ -71,9 +71,9 @@ func (hs *Holders) SharedGPUs() map[string][]SharedGPU {
 	return hs.shared
 }
 
-// SetUnaccounted notes whether a task puts the free room of its agent's shared GPUs in doubt. After a failover, a holder does until the
-// master confirms that it runs. After a restore, an unknown task does until it has been killed, because it may have a part.
-// SetUnaccounted reports whether a doubt has ended.
+// SetUnaccounted marks or unmarks a task that makes the free space on its agent's shared GPUs uncertain. After a
+// failover, each holder is marked until the master confirms that it runs. After a restore, each unknown task is marked
+// until it's killed, because it may be using a shared GPU. SetUnaccounted reports whether it removed a mark.
 func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled bool) {
 	if unaccounted {
 		hs.unaccounted[task] = agent
@@ -84,7 +84,7 @@ func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled
 	return settled
 }
 
-// IsUnaccounted reports whether a task is still in doubt; see SetUnaccounted.
+// IsUnaccounted reports whether a task is still marked by SetUnaccounted.
 func (hs *Holders) IsUnaccounted(task string) bool { return hs.unaccounted[task] != "" }
 
 // InDoubt returns the agents whose shared GPUs must get no new parts; see SetUnaccounted.

@@ -107,12 +107,12 @@ func NewRoom(r resource.Resources) (room Room) {
 type Need struct {
 	Amounts Amounts
 	Ports   []job.Port
-	// Withheld reports whether a port without Static should avoid a number, even if the number is free. It can be nil.
+	// Withheld reports whether to avoid a port number, even if it's free. It doesn't apply to static ports, and it can be nil.
 	Withheld func(number int, protocol string) bool
-	// Part is the part of a GPU that the task needs, or 0. Amounts has no GPU then. Holder is empty until a GPU is chosen; see On.
+	// Part is the fraction of a GPU that the task needs, or 0. Amounts doesn't include it. Holder is empty until a GPU is chosen; see On.
 	Part   resource.Scalar
 	Holder string
-	// Preemptible allows a part of a borrowed GPU.
+	// Preemptible lets the task take its GPU fraction from a borrowed GPU.
 	Preemptible bool
 
 	custom    []customAmount // by name
@@ -188,9 +188,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take subtracts a task's need from the room, and returns the assigned ports. Dynamic port numbers are derived from a
-// hash of id. That makes it unlikely that a port is reused right after it's freed, when it may still get requests.
-// A part of a GPU needs TakePart, too.
+// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. Dynamic
+// port numbers come from a hash of id, so a port that was just freed, and may still get requests, is unlikely to be reused.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -207,7 +206,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 			ports[i].Number, r.Taken = p.Prefer, append(r.Taken, p.Prefer)
 		}
 	}
-	// Users remember the fallback for a preferred port number, so the fallback depends only on the job's name.
+	// If a preferred number is taken, derive its substitute from the job's name alone, so that users can rely on it.
 	ofInstance, ofJob := uint64(crc32.ChecksumIEEE([]byte(id))), uint64(crc32.ChecksumIEEE([]byte(job.NameOfInstance(id))))
 	for i, p := range n.Ports {
 		switch {
@@ -259,11 +258,11 @@ type Pool struct {
 	Role string
 	// Reserved limits the pool to what is reserved for Role, and Unreserved to what isn't reserved.
 	Reserved, Unreserved bool
-	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool includes its resources.
-	// The ID alone doesn't prove ownership, because the ID is in a label, which a team with another role can copy.
+	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool includes its resources. Role
+	// must match too, because the ID is only a label, which a team with another role could copy.
 	Reservation string
-	// Revocable is a space-separated list of resource names. For these, the pool has only revocable resources. For all
-	// other names, it has only non-revocable resources.
+	// Revocable is a space-separated list of resource names. For the listed names, the pool has only revocable resources.
+	// For all other names, it has only non-revocable resources.
 	Revocable string
 }
 

@@ -21,7 +21,7 @@ type Rule struct {
 	broken string
 }
 
-// RulesOf returns a job's constraints. To run on Windows, or outside the masters' region, a job has to mention that attribute.
+// RulesOf returns a job's constraints plus the implied ones. A job avoids Windows and remote regions unless it constrains "os" or "region".
 func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	rules := fl.patterns.compile(s.Constraints)
 	home := Rule{Constraint: job.Constraint{Attribute: "region", Is: fl.region}, optional: true, broken: "in another region"}
@@ -88,11 +88,11 @@ func Mismatch(rules []Rule, a *Agent) string {
 const (
 	// stepsPerChange is how many regexp matching steps cost as much time as one change to an instance.
 	stepsPerChange = 10_000
-	// quickMatch is the most steps that a match can take without its result being cached.
+	// quickMatch is the number of steps above which a match's result is cached.
 	quickMatch = 1000
 	// maxRemembered limits the size of the pattern cache, in bytes.
 	maxRemembered = 16 << 20
-	// MaxPlanned is how many bytes of patterns a plan keeps between jobs. A plan has its own cache, and tries each job only once.
+	// MaxPlanned limits the bytes of patterns that a plan caches between jobs. It's small because a plan tries each job only once.
 	MaxPlanned = 2 << 20
 )
 
@@ -100,7 +100,7 @@ const (
 type patterns struct {
 	byText map[string]*pattern
 	size   int
-	// steps is an upper bound for the steps that matches have taken since the core last charged for them.
+	// steps is an upper bound on the regexp matching steps since the last call to ChargeMatches.
 	steps int
 }
 

@@ -16,7 +16,7 @@ func HolderAmounts() Amounts {
 	return Amounts{0: job.HolderCPUs * 1000, Mem: job.HolderMem * 1000, GPUs: WholeGPU}
 }
 
-// SharedGPU is a GPU that a holder has, and of which instances have parts.
+// SharedGPU is a holder's GPU, which several instances can share.
 type SharedGPU struct {
 	Holder string
 	Free   resource.Scalar
@@ -96,7 +96,7 @@ func (r *Room) putBackPart(p job.GPUPart) {
 	}
 }
 
-// On returns the need of a task that has its part on a holder's GPU.
+// On returns a copy of the need whose GPU fraction is assigned to the given holder.
 func (n *Need) On(holder string) *Need {
 	if n.Part == 0 {
 		return n

@@ -11,8 +11,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// cost ranks a candidate; lower is better. The criteria, in order, are affinity, spread, avoiding a service's other replicas, keeping tasks
-// without GPUs off GPU machines, and having few of the job's instances. The last is skipped for gangs, and for batch jobs on GPU machines.
+// cost ranks a candidate; lower is better. In order, it prefers agents that match affinities, improve the spread, have
+// no replica of the service, have no GPUs if the task needs none, and run few of the job's instances. Gangs skip that
+// last test, as do batch jobs on GPU machines.
 func (p *Placer) cost(at *Candidate) int64 {
 	cost := -int64(at.affinity) << 44
 	if !p.batch && *at.own > 0 {
@@ -32,7 +33,7 @@ func (p *Placer) cost(at *Candidate) int64 {
 	return cost
 }
 
-// prefers reports whether a is better than b. The caller passes in their costs, because this runs for every instance and candidate.
+// prefers reports whether a is better than b. The caller passes in their costs, because recomputing them for each comparison is slow.
 func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	if a.Members() != b.Members() {
 		return a.Members() < b.Members()
@@ -66,7 +67,7 @@ func (p *Placer) objector(at *Candidate) *tally {
 // to the candidate where the instance packs best, and then to the candidate with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
-// bestOf is like best, but chooses from among. If the job has volume claims, it skips the candidates that allowed rejects.
+// bestOf is like best, but considers only the given candidates. If the job has volume claims, they must also pass the allowed function.
 func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best *Candidate) {
 	if !p.allowance.Admits("", p.need) {
 		return nil
@@ -262,7 +263,7 @@ func (p *Placer) ExplainOnce(index int) string {
 	return p.ExplainFor(index)
 }
 
-// residences says where the indexes of a job with persistent volumes can run.
+// residences describes where each index of a job with persistent volumes can run.
 type residences struct {
 	volumes int
 	// homes holds the indexes that must return to their reservation. sites maps each reservation to its site.
@@ -273,8 +274,8 @@ type residences struct {
 	rules []fleet.Rule
 }
 
-// residencesOf returns where a job's persistent volumes are, or nil if it has none. If an index has a home but no
-// running instance, its agent is still counted in byAgent, because the instance will return there.
+// residencesOf returns where a job's persistent volumes are, or nil if the job has none. It also counts in byAgent each
+// index that has a home but no running instance, because the index's next instance will return to that agent.
 func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*job.Instance, byAgent *tally) *residences {
 	if !s.Task.Resident() {
 		return nil
@@ -294,7 +295,7 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	ps.Look(len(homes))
 	for index, h := range homes {
 		a := ps.fleet.AgentAt(h)
-		// The scheduler may have died before it sent the launch.
+		// Ignore a home whose volumes were never created: the scheduler may have died before it sent the launch.
 		if h.Reservation == "" || !h.Used && a != nil && !a.Closed && a.Pools[fleet.ReservationOf(h)].Total.Volumes == 0 {
 			continue
 		}
@@ -305,7 +306,8 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	return r
 }
 
-// atHome returns the candidate that holds an index's persistent volumes, or why it can't be used. Both are empty if any agent will do.
+// atHome returns the candidate that holds an index's persistent volumes, or else why the index must wait. It returns
+// neither if the index can run on any agent.
 func (p *Placer) atHome(index int) (_ *Candidate, why string) {
 	r := p.residences
 	if r == nil {

@@ -14,7 +14,7 @@ type Loan struct {
 	open bool
 }
 
-// Join moves the loan of other to s, which must not have a loan yet.
+// Join adds the other site's loan to s, which must not have a loan yet.
 func (s *Site) Join(other *Site) {
 	s.LoanOffer, s.Loan = other.LoanOffer, other.Loan
 	if s.Room.Amounts[fleet.Ports] > 0 { // a room has only one set of ports
@@ -43,8 +43,8 @@ func WithLoans(sites []*Site, place func()) bool {
 	return len(opened) > 0
 }
 
-// Borrow reports whether a task needs the loan, and if so, charges the task to the loan first. Call it before
-// Room.Take. The master uses the same rule: a task borrows if it doesn't fit into the ordinary offer.
+// Borrow reports whether a task needs the site's loan, and if so, charges the task to the loan. Call it before
+// Room.Take. As in the master, a task borrows if it doesn't fit into the ordinary offer.
 func (s *Site) Borrow(n *fleet.Need) bool {
 	if !s.Loan.open || s.Room.Amounts.Minus(s.Loan.Room.Amounts).Covers(n.Amounts) {
 		return false
@@ -71,8 +71,8 @@ func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
 	}
 }
 
-// mixes reports whether an instance would borrow a whole GPU beside instances that don't, or the other way around. An owner can take
-// a whole machine back only if all tasks with GPUs there borrow. Loans are opened only for instances that fit into no ordinary offer.
+// mixes reports whether placing an instance would put borrowed and non-borrowed GPUs on one machine. That is worth avoiding,
+// because a lender can reclaim a whole machine only if all its GPU tasks borrow. An open loan means that the instance would borrow.
 func (p *Placer) mixes(at *Candidate) bool {
 	switch {
 	case at.Room.Cost(p.need)[fleet.GPUs] == 0:

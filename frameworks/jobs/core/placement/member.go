@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// countMembers makes the placer prefer the machines with the fewest members of the job. A member's data stays where the
-// member first ran, so members count on that machine even while they aren't running. A machine can have several agents.
+// countMembers makes the placer prefer the machines with the fewest members of the job. It counts by host name, because
+// a machine can have several agents. A member that isn't running still counts on the machine that has its data.
 func (ps *Placers) countMembers(p *Placer, d *Demand) {
 	hosts := map[int]string{}
 	for _, i := range d.Peers {

@@ -34,8 +34,8 @@ func (p *Placer) growthOn(at *Candidate) float64 {
 	return *at.growth
 }
 
-// comparePacking puts the candidate first that keeps borrowers apart from other instances, and then the one whose fragmentation grows
-// least. Ties go to the fuller machine and then to the smaller machine, so that large, empty machines stay free.
+// comparePacking orders candidates for GPU packing. It prefers the candidate that keeps borrowing and non-borrowing instances apart, then
+// the one that adds the least fragmentation. Ties go to the fuller machine, then to the smaller one, so that large machines stay free.
 func (p *Placer) comparePacking(a, b *Candidate) int {
 	if !a.hasGPUs || !b.hasGPUs {
 		return 0
@@ -56,7 +56,7 @@ type Awaited struct {
 	cost int64
 }
 
-// Await wraps best as the agent to wait for. It returns nil if no candidate has GPUs, because then any offer is good enough.
+// Await returns an Awaited for the candidate best. It returns nil if no candidate has GPUs, because then any offer is good enough.
 func (p *Placer) Await(best *Candidate) *Awaited {
 	if best == nil || p.system || !slices.ContainsFunc(p.candidates, func(at *Candidate) bool { return at.hasGPUs }) {
 		return nil

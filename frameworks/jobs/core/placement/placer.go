@@ -18,7 +18,7 @@ type Placers struct {
 
 	// Workload is the mix of GPU tasks for which placers minimize fragmentation.
 	Workload packing.Workload
-	// GPUUsers keeps instances that borrow apart from the others. An instance that has ended counts until the next list of agents.
+	// GPUUsers tracks where instances use GPUs, to keep borrowers on separate machines. Ended instances count until the next agent list.
 	GPUUsers GPUUsers
 
 	fleet   *fleet.Fleet
@@ -74,7 +74,7 @@ type Placer struct {
 type Candidate struct {
 	*Site
 
-	// Room and total are Pool's free and total resources. Need is one instance's need. Reservation is the existing reservation to use.
+	// Room and total are Pool's free and total resources. Need is what one instance needs. Reservation is the existing reservation to use.
 	Pool        fleet.Pool
 	Room, total *fleet.Room
 	Need        *fleet.Need
@@ -111,7 +111,7 @@ func (ps *Placers) ForSpec(s *job.Spec, sites []*Site, peers []*job.Instance) *P
 	return ps.placerFor(s, sites, peers, nil, nil)
 }
 
-// Alone returns a placer that acts as if the peers were the job's only instances. The instances in present still count for max_per.
+// Alone returns a placer that acts as if the peers were the job's only instances, except that those in present count for max_per.
 func (ps *Placers) Alone(v *job.Version, sites []*Site, peers, present []*job.Instance) *Placer {
 	return ps.placerFor(&v.Spec, sites, peers, present, ps.volumes.ClaimsOf(v, peers, true))
 }
@@ -124,7 +124,7 @@ func (ps *Placers) ForPlan(v *job.Version, sites []*Site, peers []*job.Instance)
 // AssumeHomes records where p put new local volumes, so that the plan's later placers find them there.
 func (ps *Placers) AssumeHomes(p *Placer) { ps.volumes.AssumeHomes(p.claims) }
 
-// ForDemand returns a placer for a demand. instances are the job's current instances.
+// ForDemand returns a placer for a demand, given the job's current instances.
 func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance) *Placer {
 	p := ps.placerFor(&d.Version.Spec, sites, d.Peers, instances, ps.volumes.ClaimsOf(d.Version, d.Peers, false))
 	if d.Version.HasMembers() {
@@ -177,7 +177,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	return p
 }
 
-// reject records why an agent isn't a candidate. many is the wording for several agents, and one for a single agent.
+// reject records why an agent isn't a candidate. The reason has two wordings: many for a count of agents, and one for a single agent.
 func (p *Placer) reject(a *fleet.Agent, many, one string) {
 	if p.excluded[many]++; len(p.claims) > 0 {
 		p.rejected[a.Machine()] = one

@@ -16,8 +16,8 @@ type portRules struct {
 	byMachine map[fleet.Machine][]int
 }
 
-// portRulesOf returns a job's port rules. It includes agents that are away, so that their absence doesn't change the
-// job's port numbers. A system job runs on every agent, regardless of which ports the other agents offer.
+// portRulesOf returns a job's port rules. It also considers agents that are away, so that an outage doesn't change the job's port
+// numbers. A system job gets no offered ports, because it runs on every agent regardless of which ports the other agents offer.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -83,12 +83,12 @@ func (p *Placer) candidateAt(s *Site) *Candidate {
 type TakenPort struct {
 	Agent  *fleet.Agent
 	Number int
-	// Hold can be nil if a task is using the port.
+	// Hold is the hold on the port. It can be nil if a task is using the port.
 	Hold *fleet.Hold
 }
 
 // missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port
-// requires its preferred number if the candidate offers that number, or if the number is listed in elsewhere.
+// requires its preferred number if this candidate has that number, or if other agents have it, as listed in elsewhere.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {
@@ -106,7 +106,7 @@ func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	return TakenPort{}
 }
 
-// TakenPorts returns the ports that the job requires, and that candidates have but can't give to the job.
+// TakenPorts returns the job's required ports that exist on a candidate, but are in use or held for another job.
 func (p *Placer) TakenPorts() (taken []TakenPort) {
 	for _, at := range p.candidates {
 		if port := p.missingPort(at, nil); port.Number != 0 && at.total.HasFree(port.Number) {

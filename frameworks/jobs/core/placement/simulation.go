@@ -18,7 +18,7 @@ type Allowance struct {
 	Total fleet.Amounts
 	// byAgent has the per-agent limits. Agents without an entry have no limit.
 	byAgent map[string]fleet.Amounts
-	// shared has the free part of each GPU whose holder has been deducted already, by holder.
+	// shared maps each holder that has already been deducted from the allowance to the free fraction of its GPU.
 	shared map[string]resource.Scalar
 }
 
@@ -43,7 +43,7 @@ func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
 	return a.Total.Covers(cost) && (!limited || left.Covers(cost))
 }
 
-// cost returns a task's amounts. For the first part of a GPU, it adds the holder's. A part without a GPU yet may get any that has room.
+// cost returns what a task takes from the allowance. If the task's GPU fraction needs a new shared GPU, the cost includes a holder.
 func (a *Allowance) cost(n *fleet.Need) fleet.Amounts {
 	if _, held := a.shared[n.Holder]; held || n.Part == 0 {
 		return n.Amounts

@@ -19,9 +19,9 @@ type Demand struct {
 	// Suspects ranks the agents where the job has just failed; see package queue. Agents ranked above Tolerated are skipped.
 	Suspects  map[string]int
 	Tolerated int
-	// PerMachine, unless 0, skips the machines that already have this many members. It doesn't apply to an index with a home.
+	// PerMachine, unless 0, excludes the machines that already have this many members. It doesn't apply to an index with a home.
 	PerMachine int
-	// Awaited, unless nil, skips the offers that pack worse than that agent.
+	// Awaited, if not nil, excludes the offers that pack worse than the awaited agent.
 	Awaited *Awaited
 	// Returns maps each index with Keep ports to the agent that it should return to.
 	Returns map[int]Return
@@ -31,17 +31,17 @@ type Demand struct {
 
 type admissibility int
 
-// A gang is waiting for resources to become free, is waiting only for offers, or can never start.
+// A gang either waits for resources to become free (lacksRoom), waits only for offers (LacksOffers), or can never start (Inadmissible).
 const (
 	lacksRoom admissibility = iota
 	LacksOffers
 	Inadmissible
 )
 
-// Acceptable returns the offers whose agents' rank in Suspects is no higher than Tolerated.
+// Acceptable filters out the offers whose agents rank above Tolerated in Suspects.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
-// Ranked returns the sites whose agents' rank in Suspects is no higher than most.
+// Ranked filters out the sites whose agents rank above the given limit in Suspects.
 func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	if len(d.Suspects) == 0 {
 		return sites
@@ -55,7 +55,7 @@ const maxLaunches = 50
 // maxLaunchedPorts limits the total ports of the tasks per offer, because each port adds to several parts of a task's message.
 const maxLaunchedPorts = 2000
 
-// Answer accepts an offer, or declines it if it has nothing to launch or release.
+// Answer is the reply to an offer. The offer is accepted if there is something to launch or release, and declined otherwise.
 type Answer struct {
 	// Offer is the ordinary offer, and LoanOffer the borrowed one. One of them can be empty.
 	Offer, LoanOffer string
@@ -145,8 +145,8 @@ func (s *Site) Fork() *Site {
 	return other
 }
 
-// candidateIn returns a site as a candidate in the first pool that has room, or else in pools[0]. Pools overlap, so all
-// launches on an offer must use the same pool.
+// candidateIn makes a site into a candidate that uses the first pool with room, or pools[0] if none has room. Pools
+// overlap, so all launches on an offer must use the same pool.
 func (s *Site) candidateIn(pools []fleet.Pool, n *fleet.Need) *Candidate {
 	open := func(p fleet.Pool) bool { return len(s.Launches) == 0 || s.Launches[0].Pool == p }
 	at := &Candidate{Site: s, Pool: pools[0], Room: &fleet.Room{}, Need: n}

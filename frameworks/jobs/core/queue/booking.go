@@ -12,19 +12,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.FairQueue. The head is the first gang,
-// job with a priority or starving job that would fit once the team's batch instances have ended. It gets a booking, and the batch jobs
-// behind it start only if they don't delay that.
+// The queue works like EASY backfilling. Jobs choose from the offers in job.FairQueue order. One job, the head, gets a
+// booking: resources are set aside for it, and batch jobs behind it start only if they won't delay it. The head is the
+// first job that would fit once the team's batch instances have ended, and that is a gang, has a priority, or is starving.
 
 const (
 	// startTime is the expected time between an instance's launch and the start of its timeout.
 	startTime = 10 * time.Second
-	// maxBooked is how many instances are booked at a time for a job that isn't a gang.
+	// maxBooked limits how many instances a booking covers, unless the job is a gang.
 	maxBooked = 1000
 	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for backfilling.
 	maxTried = 100
-	// starvationTime is how long a job without a priority must be first in the queue, without starting an instance, before it gets a
-	// booking. A booking leaves resources idle and takes time to plan, so a queue that keeps moving has none.
+	// starvationTime is how long a job without a priority must be stuck first in the queue before it gets a booking. The delay
+	// exists because a booking leaves resources idle and takes time to plan, and a queue that keeps moving doesn't need one.
 	starvationTime = 20 * time.Second
 )
 
@@ -37,7 +37,7 @@ type booking struct {
 	spare *placement.Allowance
 	// soon is set if the head waits only for instances that are ending.
 	soon bool
-	// outranked has the people whose jobs stay behind the head; see outrank.
+	// outranked is the set of people whose jobs must stay behind the head; see outrank.
 	outranked map[string]bool
 }
 
@@ -68,8 +68,8 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// NoteLaunch records a launch. Unless the job is behind the head, it may have taken booked room, so the booking becomes invalid.
-// A starving job's booking lasts until the job's next review, because planning again after each launch would slow down older arrays.
+// NoteLaunch records a launch. A job that isn't behind the head may have taken booked room, so its launch invalidates the booking. The
+// exception is a starving head, whose booking lasts until its next review: replanning after each launch would slow down older arrays.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
 	q.request.noteLaunch(e, q.Now)
 	q.presentSites, e.FirstSince = nil, time.Time{}
@@ -92,8 +92,8 @@ func starves(e *cache.Entry, now time.Time) bool {
 	return !e.FirstSince.IsZero() && now.Sub(e.FirstSince) >= starvationTime
 }
 
-// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. A job keeps that time
-// if another job gets ahead of it, because an older array waits briefly whenever one of its instances ends.
+// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. Being
+// overtaken doesn't reset a job's FirstSince, because an older array gets ahead briefly whenever one of its instances ends.
 func (q *Queue) noteFirst() {
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool { return !e.Spec().CanQueue() })
 	if len(waiting) == 0 {
@@ -118,9 +118,9 @@ func (q *Queue) noteFirst() {
 	}
 }
 
-// endsByItself reports whether the head of the queue can count on the end of a job's instances. A job that dispatches workers may be
-// waiting for more of them, and keeps the workers that it has. If new workers had to wait for the head of the queue, nothing would go on
-// until a timeout ended the job. A starving job isn't urgent enough for that.
+// endsByItself reports whether the queue's head can expect a job's instances to end. A job that dispatches workers may keep its
+// workers while it waits for more. If the new workers were queued behind the head, both jobs would be stuck until a timeout. So
+// such a job and its workers count only if they have a timeout, and only if the head has a better reason than starvation.
 func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
 	switch {
 	case s.Type != job.Batch, s.IsWorkspace():
@@ -142,7 +142,7 @@ func workerJobsIn(c *cache.Cache) map[string]bool {
 	return names
 }
 
-// keepsRoomFor reports whether a waiting job can become the head at a given time, and so block the jobs behind it.
+// keepsRoomFor reports whether a waiting job is eligible to be the head at the given time. The head blocks the jobs behind it.
 func (q *Queue) keepsRoomFor(e *cache.Entry, at time.Time) bool {
 	return e.Spec().Queues() || (q.ranked || starves(e, at)) && e.Spec().CanQueue()
 }
@@ -194,7 +194,7 @@ type unit struct {
 	count int
 }
 
-// units returns the instances that will end, sorted by how soon head can have their resources. staying lists all other instances.
+// units splits the team's instances into those that will end, sorted by how soon the head can have their resources, and those that stay.
 func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	workerJobs, starving := workerJobsIn(q.cache), !q.ranked && !head.Spec().Queues()
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
@@ -240,8 +240,8 @@ func (q *Queue) bySoonest(a, b unit) int {
 		a.ends.Compare(b.ends), first.Launched.Compare(second.Launched))
 }
 
-// book finds the earliest time at which a job fits, and preempts other jobs if that alone makes it fit. It returns nil
-// if the job wouldn't fit even after all of the team's batch instances have ended.
+// book makes a booking for the earliest time at which a job fits. If preemption is enough to make the job fit, book
+// preempts other jobs. It returns nil if the job wouldn't fit even after all of the team's batch instances have ended.
 func (q *Queue) book(e *cache.Entry) *booking {
 	if !q.fleet.Listed {
 		return &booking{head: e, spare: &placement.Allowance{}}
@@ -299,7 +299,7 @@ func (b *booking) leaves(u unit) bool {
 	return true
 }
 
-// Head returns the name of the job that resources are booked for, or "". start is when they will be free at the latest, or zero.
+// Head returns the name of the job that has the booking, or "", and the latest time at which its resources will be free, or zero.
 func (q *Queue) Head() (name string, start time.Time) {
 	if q.booking == nil {
 		return "", time.Time{}

@@ -59,7 +59,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 	return starts
 }
 
-// next removes and returns the job that starts next, or nil. Who comes first can change while the first job waits for instances to end.
+// next removes and returns the job that starts next, or nil. It may advance the time first, since the order changes as instances end.
 func (f *forecast) next() *cache.Entry {
 	advanced := false
 	for j := f.fair.First(); j != nil; j = f.fair.First() {

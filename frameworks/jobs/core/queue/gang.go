@@ -72,7 +72,7 @@ func (q *Queue) NeverFits(d *placement.Demand) string {
 	}
 }
 
-// placeGang launches a whole gang. If that fails and the gang is next in line, it holds the offers that the gang can use.
+// placeGang tries to launch a whole gang. If the gang doesn't fit yet but is next in line, placeGang holds the offers that it can use.
 func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 	if len(d.Indexes) == 0 || d.Admissibility == placement.Inadmissible || len(e.Instances) > 0 {
 		return
@@ -144,7 +144,7 @@ var gangTransitions = map[gangState][]gangState{
 	delivering: {idle},
 }
 
-// admission collects the offers that a gang needs. None of it is stored: a new leader ends a gang that has only partly started.
+// admission collects the offers that a gang needs. It isn't stored: after a failover, the new leader ends any partly started gang.
 type admission struct {
 	state gangState
 	// next is the first gang that has room, or nil. The queue can switch to another gang in any state.
@@ -199,9 +199,9 @@ func (q *Queue) watchHold() (again bool) {
 	return g.state != holding
 }
 
-// placeAhead places the next gang before all of its agents have been offered, if holding offers doesn't help. Offers
-// count toward a quota, and one large agent's offer can use up all of it, so a team with a quota may never hold enough
-// offers at once. Each instance is then launched with its agent's next offer.
+// placeAhead places the next gang using the agent list, if holding offers hasn't worked. Each instance is then launched
+// with its agent's next offer. This is for teams with a quota: offers count toward the quota, and one large offer can
+// use it all up, so the team may never hold enough offers at once.
 func (q *Queue) placeAhead() {
 	g := &q.admission
 	if q.limit == fleet.Unlimited() || len(g.offers) == 0 {
@@ -299,8 +299,8 @@ func (q *Queue) takeHeld() {
 	}), nil
 }
 
-// worthJoining reports, for each agent without borrowed offers, whether merging its offers would fit more instances. Merging means
-// declining, and the allocator repeats a request's offer only twice. Needless merges could lose it before the other agents are ready.
+// worthJoining reports, for each agent without borrowed offers, whether merging its offers would fit more instances. Needless
+// merges are harmful: merging requires declining the offers, and the allocator repeats an offer for a request only twice.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	sums, best, worth := map[string]fleet.Amounts{}, map[string]int{}, map[string]bool{}
 	for _, s := range offers {
@@ -316,7 +316,6 @@ func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool 
 	return worth
 }
 
-// timesIn returns how many times a need fits into some room.
 func timesIn(room, need fleet.Amounts) int {
 	most := math.MaxInt
 	for n, amount := range need {

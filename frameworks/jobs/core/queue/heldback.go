@@ -21,8 +21,8 @@ func (s RequestStatus) heldBackFrom(spec *job.Spec) fleet.Amounts {
 	return s.HeldBack.Plus(s.Borrowable)
 }
 
-// withoutHeldBack subtracts from quota the room that is kept for other roles' guarantees. It never subtracts the unused
-// part of the team's own guarantee.
+// withoutHeldBack lowers quota to exclude the free resources that the allocator saves for other roles' guarantees. It
+// never lowers quota below the unused part of the team's own guarantee.
 func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
 	held := q.status.heldBackFrom(s)
 	if held == (fleet.Amounts{}) {
@@ -59,7 +59,7 @@ func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 	return !left.Total.Covers(fleet.NeedOf(&s.Task).Amounts.Times(instances))
 }
 
-// returnsToLender reports whether an instance's resources would go back to their lender, because the job s can't borrow them.
+// returnsToLender reports whether ending a borrowing instance would only return its resources to the lender, and not help the job s.
 func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
 	return o.Borrowed && !s.Preemptible && q.status.heldBackFrom(s) != fleet.Amounts{}
 }

@@ -37,7 +37,7 @@ func NoteHolderFreed(q *Queue, h *fleet.Holder) {
 	q.freed[h.Agent] = q.freed[h.Agent].Plus(fleet.HolderAmounts())
 }
 
-// usedBy returns the resources of some instances, and of the holders of their shared GPUs.
+// usedBy returns the total resources of the instances, including the holders of their shared GPUs.
 func usedBy(instances []occupant) (used fleet.Amounts) {
 	holders := map[string]bool{}
 	for _, o := range instances {
@@ -49,8 +49,8 @@ func usedBy(instances []occupant) (used fleet.Amounts) {
 	return used.Plus(fleet.HolderAmounts().Times(len(holders)))
 }
 
-// piecesOn returns the pieces for some instances on a site. If the instances need parts of GPUs, the first part of each new
-// shared GPU includes its holder, and piecesOn subtracts these holders from the site and the quota.
+// piecesOn returns the request's pieces for count instances on a site. An instance that needs a new shared GPU also
+// gets the resources of that GPU's holder in its piece. piecesOn subtracts those holders from the site and the quota.
 func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.Allowance) []Piece {
 	holders := 0
 	for range count {
@@ -61,7 +61,7 @@ func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.A
 	return slices.DeleteFunc(pieces, func(p Piece) bool { return p.Count == 0 })
 }
 
-// borrowingHolders is like borrowers, for borrowed GPUs that are shared. Such a GPU comes back only if all of its parts end.
+// borrowingHolders is like borrowers, but for shared GPUs that are borrowed. Such a GPU is freed only when all instances on it end.
 func borrowingHolders(q *Queue, match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	for _, h := range q.fleet.Holders.ByID {
 		idle := len(h.Parts) > 0 && !slices.ContainsFunc(h.Parts, func(i *job.Instance) bool { return !i.Idle })

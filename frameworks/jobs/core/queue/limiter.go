@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Limiter holds back the instances that would exceed their owner's limit, or that need a resource whose monthly budget is spent.
+// Limiter holds back instances that would exceed their owner's per-person limit, or that need a resource whose monthly budget is spent.
 type Limiter struct {
 	cache *cache.Cache
 	// limit is what each person may use. It's 0 for the resources whose budgets are in spent.
@@ -45,7 +45,7 @@ func (l *Limiter) Set(personLimit map[string]float64, budgets []job.Budget) {
 	}
 }
 
-// count adds n instances of a job to its owner's usage. n can be negative. The usage stays at least 0, even if the job's owner is new.
+// count adds n instances of a job to its owner's usage. A negative n can't take the usage below 0, even if the job has changed owners.
 func (l *Limiter) count(e *cache.Entry, t *job.Task, n int) {
 	if l.used != nil && isLimited(e.Spec()) {
 		l.used[e.Owner()] = l.used[e.Owner()].Plus(amountsOf(t).Times(n)).Minus(fleet.Amounts{})
@@ -54,7 +54,7 @@ func (l *Limiter) count(e *cache.Entry, t *job.Task, n int) {
 
 func isLimited(s *job.Spec) bool { return s.Type != job.System && !s.RunsRestic() }
 
-// amountsOf returns what a task needs, with a part of a GPU as that fraction.
+// amountsOf returns what a task needs, counting a shared GPU as a fraction.
 func amountsOf(t *job.Task) fleet.Amounts {
 	need := fleet.NeedOf(t)
 	return need.Amounts.Plus(fleet.Amounts{fleet.GPUs: need.Part})
@@ -73,8 +73,8 @@ func (l *Limiter) admits(e *cache.Entry, d *placement.Demand) int {
 	return min(wanted, max(n, l.established(e, s)-len(d.Peers)))
 }
 
-// established returns how many instances a service has reached. Those are always replaced, after a crash and in an update to next,
-// unless next needs more of a limited resource.
+// established returns how many instances a service has already reached. The limiter always lets the service replace that many,
+// after a crash or during an update. The result is 0 if the new spec, next, needs more of a limited resource than the stable spec.
 func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
 	stable := e.Version(e.Stable)
 	if stable == nil || !stable.Time.After(e.StopTime) {
@@ -91,7 +91,7 @@ func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
 // holdBack records why none of a demand's instances may start.
 func (l *Limiter) holdBack(e *cache.Entry, d *placement.Demand) {
 	e.Waiting, e.FirstSince = l.explain(e.Owner(), d), time.Time{}
-	// The deployment must not miss its deadline while it waits. Each change of Progress is stored, so it's renewed only now and then.
+	// Keep the waiting deployment from missing its deadline. Update Progress only occasionally, because each update is stored.
 	if e.Deployment.Phase == job.Running && l.cache.Due(e, e.Deployment.Progress.Add(cmp.Or(e.Spec().Update.Deadline.Value()/2, time.Hour))) {
 		e.Deployment.Progress = l.cache.Now
 	}

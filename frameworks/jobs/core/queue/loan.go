@@ -36,15 +36,15 @@ func (q *Queue) joinLoans() {
 
 func onlyLoan(s *placement.Site) bool { return s.Offer == "" && s.LoanOffer != "" }
 
-// withLoans calls place once. For a preemptible job, the sites' room includes borrowed room during the call.
+// withLoans calls place exactly once. If the job is preemptible, the sites' loans are added to their room during the call.
 func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	if !placement.WithLoans(loansFor(s, sites), place) {
 		place()
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. The master decides whether an instance borrows when its first init step
-// launches. That step requests the GPUs, so a job with init steps gets a loan only if the ordinary offer lacks GPUs or has no CPUs.
+// loansFor returns the sites whose loans a job may use. For a job with init steps, the master decides about borrowing from the
+// first step alone, which requests the GPUs. So such a job can use a loan only if the ordinary offer has too few GPUs or no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 )
 
-// spreadPatience is how long a new member waits for an offer from the machine with the fewest members that has room.
+// spreadPatience is how long a new member waits for an offer from its best machine: one that has room and the fewest members.
 const spreadPatience = 15 * time.Second
 
 // awaitEmptier makes new members skip offers from machines that have more members than the emptiest machine with room. Offers
-// arrive one by one, and a member that took the first offer could share its machine with another member for good.
+// arrive one by one, so a member that took the first offer could be stuck on the same machine as another member forever.
 func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !d.Version.HasMembers() {
 		return

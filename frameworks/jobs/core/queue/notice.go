@@ -11,13 +11,13 @@ import (
 )
 
 // A notice asks the team to give back borrowed resources on one agent. The allocator doesn't know which workers are idle,
-// and often any agent would do. So the team first stops idle instances on other agents, without answering the notice. If
-// that frees enough, the master rescinds the notice. The master doesn't send a rescind for a notice that has been answered.
+// and often any agent would do. So the team first stops idle instances on other agents, and the master rescinds the notice
+// if that frees enough. The team doesn't answer the notice until then, because the master never rescinds an answered notice.
 
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
 
-// debt is the latest notice for an agent that the team has answered.
+// debt is what a notice asks the team to give back, and by when. The queue remembers each agent's last answered debt.
 type debt struct {
 	deadline time.Time
 	amounts  fleet.Amounts
@@ -63,7 +63,7 @@ func (q *Queue) RetractNotice(offer string) {
 func (q *Queue) ForgetNotices() { q.notices.open = nil }
 
 // AnswerNotices stops instances to satisfy the notices. It acts before the deadlines, so that instances get their full kill_timeout.
-// It stops idle instances first, then by lowest priority, then youngest first. Stopped instances are requeued without using a retry.
+// It picks idle instances first, then those with the lowest priority, then the youngest. They're requeued without using a retry.
 func (q *Queue) AnswerNotices() {
 	ns := &q.notices
 	if len(ns.open) == 0 {
@@ -147,14 +147,14 @@ func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
 // borrower is a set of instances that end together: a gang, the parts of a GPU, or a single instance.
 type borrower struct {
 	instances []*job.Instance
-	// amounts is the total for the borrowing instances that matched the search. launched is the launch time of one of them.
+	// amounts is the total resources of the instances that borrow and that matched the search. launched is one instance's launch time.
 	amounts  fleet.Amounts
 	launched time.Time
 	priority int
 	idle     bool
 }
 
-// borrowers returns the matching instances that use borrowed resources, in stop order. ending is the amount already being freed.
+// borrowers returns the matching instances that use borrowed resources, in the order to stop them, and the amount already being freed.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	all, ending = borrowingHolders(q, match)
 	gangs := map[string]*borrower{}
@@ -183,7 +183,7 @@ func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, endi
 	return all, ending
 }
 
-// fewestFor picks borrowers in order until they cover amounts, and then drops the picks that later picks make unnecessary.
+// fewestFor picks borrowers in order until their resources cover amounts. It then drops any pick that turned out to be unnecessary.
 func fewestFor(amounts fleet.Amounts, borrowers []*borrower) (chosen []*borrower) {
 	var sum fleet.Amounts
 	for _, b := range borrowers {

@@ -33,8 +33,8 @@ func (q *Queue) Offered(o fleet.Offer) {
 // SetUnsent records the size in bytes of the earlier launches that haven't reached the master yet.
 func (q *Queue) SetUnsent(size int) { q.unsent = size }
 
-// Rescinded drops a rescinded offer, and reports whether the offer will still be answered. An offer that already has
-// launches is answered in the next step, and the master then reports the launches as dropped.
+// Rescinded drops a rescinded offer, and reports whether the offer will be answered anyway. That happens if the offer
+// already has launches: it's answered in the next step, and the master then reports the launches as dropped.
 func (q *Queue) Rescinded(offer string) (answered bool) {
 	gone := func(s *placement.Site) bool {
 		switch {
@@ -54,15 +54,15 @@ func (q *Queue) Rescinded(offer string) (answered bool) {
 	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer || a.LoanOffer == offer })
 }
 
-// Schedule lets the jobs choose from the offers, and returns the answers. done is false if it needs another step to finish.
+// Schedule lets the jobs choose from the offers, and returns the answers. The result done is false if it needs another step to finish.
 func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 	q.useOffers()
 	answers, q.answers, q.presentSites = q.answers, nil, nil
 	return answers, len(q.offers) == 0
 }
 
-// useOffers lets each job choose from the offers, and then answers them. That can take several steps. An offer can be accepted
-// only once, so answering in between would cost a round trip for each step.
+// useOffers lets each job choose from the offers, which can take several steps. It answers the offers only at the end.
+// An offer can be accepted only once, so answering after each step would mean waiting for new offers each time.
 func (q *Queue) useOffers() {
 	// In a large cluster, reviewing the queue takes many steps. Launches must go on meanwhile.
 	replanned := q.validity != fresh && (q.cache.Backlog() == 0 || q.Now.Sub(q.planned) >= time.Second)

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// fairQueue returns the jobs that want offers, and that the limiter admits, with what each person uses now.
+// fairQueue builds a FairQueue of the jobs that want offers and that the limiter admits, with each person's current usage.
 func (q *Queue) fairQueue() *job.FairQueue {
 	var waiting []*job.Job
 	for _, e := range q.cache.Jobs {
@@ -41,13 +41,13 @@ func (q *Queue) behind(e *cache.Entry) bool {
 	return b != nil && e.Spec().Type == job.Batch && (b.outranks(e) || q.turns.Compare(&e.Job, &b.head.Job) > 0)
 }
 
-// outranks reports whether the head stays ahead of another person's job, however little that person uses now.
+// outranks reports whether the head stays ahead of e, another person's job, no matter how little that person uses now.
 func (b *booking) outranks(e *cache.Entry) bool {
 	return b.outranked[e.Owner()] && job.Compete(&e.Job, &b.head.Job)
 }
 
-// outrank records who uses clearly more than the head's owner. Those people stay behind until the head starts an instance. Otherwise, they
-// would get ahead as soon as their instances had made room for the head, and a large job would never start. before can be nil.
+// outrank records the people who use clearly more than the head's owner. Their jobs stay behind the head until it starts an instance.
+// Otherwise, they would overtake the head as soon as their instances ended, and a large job would never start. The old booking can be nil.
 func (b *booking) outrank(fair *job.FairQueue, before *booking) {
 	b.outranked = map[string]bool{}
 	if before != nil && before.head == b.head {

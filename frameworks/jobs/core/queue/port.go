@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// returnPatience is how long an instance with Keep ports waits for room on its predecessor's agent. Offers from
-	// other agents often come first, and the agent list may still count the predecessor.
+	// returnPatience is how long an instance with Keep ports waits for room on its predecessor's agent. It has to wait
+	// because offers from other agents often come first, and the agent list may still count the predecessor.
 	returnPatience = 10 * time.Second
 	// maxHolders limits how many holders of a port are named in a job's status.
 	maxHolders = 3

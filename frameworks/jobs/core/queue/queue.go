@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Launcher creates an instance for the first index of a demand, and adds it to the candidate's launches. size becomes Launch.Size.
+// Launcher creates an instance for a demand's first index, and adds it to the candidate's launches, with size as its Launch.Size.
 type Launcher func(e *cache.Entry, d *placement.Demand, at *placement.Candidate, size int) *job.Instance
 
 // Queue assigns offers to a team's jobs. Its state is kept only in memory.
@@ -32,7 +32,7 @@ type Queue struct {
 
 	offers  []*placement.Site
 	answers []placement.Answer
-	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only says what each person uses.
+	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
 	turns *job.FairQueue
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
@@ -47,11 +47,11 @@ type Queue struct {
 	presentSites []*placement.Site
 	presentQuota *placement.Allowance
 
-	// booking is the room reserved for the first waiting job (the head), or nil. planned is when the booking was made.
+	// booking is the room reserved for the head of the queue, or nil. planned is when the booking was made.
 	booking  *booking
 	validity validity
 	planned  time.Time
-	// ranked is set while any job has a negative priority. Even jobs with the default priority can then outrank another job.
+	// ranked is set while any job has a negative priority. A job with the default priority then outranks that job, so it can be the head.
 	ranked bool
 
 	admission admission
@@ -149,8 +149,8 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 // flowTime is how long Queue.flowing stays true after one of an array's instances has changed.
 const flowTime = 3 * time.Second
 
-// flowing reports whether a job is an array whose instances keep starting and ending. Such a job doesn't say why its
-// other indexes wait, because finding out would mean looking at all agents in every step.
+// flowing reports whether a job is an array whose instances keep starting and ending. The queue doesn't explain why
+// such a job's remaining indexes are waiting, because finding out would mean looking at all agents in every step.
 func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 	if !s.IsArray() {
 		return false
@@ -198,8 +198,8 @@ const (
 	retryPatience = 5 * time.Second
 )
 
-// suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The latest failure has the highest rank, so
-// retries rotate among agents if they fail everywhere. If a service ran for a while before it failed, its agent isn't blamed.
+// suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The latest failure has the highest rank,
+// so a job that fails everywhere rotates among the agents. If a service ran for a while before it failed, its agent isn't blamed.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
 	ended := e.LatestEnded()
 	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push the failure off LatestEnded
@@ -217,7 +217,7 @@ func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]i
 	return ranks
 }
 
-// awaitsOthers reports whether a retry still waits for offers from better agents. The agent where it failed is often offered first.
+// awaitsOthers reports whether a retry should still wait for a better agent, because the agent where it failed is often offered first.
 func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	if len(d.Suspects) == 0 || d.Version.Spec.Type == job.System {
 		return false
@@ -225,7 +225,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a demand skip offers from agents that rank higher in Suspects than the best candidate with room. best can be nil.
+// awaitBetter makes a demand skip offers from agents that are more suspect than the best candidate with room, if there is one.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

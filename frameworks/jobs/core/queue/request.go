@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The team tells the master what it's waiting for, so that the allocator keeps room for the team and reclaims what the team has lent.
-// A request is all or nothing, so it lists only the waiting instances that fit into the unmet guarantee, which can be reclaimed
-// within one notice period. If none fit, the request lists the minimum that lets a job proceed: the first gang, or one instance.
+// The team tells the master what it's waiting for, so that the allocator saves resources for the team and reclaims what the team has
+// lent. The allocator grants a request whole or not at all. So the request lists only the waiting instances that fit into the team's
+// unmet guarantee, which can be reclaimed within one notice period. If none fit, it lists the first gang or a single instance.
 
 // requestDelay is how long a request may lag behind the queue. Most jobs start within this time, and need no request.
 const requestDelay = 250 * time.Millisecond
@@ -45,8 +45,8 @@ type request struct {
 	since time.Time
 	// most caps the number of instances in a divisible request after a larger request has stalled. 0 means no limit.
 	most int
-	// passed has the jobs that the allocator refused because they exceed the fair share. Until an instance starts, the
-	// team requests room for the jobs behind them instead.
+	// passed has the jobs that the allocator refused because they exceed the fair share. The team skips these jobs, and
+	// requests room for the jobs behind them, until an instance starts.
 	passed []*cache.Entry
 }
 
@@ -126,7 +126,7 @@ func (q *Queue) makeRequest() request {
 	return request{}
 }
 
-// undelivered returns a request for the launches of a gang that wait for the offers of their agents.
+// undelivered returns a request for a gang's launches that are still waiting for their agents' offers.
 func (q *Queue) undelivered() (r request) {
 	for _, launches := range step.Sorted(q.admission.launches) {
 		l := launches[0]
@@ -136,13 +136,13 @@ func (q *Queue) undelivered() (r request) {
 	return r
 }
 
-// withinGuarantee returns a request for the waiting instances that fit into the guarantee, after subtracting the instances in own.
+// withinGuarantee returns a request for the waiting instances that fit into the part of the guarantee that own doesn't already use.
 func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r request) {
 	if q.guarantee == fleet.Unlimited() {
 		return r
 	}
 	unmet, room, left := q.guarantee.Minus(usedBy(own)), q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
-	// Parts of a GPU can need more whole GPUs than they add up to, so the simulation must stay within the guarantee, too.
+	// GPU fractions can occupy more whole GPUs than their sum, so also limit the simulation to the unmet guarantee.
 	room.quota.Total = room.quota.Total.Minus(room.quota.Total.Minus(unmet))
 	limiter := q.Limiter
 	limiter.used = maps.Clone(limiter.used) // the copy also counts the requested instances
@@ -187,7 +187,7 @@ func firstDemand(e *cache.Entry) *placement.Demand {
 	return e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
 }
 
-// ownOccupants returns all of the team's instances, and the subset that doesn't end by itself: the instances of non-batch jobs.
+// ownOccupants returns all of the team's instances, and separately those that don't end by themselves because they aren't batch jobs.
 func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	for _, e := range q.cache.Jobs {
 		own := Occupants(e)
@@ -243,8 +243,8 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 	return pieces
 }
 
-// emptiestFirst orders sites by how close they are to having room for a need. Room that the allocator keeps counts as
-// free, so a request sticks to its agents unless other agents come closer.
+// emptiestFirst orders sites by how close they are to having room for a need. Resources that the allocator has set
+// aside count as free, so a request stays with the same agents unless other agents become emptier.
 func (q *Queue) emptiestFirst(sites []*placement.Site, need *fleet.Need) []*placement.Site {
 	times := make(map[*placement.Site]float64, len(sites))
 	for _, s := range sites {

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// requestPatience is how long to wait for the allocator to reclaim anything before halving a divisible request. Other teams'
-	// non-borrowing tasks can leave gaps that are too small for some of the instances, and the allocator then reclaims nothing at all.
+	// requestPatience is how long the team waits for the allocator to reclaim something. After that, it halves a divisible request.
+	// The allocator reclaims nothing if even one instance can't fit into the gaps between other teams' non-borrowing tasks.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
-	// gatherTime is how long a requested gang holds an offer that fits one instance while it waits for the rest. The allocator
-	// offers all of the resources at once, but the offers can arrive one by one, before the agent list shows that the gang fits.
+	// gatherTime is how long a requested gang holds its first usable offer while it waits for more offers. The allocator
+	// grants a request all at once, but the offers can arrive one by one, before the agent list shows that the gang fits.
 	gatherTime = 1500 * time.Millisecond
 )
 
@@ -103,8 +103,8 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds unused offers for the requested gang. The allocator sets aside at most the team's fair share, and offers it only once
-// the held offers cover the rest of the gang. So, unlike placeGang, collect also holds offers that are too small for one instance.
+// collect holds unused offers for the requested gang. The allocator sets aside at most the team's fair share, and offers that share
+// only when the team holds the rest of what the gang needs. So, unlike placeGang, collect also holds offers too small for one instance.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {
@@ -142,8 +142,8 @@ func (r *request) gang() *cache.Entry {
 	return r.jobs[0]
 }
 
-// gathers reports whether a gang should hold offers briefly, because one instance would fit and more offers may be on
-// their way. A gang that is known to have room holds its offers in placeGang instead.
+// gathers reports whether a gang should hold offers for gatherTime, because one instance would fit and more offers may
+// be on their way. A gang that is known to have room holds its offers in placeGang instead.
 func (q *Queue) gathers(e *cache.Entry) bool {
 	d := firstDemand(e)
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// SetLimit records the role's quota and its unused part, by resource name. They take effect with the next agent list.
+// SetLimit records the role's quota and its unused part, by resource name. The new values take effect with the next agent list.
 func (q *Queue) SetLimit(limits, unused map[string]float64) {
 	q.limit, q.unused = fleet.LimitOf(limits), fleet.LimitOf(unused)
 }
@@ -54,8 +54,8 @@ func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// FindOthers computes how much of each agent, and of the quota, other frameworks use. The team's own usage is counted
-// separately from its instances, because the agent list can be several seconds old.
+// FindOthers computes how much of each agent, and of the quota, other frameworks use. The team's own usage isn't taken
+// from the agent list, which can be several seconds old, but is counted from the team's instances.
 func (q *Queue) FindOthers() {
 	for _, e := range q.cache.Jobs {
 		for _, o := range Occupants(e) {
