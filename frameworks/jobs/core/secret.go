@@ -9,8 +9,8 @@ import (
 )
 
 // checkLooseSecrets returns an error if a submission would remove a secret that holds a route's certificate or a
-// backup's repository. secrets has the team's secrets after the submission. Unlike a task's secrets, such secrets
-// aren't part of a version, because changing them doesn't restart the service.
+// backup's repository. Unlike a task's secrets, these aren't part of a version, because changing them doesn't restart
+// the service. The secrets argument has the team's secrets as they would be after the submission.
 func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
 	if len(s.Secrets) > 0 {

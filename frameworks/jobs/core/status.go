@@ -73,7 +73,7 @@ func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 	}, s.GetState())
 }
 
-// Trim removes the fields that Update doesn't read from a status. An executor can put megabytes into each of them.
+// Trim removes from a status the fields that Update doesn't read, because an executor can put megabytes into each of them.
 func Trim(s *mesos.TaskStatus) {
 	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
 	paths := imageVolumesIn(s)
@@ -120,8 +120,8 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 // killMargin is how long an agent may take to receive a kill request and to clean up.
 const killMargin = 5 * time.Second
 
-// awaitKill delays replacing an at_most_one instance if the master reports its end before the agent confirms it. That happens
-// in a teardown, or when an operator marks the agent as gone. At that point, the agent has only just started to kill the task.
+// awaitKill delays the replacement of an at_most_one instance whose end was reported by the master rather than by the agent. That happens
+// in a teardown, or when an operator marks the agent as gone. The task may still be running then, as the agent has only begun to kill it.
 func (c *Core) awaitKill(i *job.Instance, s *mesos.TaskStatus) {
 	e := c.cache.Jobs[i.Job]
 	if e.Spec().AtMostOne && s.GetSource() == mesos.TaskStatus_SOURCE_MASTER && phaseOf(s) == job.Lost && !i.Started.IsZero() {

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// oldUsers returns the instances that may have used a job's local volumes, the latest last. It's for jobs stored without homes.
+// oldUsers returns the instances that may have used a job's local volumes, oldest first. It's for jobs stored without homes.
 func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	ran, _ := job.Split(e.Ended, func(i *job.Instance) bool { return !i.Started.IsZero() && e.VersionOf(i) != nil && e.Anchored(i) })
 	active, _ := job.Split(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() && e.Anchored(i) })
@@ -17,8 +17,9 @@ func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	return slices.Concat(ran, ending, alive)
 }
 
-// renumberOld moves the latest instances of a service that was stored without homes to indexes below its count. Otherwise, no replacement
-// would get the data of a high index left by scaling down. Call it before the job's first review, which would end those instances.
+// renumberOld gives the latest instances of a service indexes below its count, if the service was stored without homes.
+// Scaling down could leave such a service with a high index, whose data no replacement would get. Call renumberOld
+// before the job's first review, which would end the instances with high indexes.
 func (c *Core) renumberOld(e *cache.Entry) {
 	if e.Settled || e.Spec().Type != job.Service {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkWorkers checks that the submitted heads name valid workers, and that changed workers are allowed for their
-// heads. specs has all jobs as they would be after the submission.
+// checkWorkers checks that the submitted heads name valid workers, and calls checkHeadsOf for each new or changed
+// worker. specs has all jobs as they would be after the submission.
 func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map[string]*job.Spec) error {
 	for n := range s.Jobs {
 		for _, name := range s.Jobs[n].Task.Dispatches {
@@ -31,8 +31,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf keeps a head from gaining a worker that the head's author may not dispatch. Policies can only be asked
-// about the sender of a request, so the sender must be the head's author, or must submit the head, too.
+// checkHeadsOf keeps a head from gaining a worker that the head's author may not dispatch. Policies can only be asked about
+// the sender of a request. So whoever submits the worker must either be the head's author or submit the head along with it.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

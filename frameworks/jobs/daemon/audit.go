@@ -21,7 +21,7 @@ func (c *Config) checkAudit() error {
 	return nil
 }
 
-// openAudit opens the audit records. The store must be open, because it locks data_dir.
+// openAudit opens the audit records. Open the store first, because the store holds the lock on data_dir.
 func (c *Config) openAudit(log *slog.Logger) *audit.Auditor {
 	return audit.Open(c.DataDir, cmp.Or(c.AuditSizeMiB<<20, audit.DefaultSize), audit.Daemon{Kind: audit.Scheduler, Name: c.Advertise}, log)
 }

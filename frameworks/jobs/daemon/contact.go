@@ -20,8 +20,8 @@ const (
 	// contactInterval is the interval between health checks of the leading master, and contactTimeout is their timeout.
 	contactInterval = 2 * time.Second
 	contactTimeout  = 5 * time.Second
-	// handOverTime is how long the leader must be unable to reach the masters, while another scheduler can, before that scheduler
-	// takes over. The delay avoids a handover when the masters fail or return for all schedulers at about the same time.
+	// handOverTime is how long the leader must fail to reach the masters before it hands over. Its successor must have reached them
+	// for just as long. The delay avoids a handover when the masters fail or return for all schedulers at about the same time.
 	handOverTime = 10 * time.Second
 	// maxProblem limits the text that says why a scheduler can't run jobs, in characters.
 	maxProblem = 500
@@ -54,7 +54,7 @@ func (c *contact) isLost(now time.Time) bool {
 	return c.failure != nil && now.Sub(c.since) >= handOverTime
 }
 
-// describe returns a with ReachesMasters and CannotRun filled in.
+// describe fills in the fields ReachesMasters and CannotRun, and returns the updated copy.
 func (c *contact) describe(a group.About, now time.Time) group.About {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +93,7 @@ func (c *contact) watch(ctx context.Context, t *teams) error {
 	}
 }
 
-// callMasters returns an error if the leading master can't be reached. A refusal doesn't count: it concerns only the calling team.
+// callMasters returns an error if the leading master can't be reached. A refusal isn't an error here, since the master did answer.
 func (t *teams) callMasters(ctx context.Context) error {
 	open, _ := t.current()
 	masters := t.server.Masters

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// tendLeftovers logs the jobs and secrets that belong to no team. If a shared team was removed, its jobs lose their
-// hosts. The scheduler never deletes these jobs and secrets.
+// tendLeftovers logs the jobs and secrets that belong to no team, but never deletes them. If their team was a shared
+// team that an administrator has removed, it also revokes the jobs' routes.
 func (t *teams) tendLeftovers(open map[string]*openTeam, commit store.Commit) {
 	for name, state := range t.server.Store.States() {
 		if open[name] != nil || !state.HasData() || name == certificate.StoreName {

@@ -57,7 +57,7 @@ func (c *Config) openDocuments() (_ *documents, err error) {
 	return d, nil
 }
 
-// readClusterKey returns the first key in a file. The masters accept the others, too.
+// readClusterKey returns the first key in a file. The scheduler needs only one, although the masters accept all of the file's keys.
 func readClusterKey(path string) ([]byte, error) {
 	if err := ownfolder.CheckSecret("cluster_key_file", path); err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (d *documents) follow(ctx context.Context, masters replica.Client, key docu
 	}
 }
 
-// fetch stores the masters' version of a document. If the copy was current, it first waits for a change.
+// fetch stores the masters' version of a document. If current is set, it first waits for the document to change.
 func (d *documents) fetch(ctx context.Context, masters replica.Client, key document.Key, current bool, log *slog.Logger) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTime)
 	defer cancel()

@@ -180,8 +180,8 @@ func wantedOf(name string, s team.Team) wanted {
 	return w
 }
 
-// usualUser returns the user for a shared team's tasks that have neither an image nor a user. For a team block, the scheduler
-// asks the master. It doesn't here, because the master's authorizer may not have seen the latest change to the team yet.
+// usualUser returns the user for a shared team's tasks that have neither an image nor a user. Unlike for a team block, the scheduler
+// doesn't ask the master for this user, because the master's authorizer may not have seen the latest change to the team yet.
 func usualUser(allowed []string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, team.Nobody) {
 		return team.Nobody

@@ -58,7 +58,7 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	return a
 }
 
-// isRemote reports whether an endpoint's address is local to another machine, so that it could mean something else to the asking task.
+// isRemote reports whether an endpoint's address is valid only on another machine. On the asker's machine, it may lead elsewhere.
 func (a asker) isRemote(e Endpoint) bool {
 	return a.job != "" && e.behind != "" && e.behind != a.machine
 }
@@ -81,7 +81,7 @@ func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	return nil
 }
 
-// find returns the job that the asker means by a name outside its group, or nil.
+// find returns the job with a DNS name, or nil. Unlike findInGroup, it doesn't resolve the name relative to the asker's group.
 func (a asker) find(state *job.State, dnsName string) *job.Job {
 	if app, found := strings.CutSuffix(dnsName, marathonDomain); found && a.relative {
 		return findApp(state, app)
@@ -98,8 +98,8 @@ func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	return namedOrAliased(a.find(state, dnsName), aliased)
 }
 
-// namedOrAliased prefers the job with the name over the jobs with that alias, unless the named job is nil or stopped.
-// That way, a user who may deploy only some of a team's jobs can't take another job's requests.
+// namedOrAliased returns the named job, or else the jobs that have its name as an alias. The aliases apply only if named is nil
+// or stopped. That way, a user who may deploy only some of a team's jobs can't use an alias to take another job's requests.
 func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	if named == nil || named.Stopped && len(aliased) > 0 {
 		return aliased

@@ -25,7 +25,7 @@ type match struct {
 	// exists is set even if the name has no instance now.
 	exists    bool
 	instances []*job.Instance
-	// soon is set if it's worth waiting for an instance: it's being launched, or a follower's store is behind.
+	// soon is set if an instance is worth waiting for, because it's about to launch or this follower's store may be behind.
 	soon bool
 }
 
@@ -92,8 +92,8 @@ func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	return jobs[0]
 }
 
-// matchIndex picks a single instance, although an index can have two during an update. An instance's own index resolves
-// to that instance, so that it can listen on the address.
+// matchIndex picks one instance for an index, which can have two during an update. An instance that asks for its own
+// index always gets itself, so that it can listen on the resulting address.
 func (a asker) matchIndex(state *job.State, j *job.Job, index int) match {
 	if self := state.InstanceOfTask(a.task); self != nil && self.Job == j.Name && self.Index == index {
 		return match{exists: true, instances: []*job.Instance{self}}
@@ -135,8 +135,8 @@ func (a asker) matchHost(state *job.State, name string) match {
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
 }
 
-// findDispatch returns the dispatch that has the name as both its ID and its host name, or nil. Whoever dispatches a job
-// chooses the ID, so only the job's head and its dispatches see the name. Other jobs could mean another host by it.
+// findDispatch returns the dispatch whose ID and host name both equal name, or nil. Only the job's head and its other dispatches can
+// resolve such a name. Whoever dispatches the job chooses the ID, and could otherwise capture a host name that unrelated jobs use.
 func (a asker) findDispatch(state *job.State, name string) *job.Job {
 	own := state.Job(a.job)
 	if own == nil {

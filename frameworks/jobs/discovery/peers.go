@@ -65,7 +65,7 @@ func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, 
 	}
 	endpoints = shuffled(endpoints)
 	if len(own) > 0 {
-		// A server that listens on its own name binds the first address, so put the asker's own address first, ahead of its predecessor's.
+		// A server that listens on its own name binds the first address. So list the asker first, ahead of the instance that it replaces.
 		endpoints = append(own, slices.DeleteFunc(endpoints, func(e Endpoint) bool { return e.Instance == own[0].Instance })...)
 	}
 	return endpoints, early && len(endpoints) == 0

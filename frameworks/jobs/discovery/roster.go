@@ -20,7 +20,7 @@ import (
 const (
 	// maxHeld limits a team's long polls for roster changes. Each takes about 10 KB. Further queries are answered immediately.
 	maxHeld = 8192
-	// settleTime batches a busy team's changes before a waiting query checks them.
+	// settleTime is how long a waiting query sleeps after a change, so that it checks a busy team's changes in batches.
 	settleTime = 50 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ type taggedRoster struct {
 	tag    string
 }
 
-// addOrigins tells a resolver which instances an answer's addresses belong to, so that it can redirect them when those instances end.
+// addOrigins adds the instances behind an answer's addresses, so that the resolver can redirect an address when its instance ends.
 func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string, from asker) {
 	if !from.follows || from.view != Inside || len(m.Answer) == 0 {
 		return

@@ -59,8 +59,8 @@ func readQuery(in io.Reader) ([]byte, error) {
 	return raw, err
 }
 
-// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener. The first byte tells the protocols
-// apart: a DNS query's length begins with 0, 1 or 2, unlike HTTP and TLS. To the HTTP server, a DNS connection just ends without a request.
+// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener, on which a DNS connection
+// appears to end without a request. The first byte tells the protocols apart: it's 0, 1 or 2 for DNS, but never for HTTP or TLS.
 func (d *TaskDNS) Share(l net.Listener) net.Listener { return sharedListener{l, d} }
 
 type sharedListener struct {

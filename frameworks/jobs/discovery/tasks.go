@@ -59,7 +59,7 @@ func (d *TaskDNS) SetTeams(teams []*Directory) {
 	d.teams = views
 }
 
-// exposingTo returns the DNS.exposing function for the client team. An exposed port would be useless if its job's name didn't resolve.
+// exposingTo returns the DNS.exposing function for a client team. It lets that team resolve the jobs that expose a port to it.
 func (d *TaskDNS) exposingTo(client string) func(team, dnsName string, from asker) *Directory {
 	return func(team, dnsName string, from asker) *Directory {
 		view, found := d.view(team + "." + d.public.Domain)
@@ -118,7 +118,7 @@ func (d *TaskDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	_ = w.WriteMsg(d.reply(query, w.TsigStatus() == nil, false))
 }
 
-// reply returns the answer to a query, marked to be signed. valid says whether the query's first signature, if any, is valid.
+// reply returns the answer to a query, and marks the answer for signing. valid says whether the query's first signature is valid.
 func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	signature := taskdns.Signature(query)
 	if signature == nil || !valid {

@@ -34,8 +34,8 @@ func doorsOf(states map[string]*job.State) (running []door, installed bool) {
 	return running, installed
 }
 
-// Targets returns the addresses that the running front doors send requests to. known is false while a front door lacks
-// the latest files, because older files aren't stored.
+// Targets returns the addresses that the running front doors send requests to. known is false while a front door still
+// has outdated files. Only the latest files are stored, so that door's targets can't be known.
 func Targets(states map[string]*job.State) (addresses map[string]bool, known bool) {
 	addresses, read := map[string]bool{}, map[*job.Rendering]bool{}
 	doors, _ := doorsOf(states)

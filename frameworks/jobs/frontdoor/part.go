@@ -9,15 +9,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A running container can get new file contents, but no new files, and HAProxy needs a file per certificate. So a front door has a fixed
-// number of files, called parts, which run.sh unpacks. An entry stays in the same part, so a change usually resends only one part.
+// HAProxy needs a file per certificate, but the scheduler can only replace files in a running container, not add any. So a front door has
+// a fixed number of files, called parts, which run.sh unpacks. An entry stays in its part, so a change usually resends only one part.
 
 // entry has the lines that a job or a certificate adds to HAProxy's files. It doesn't depend on other entries.
 type entry struct {
 	team string
 	// key is unique, and chooses the entry's part.
 	key string
-	// An entry is either for a job, or for a certificate. certifies lists a certificate's hosts.
+	// An entry is for either a job or a certificate. For a certificate, certifies lists its hosts.
 	job       jobID
 	certifies []string
 

@@ -8,10 +8,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A wildcard route gets neither the requests nor the TLS handshakes for a host that has its own route, whatever that route's path
-// and certificate. The wildcard's own entries list these exceptions, so that they apply even if the other host's entries don't fit.
+// If a host has its own route, a wildcard route gets none of that host's requests or TLS handshakes, whatever the routes' paths
+// and certificates. These exceptions are listed in the wildcard's entries, so they apply even if the host's own entries don't fit.
 
-// HAProxy rejects a certificate list with a line of 64 KiB or 2,048 words, and would then stop loading changes for all teams.
+// These limits keep a certificate list's lines under 64 KiB and 2,048 words. A longer line stops HAProxy from loading any team's changes.
 const (
 	maxExceptions      = 1000
 	maxExceptionsBytes = 60 << 10
@@ -40,8 +40,8 @@ func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	}
 }
 
-// filter returns the SNI filter for a host's certificate. Without the exceptions, HAProxy would even prefer a
-// wildcard's ECDSA certificate to an exact host's RSA certificate. fits is false if there are too many exceptions.
+// filter returns the SNI filter for a host's certificate. A wildcard's filter must exclude its exceptions, because HAProxy
+// prefers a wildcard's ECDSA certificate even to an exact host's RSA certificate. fits is false if there are too many exceptions.
 func (all exceptions) filter(host string, certificates map[string][]byte) (_ string, fits bool) {
 	words := []string{host}
 	for _, exact := range all[host] {

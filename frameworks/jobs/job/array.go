@@ -11,7 +11,7 @@ import (
 const (
 	// MaxArray is the largest count of an array. MaxCount of them can run at once.
 	MaxArray = 1_000_000
-	// defaultFailed and mostFailed are the default and maximum of Restart.MaxFailed. Each step stores all failed indexes.
+	// defaultFailed and mostFailed are the default and maximum of Restart.MaxFailed. They're low, as each step stores all failed indexes.
 	defaultFailed, mostFailed = 100, 1000
 )
 

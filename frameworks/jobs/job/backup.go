@@ -111,7 +111,7 @@ type Snapshot struct {
 	Time time.Time `json:"time"`
 }
 
-// BackupOverdue reports whether a scheduled backup is missing. A running backup isn't overdue until the next scheduled time.
+// BackupOverdue reports whether a scheduled backup is missing. A backup that is still running has until the next scheduled time.
 func (v *LocalVolume) BackupOverdue(now time.Time) bool {
 	b := v.Backups
 	underWay := v.Busy() && v.Operation.Kind == BackUpVolume && b.Failure == "" && now.Before(b.Next)

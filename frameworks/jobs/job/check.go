@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ChecksAtAddress returns the value of Version.ChecksAtAddress for a job's next version. j is nil for a new job. An unchanged task
-// keeps the earlier value, so that a restart, a new secret or a new count can't redirect its checks and make its instances fail.
+// ChecksAtAddress returns the value of Version.ChecksAtAddress for a job's next version. j is nil for a new job. An unchanged task keeps
+// its earlier value. Otherwise, a restart, a new secret or a new count could send the checks to another address, where they might fail.
 func ChecksAtAddress(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {

@@ -33,8 +33,8 @@ func (c *Claims) Equal(o *Claims) bool {
 	return slices.Equal(c.Exempt, o.Exempt) && slices.Equal(c.Lost, o.Lost) && c.Reason == o.Reason
 }
 
-// Checked returns the Claims after a check by the policies. denied maps each denied claim to a reason. c is nil if the
-// policies were never asked about the job. In that case, no claim counts as lost.
+// Checked returns the Claims that result from a check by the policies. denied maps each denied claim to a reason. On a
+// job's first check, c is nil, and denied claims become exempt instead of lost.
 func (c *Claims) Checked(denied map[string]string) *Claims {
 	next := &Claims{}
 	for _, claim := range slices.Sorted(maps.Keys(denied)) {
@@ -48,7 +48,8 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the Claims after a user was allowed the claims in made. exempt is the subset that the team lacks. c can be nil.
+// Renewed returns the Claims after a user was allowed to make the claims in made. exempt has those of them that the
+// team itself isn't allowed to make. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {
@@ -73,7 +74,7 @@ func (s *Spec) Claimed() (claims []string) {
 	return slices.Compact(claims)
 }
 
-// Claiming returns the versions whose claims a job has, or would have if it weren't stopped.
+// Claiming returns the versions whose claims a job holds. For a stopped job, it returns the same versions as if the job were running.
 func (j *Job) Claiming() (versions []*Version) {
 	for _, v := range j.Versions {
 		inUse := v == j.Current() || v.Number == j.Stable

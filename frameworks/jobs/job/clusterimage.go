@@ -14,7 +14,7 @@ import (
 const ImageHost = clusterimage.Host
 
 const (
-	// tagNote plus NAME:TAG is the name of the note that stores a tag's digest. Earlier releases preserve notes that they don't know.
+	// tagNote is the prefix of the notes that map NAME:TAG to a digest. Tags are notes because earlier releases preserve unknown notes.
 	tagNote = "image:"
 	// maxImageName limits the length of an image's full name.
 	maxImageName = 512

@@ -10,7 +10,7 @@ import (
 
 const dispatchMark = "/dispatch-"
 
-// idAsHostname is the hostname with which a parameterized job gives each dispatch its ID as the host name.
+// idAsHostname is a placeholder for a parameterized job's hostname. Each dispatch replaces it with the dispatch's ID.
 const idAsHostname = "{id}"
 
 // maxDispatchID limits a dispatch's ID. maxParameterized limits a parameterized job's name, so that the ID can be appended.

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// A person's usage is one number, in which a CPU counts as much as memPerCPU MB of memory, and a GPU as much as cpusPerGPU CPUs.
+// A person's usage is a single number. One CPU counts as much as memPerCPU MB of memory, and one GPU as much as cpusPerGPU CPUs.
 const memPerCPU, cpusPerGPU = 8192, 16
 
-// lead is how many times another person's usage a person may reach before the other person is served. Switching between jobs
-// means looking at all offers again, so large arrays must not alternate after every instance.
+// lead lets a person's job keep starting instances until that person's usage is this many times a competitor's. Without this
+// margin, two large arrays would alternate after every instance, and each switch between jobs means looking at all offers again.
 const lead = 1.05
 
 // FairQueue orders a team's waiting jobs like InOrder, except that among the batch jobs of one priority, the person who uses
@@ -32,7 +32,7 @@ type person struct {
 	served int64
 }
 
-// NewFairQueue returns a queue of waiting jobs, in which nobody uses anything yet. Call Count for all of the team's jobs.
+// NewFairQueue returns a queue of the waiting jobs, with everyone's usage at zero. Next, call Count for each of the team's jobs.
 func NewFairQueue(waiting []*Job) *FairQueue {
 	f := &FairQueue{people: map[string]*person{}}
 	slices.SortFunc(waiting, InOrder)

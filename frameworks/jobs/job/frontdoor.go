@@ -26,8 +26,8 @@ const (
 	DoorTCPConfiguration = "front-door/tcp.cfg"
 )
 
-// Routes and certificates are split across DoorParts files of at most MaxDoorPart bytes each, because an agent accepts
-// only 128 KiB in the call that replaces a file, and a master only 4 MiB in a task.
+// Routes and certificates are split across DoorParts files of at most MaxDoorPart bytes each. The sizes follow from two
+// limits: an agent accepts only 128 KiB in the call that replaces a file, and a master accepts only 4 MiB in a task.
 const (
 	DoorParts   = 32
 	MaxDoorPart = 96 << 10

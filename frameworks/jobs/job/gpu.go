@@ -41,7 +41,7 @@ func (s *Spec) checkGPUs(p *problems) {
 		"a part of a GPU doesn't work with gang, roles, revocable or persistent volumes; use gpus = 1")
 }
 
-// checkGPULabels rejects the reserved labels that would let a task use its team's shared GPUs without being accounted for.
+// checkGPULabels rejects the reserved GPU labels. With them, a task could use its team's shared GPUs without the scheduler counting it.
 func checkGPULabels(p *problems, t *Task) {
 	var reserved string
 	for key := range t.Labels {
@@ -66,7 +66,7 @@ const (
 // holderName is the name of every holder. No job can have this name, because it has capital letters.
 const holderName = "GPU-holder"
 
-// NewHolderID returns the task ID for a holder that is launched for the instance with an ID.
+// NewHolderID returns the task ID for a new holder, derived from the ID of the instance that needs the holder.
 func NewHolderID(instance string) string {
 	return holderName + "." + instance[strings.LastIndexByte(instance, '.')+1:]
 }
@@ -74,11 +74,12 @@ func NewHolderID(instance string) string {
 // IsHolder reports whether a task ID is that of a holder.
 func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".") }
 
-// HolderOf describes the holder of an instance's GPU as if the holder were an instance. The holder joins the networks
-// of its first part, because policies may not allow the team any others.
+// HolderOf describes the task that holds a shared GPU as if that task were an instance. part is the first instance to
+// use the GPU. The holder joins part's networks, because policies may not allow the team any other networks.
 //
-// When a holder ends, the agent kills its parts at once. So the holder ignores SIGTERM, to let the parts have their kill_timeout in a
-// drain or a take-back. The scheduler kills the holder without a grace period when the last part has ended.
+// When a holder ends, the agent immediately kills the instances on its GPU. So the holder ignores SIGTERM, which gives
+// those instances their full kill_timeout in a drain or a take-back. Once the last of them has ended, the scheduler
+// kills the holder without a grace period.
 func HolderOf(part *Instance, v *Version) (Instance, *Version) {
 	t := &v.Spec.Task
 	task := Task{

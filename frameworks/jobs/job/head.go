@@ -31,7 +31,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	if !s.IsHead() {
 		return
 	}
-	// Anyone who may dispatch such a job would get its token, without any policy check for its workers.
+	// With both, anyone who may dispatch the job would get its token, and could start its workers without a policy check.
 	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}
@@ -56,7 +56,7 @@ func (j *Job) Author() string {
 	return ""
 }
 
-// Workers returns the jobs that a head may dispatch now. It has none once it's stopped, or has ended for good.
+// Workers returns the jobs that a head may dispatch now. It returns nil once the head is stopped or has ended for good.
 func (j *Job) Workers() []string {
 	s := j.Spec()
 	if j.Stopped || s.Type == Batch && s.Cron == nil && len(j.Runs) > 0 && !j.Runs[len(j.Runs)-1].Phase.Active() {

@@ -25,8 +25,8 @@ func (s *State) instancesUnder(prefix string, most int) (found []*Instance) {
 	return found
 }
 
-// NoteHostname sets the host name of an instance with its own network to the ID of its outermost container. A host name that the job chose
-// isn't recorded, because it could attract requests meant for another host. Only an alias may do that, because policies check aliases.
+// NoteHostname records the ID of an instance's outermost container as its host name, if the instance has its own network. It ignores a
+// host name that the job chose, which could attract requests meant for another host. Jobs must use aliases instead, which policies check.
 func (i *Instance) NoteHostname(t *Task, container string) {
 	name := strings.ToLower(container)
 	if t.Hostname == "" && len(t.Networks) > 0 && hostname.MatchString(name) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// The labels that ask the agent to use the USER and the HEALTHCHECK of a task's image. If the image has a HEALTHCHECK,
-// the task's statuses carry the second label, too.
+// These labels ask the agent to use the USER and the HEALTHCHECK of a task's image. If the image has a HEALTHCHECK, the
+// agent also puts ImageHealthLabel on the task's statuses.
 const (
 	ImageUserLabel   = "image_user"
 	ImageHealthLabel = "image_health_check"
@@ -43,8 +43,8 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 	}
 }
 
-// lacksCheck reports whether a job has no real health or ready check. The default ready check doesn't count, because it only
-// connects. It's false for a batch job, which often reuses a service's image and would fail that image's check.
+// lacksCheck reports whether a job has no real health or ready check. The default ready check doesn't count, because it only connects.
+// For a batch job, lacksCheck returns false: such a job often reuses a service's image, and would fail that image's HEALTHCHECK.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
 	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")
@@ -55,8 +55,8 @@ func (t *Task) NamesUser() bool {
 	return t.User != "" || slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") })
 }
 
-// UsesImageUser reports whether user names come from the image, as under Docker. Its USER applies unless the task or
-// the team names a user.
+// UsesImageUser reports whether user names are looked up in the image, as under Docker. If so, the task runs as the
+// image's USER unless the task or the team names a user.
 func (v *Version) UsesImageUser() bool {
 	t := &v.Spec.Task
 	return t.Image != "" && choose(t.ImageUser, v.ImageDefaults)

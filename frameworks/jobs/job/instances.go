@@ -62,7 +62,7 @@ func IndexesOf(instances []*Instance) map[int]bool {
 	return taken
 }
 
-// FreeIndexes returns the n lowest indexes, starting at first, that have no instance and aren't Done in attempts, which can be nil.
+// FreeIndexes returns the n lowest indexes from first on that have no instance. It skips those marked Done in attempts, which can be nil.
 func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []int) {
 	if n <= 0 {
 		return nil

@@ -66,11 +66,11 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the name of the note that marks a team's state as restored from a backup. Its value is JustRestored until
-// the agents have listed their volumes. After that, it's the time until which the scheduler surveys agents that connect late.
+// RestoredNote is the name of the note that marks a team's state as restored from a backup. Its value is JustRestored until the
+// agents have listed their volumes. After that, its value is the time when the scheduler stops surveying agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
-// Doubt returns a warning for the users of a volume that has the same name as this Unexpected volume.
+// Doubt returns a warning that v, an Unexpected volume, may be newer than the volume of the same name that the jobs use.
 func (v *LocalVolume) Doubt() string {
 	return fmt.Sprintf("%.200s has a volume %.100q that is newer than the restored backup of the cluster; "+
 		"to choose the right copy, run: mezzo job volume adopt %.100[2]s --to MACHINE", v.At.Host, v.Name)
@@ -92,7 +92,7 @@ func (v Volume) Stem() string {
 	return v.Name
 }
 
-// NameFor returns the name that the volume has on the machine of the instance with an index.
+// NameFor returns the volume's actual name for the instance with the given index. Only an anonymous volume's name depends on the index.
 func (v Volume) NameFor(index int) string {
 	if !v.Anonymous {
 		return v.Name
@@ -113,8 +113,8 @@ func SplitVolumeName(name string) (stem string, index int) {
 	return name[:at+len(anonymousMark)], index
 }
 
-// RetiredName returns the new name for a copy that is retired now. The name keeps the team's prefix, and a job must
-// name it explicitly to get the copy.
+// RetiredName returns the new name for a copy that is retired now. The name keeps the team's prefix, so a job can still
+// mount the copy by asking for this name.
 func RetiredName(name string, now time.Time) string {
 	return name + retiredMark + now.UTC().Format("20060102-150405")
 }

@@ -15,8 +15,8 @@ func InstanceDNSName(i *Instance) string {
 	return i.ID[strings.LastIndexByte(i.ID, '.')+1:] + "." + DNSName(i.Job)
 }
 
-// InstanceInDNS returns the instance with the given InstanceDNSName, and its job. If there is no such instance, it
-// returns a nil instance, and a job that the name could belong to, if any.
+// InstanceInDNS returns the instance with the given InstanceDNSName, and its job. If there is no such instance, the
+// instance is nil. The job is still returned if the rest of the name matches a job.
 func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	label, rest, _ := strings.Cut(dnsName, ".")
 	matches := s.names.Root().Iterator()

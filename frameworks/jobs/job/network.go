@@ -12,8 +12,8 @@ import (
 // hostNetwork is the name by which a job asks for its agents' network.
 const hostNetwork = "host"
 
-// Site is what a scheduler knows about its cluster's networks. A site's own CNI networks can also be named "cluster"
-// and "host", so these names are special only where the operator has opted in. The zero value has no special names.
+// Site is what a scheduler knows about its cluster's networks. The network names "cluster" and "host" have a special meaning only if
+// the operator has opted in, because a site's own CNI networks can have these names, too. In the zero Site, neither name is special.
 type Site struct {
 	// Default is the scheduler's default network, which is only for jobs with an image. It can be empty.
 	Default string
@@ -57,7 +57,7 @@ const (
 )
 
 // ChooseNetwork resolves the special network names in a normalized spec, and applies the default network. stored is nil for a new job.
-// It's separate from Normalize, which clients call too, because only the scheduler knows the site and the stored job. It's idempotent.
+// It's idempotent. Normalize can't do this work, because clients also call Normalize, and they don't know the site or the stored job.
 func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	t, before := &s.Task, &Spec{}
 	if stored != nil && !stored.Purge {
@@ -81,8 +81,8 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	return s.chooseInnerPorts()
 }
 
-// chooseHostNetwork turns the network name "host" into HostNetwork if it means the agents' network, so that a task with
-// Networks always has its own network. Marathon's apps use a network mode for this instead. before is the job's stored spec.
+// chooseHostNetwork replaces the network name "host" with HostNetwork, unless "host" is a CNI network. Afterward, a task with
+// Networks always has its own network. It skips Marathon's apps, which use a network mode instead. before is the job's stored spec.
 func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
 	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
@@ -114,8 +114,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with the spec would get by default, or "". After ChooseNetwork, it
-// returns a network only for an existing job that stays on its agents' network.
+// DefaultNetwork returns the network that a new job with this spec would get by default, or "". If it still returns a
+// network after ChooseNetwork, the job is an existing job that was left on its agents' network.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {
@@ -127,7 +127,7 @@ func (s *Spec) DefaultNetwork(site Site) string {
 	return name
 }
 
-// keepsAgentsNetwork reports whether a stored job is on its agents' network by default. The job stays there for its clients' sake.
+// keepsAgentsNetwork reports whether a stored job is on its agents' network by default. Moving such a job could cut off its clients.
 func keepsAgentsNetwork(j *Job) bool {
 	return j != nil && !j.Purge && len(j.Spec().Task.Networks) == 0 && !j.Spec().HostNetwork
 }
@@ -165,8 +165,8 @@ func (t *Task) KeepsPorts() bool {
 	return slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Keep })
 }
 
-// normalizeKeptPorts makes an old instance release its Keep ports before its replacement starts. Otherwise, an update
-// would never finish in a cluster of one machine, and would change the service's address in a larger cluster.
+// normalizeKeptPorts makes an old instance release its Keep ports before its replacement starts. Otherwise, the replacement
+// would need another machine. That would change the service's address, or block the update forever in a cluster of one machine.
 func (s *Spec) normalizeKeptPorts(p *problems) {
 	if s.Type != Service || !s.Task.KeepsPorts() {
 		return

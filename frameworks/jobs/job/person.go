@@ -28,8 +28,8 @@ func WorkspaceName(principal string) string { return workspaceMark + WorkspaceKe
 // IsWorkspace reports whether the job is its person's workspace, which the scheduler stops when it's idle.
 func (s *Spec) IsWorkspace() bool { return s.Name == WorkspaceName(s.Person) }
 
-// WorkspaceKey returns what stands for a person in the names of jobs and volumes. A principal that such a name can't hold gets
-// two dashes and a hash. No other key has two dashes in a row, so similar principals never have the same key.
+// WorkspaceKey returns the text that stands for a person in the names of jobs and volumes. If the principal isn't valid in such a
+// name, the key is a simplified form plus "--" and a hash. No other key contains "--", so two principals never have the same key.
 func WorkspaceKey(principal string) string {
 	if principal == "" {
 		return "anonymous"

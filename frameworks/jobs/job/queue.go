@@ -12,8 +12,8 @@ const (
 	// gangRetries is the default of Restart.Retries for a gang.
 	gangRetries = 3
 	maxPriority = 1000
-	// maxVariable is Linux's size limit for an environment variable. TF_CONFIG lists all of a gang's instances, each
-	// taking up to peerSize bytes plus the job's name.
+	// maxVariable is Linux's size limit for an environment variable. It limits a gang's size, because TF_CONFIG lists all
+	// instances, and each entry takes up to peerSize bytes plus the job's name.
 	maxVariable, peerSize = 128 << 10, 64
 )
 
@@ -49,7 +49,7 @@ func (s *Spec) CanQueue() bool {
 // Queues reports whether the queue reserves room for the job as soon as the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
-// InOrder compares one person's jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.
+// InOrder sorts one person's jobs for the queue. System jobs come first. Other jobs go by priority, then services before batch, then age.
 func InOrder(a, b *Job) int {
 	rank := func(j *Job) (priority, kind int, since time.Time) {
 		switch v := j.Current(); v.Spec.Type {

@@ -78,7 +78,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns one version for each revision that has templates, and that has instances or may start some.
+// Templating returns one version for each revision whose templates must be rendered, because it has instances or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil
@@ -118,7 +118,7 @@ func (r *Rendering) Deliverable(templates []File, has Templated) (files []Render
 	return files, signals
 }
 
-// TemplateNotes says what is wrong with a job's templates, and how many of its instances wait for a change.
+// TemplateNotes says what is wrong with a job's templates, and how many of its instances don't have the latest files yet.
 func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
 	for _, v := range j.Templating(instances) {
 		r, templates, behind := j.Rendering(v.Revision), v.Spec.Task.Templates(), 0

@@ -157,8 +157,8 @@ func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	return u
 }
 
-// personOf returns the author of the version that an instance was launched with. An automatic rollback has no author, so the
-// previous version's author counts. If the history no longer has these versions, the author of its oldest version counts.
+// personOf returns the author of the version that an instance was launched with. For an automatic rollback, which has no author,
+// it returns the previous version's author. If those versions are no longer stored, it returns the oldest stored version's author.
 func (j *Job) personOf(i *Instance) (person string) {
 	for _, v := range j.Versions {
 		if v.Number <= i.Version || person == "" {

@@ -119,7 +119,7 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing for the job's next version, which it inherits from the latest version. Old versions with count 0 are skipped.
+// Shares returns the Sharing that the job's next version inherits from the latest one. It skips versions with no Sharing and a count of 0.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -148,7 +148,7 @@ type Home struct {
 // Home returns the instance's agent.
 func (i *Instance) Home() Home { return Home{Agent: i.Agent, Host: i.Host, Port: i.AgentPort} }
 
-// FileModeLabel plus a file's path is the name of the label that tells the agent the file's Mode.
+// FileModeLabel is the prefix of the label that tells the agent a file's Mode. The file's path follows the prefix.
 const FileModeLabel = "file_mode:"
 
 // Mode is the permissions of a file in octal, such as "0644".
@@ -157,8 +157,8 @@ type Mode string
 // ReadableMode is the default mode for a task's files, so that an entrypoint can still read them after it drops root.
 const ReadableMode Mode = "0444"
 
-// FileMode returns the default mode for files. Programs refuse a private key that others can read, so jobs from store
-// format 3 keep the agent's default of 0400 unless they opt in to the image's user. For those jobs, FileMode returns "".
+// FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs from store format 3 keep 0400 unless
+// they opt in to the image's user, because their files may be private keys, which programs refuse if others can read them.
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode

@@ -9,7 +9,7 @@ import (
 // DispatchState is how far a dispatch has come.
 type DispatchState string
 
-// The states of a dispatch. It's waiting until an instance runs, and again after that instance has failed or was taken back.
+// The states of a dispatch. A dispatch waits until an instance runs, and waits again if that instance fails or is taken back.
 const (
 	DispatchWaiting  DispatchState = "waiting"
 	DispatchRunning  DispatchState = "running"

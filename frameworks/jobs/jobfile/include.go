@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// include implements the HCL function file(). HCL normalizes the Unicode in strings, so content that is binary or not
-// normalized is replaced with a placeholder; see restore.
+// include implements the HCL function file(). HCL applies Unicode normalization to strings, which would corrupt some
+// files. For binary or unnormalized content, include therefore returns a placeholder, which restore later replaces.
 func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	if f.dir == "" {
 		return cty.NilVal, errors.New("packages can't read your files")

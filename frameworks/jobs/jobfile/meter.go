@@ -21,9 +21,9 @@ const (
 	maxValueDepth = 6
 )
 
-// meter limits the time and memory of a template. Templates need loops, so the limits of job files aren't enough. Every
-// expression is charged for the size of its result, because nothing that HCL does with a result takes much longer than
-// reading it. HCL can't be canceled, and continues after errors, so the meter panics when the steps are used up.
+// meter limits the time and memory that a template uses. The limits for job files aren't enough, because templates have
+// loops. Each expression is charged for the size of its result, since HCL's work on a value is roughly proportional to
+// that size. When the steps run out, the meter panics: HCL can't be canceled, and keeps evaluating after an error.
 type meter struct{ left int }
 
 func (m *meter) spend(steps int) {
@@ -141,7 +141,7 @@ func (m *meter) charge(v cty.Value, depth int) error {
 	return nil
 }
 
-// hugeNumber matches texts that take long to convert to a number, or have a billion digits afterwards, such as "1e999999999".
+// hugeNumber matches numbers that are slow to parse or that expand to too many digits, such as "1e999999999".
 var hugeNumber = regexp.MustCompile(`^[-+]?([0-9.]{40}|[0-9.]+[eEpP][-+]?[0-9]{3})`)
 
 func safeAsNumber(v cty.Value) error {

@@ -79,7 +79,7 @@ func (t *translation) addChecks() {
 
 func rooted(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// addHealthChecks adds the health checks, starting with the check that most needs to run on the agent. The scheduler runs the rest.
+// addHealthChecks adds the health checks. Only the first check can run on the agent, so the check that most needs the agent goes first.
 func (t *translation) addHealthChecks() {
 	for n, h := range t.HealthChecks {
 		c, all := t.healthCheck(h), t.task.Health

@@ -28,8 +28,8 @@ func (ch *change) warn(id string, warnings ...warning) {
 	}
 }
 
-// withWarnings adds a change's warnings to its answer. It also sends them as headers, because POST /v2/apps returns an
-// app instead, and some clients fail on an app with an unknown field.
+// withWarnings adds a change's warnings to its answer, and also sends them as headers. POST /v2/apps can use only the
+// headers: its answer is an app, and some clients fail on an app with an unknown field.
 func (c *call) withWarnings(ch *change, answer object) object {
 	for _, w := range ch.warnings[:min(len(ch.warnings), maxWarningHeaders)] {
 		c.header.Add("Warning", fmt.Sprintf("299 - %+.300q", w.ID+": "+w.Path+": "+w.Message))
@@ -50,7 +50,7 @@ func (c *call) readKnown(into any) ([]warning, error) {
 	return warnings, convert(fields, into)
 }
 
-// dropUnknown removes the fields that a type lacks from decoded JSON, because Marathon ignores them. at is the path of value.
+// dropUnknown removes the fields that type t lacks from decoded JSON, as Marathon does, and returns warnings. at is value's JSON path.
 func dropUnknown(value any, t reflect.Type, at string) []warning {
 	var s sieve
 	s.sift(value, t, []string{at})

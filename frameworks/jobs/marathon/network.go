@@ -38,9 +38,8 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if it's the team's default and they name
-// no other network. Apps that already run on another network stay there. An app keeps its network mode, and thus its
-// kind of ports, so its file means the same as before.
+// applyDefaultNetwork puts a change's apps and pods on the "cluster" network if that is the team's default. It skips those that
+// name another network, or already run on one. An app keeps its network mode, so the ports in its definition keep their meaning.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return

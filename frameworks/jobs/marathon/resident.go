@@ -71,7 +71,7 @@ func (t *translation) addPlacement(s *job.Spec, role string) {
 	t.require(s.KillFirst != "", "killSelection", "must be YOUNGEST_FIRST or OLDEST_FIRST")
 }
 
-// checkPlacement runs a submission's checks of persistent volumes and roles, so that a dry run fails in the same way.
+// checkPlacement checks persistent volumes and roles as a real submission would, so that a dry run fails in the same way.
 func (c *call) checkPlacement(ch *change) error {
 	for _, s := range ch.Jobs {
 		if j := c.state.Job(s.Name); j != nil {

@@ -39,7 +39,7 @@ type Team struct {
 type Scrape struct {
 	Now  time.Time
 	Raft store.Status
-	// Teams are reported only by the leader. Sums would otherwise count each job several times, and a follower can be far behind.
+	// Teams are reported only by the leader. If followers reported them too, sums would count each job several times, some with stale data.
 	Teams []Team
 	// Certificates are reported for the routes of Teams.
 	Certificates certificate.Stored

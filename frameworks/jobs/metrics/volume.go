@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// collectBackups sends the series of each volume with a backup block. State lists all volumes, so it skips those of hidden jobs.
+// collectBackups sends the series of each volume with a backup block. It skips volumes whose job is hidden, which t.State still lists.
 func collectBackups(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	sent := map[[2]string]bool{} // a series that comes twice would fail the whole scrape
 	for _, v := range t.State.SortedVolumes() {

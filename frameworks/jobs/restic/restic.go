@@ -1,7 +1,7 @@
 // Package restic describes the jobs that run stock restic on a volume, and reads their output. It does no I/O.
 //
-// A volume's files are below Folder in each backup, so that any backup can be restored into any volume. Its backups have the host
-// TEAM/JOB/INDEX, and the volume's name as their tag. Users rely on both to restore without Mezzo, so they never change.
+// In each backup, the volume's files are below Folder, so that any backup can be restored into any volume. A backup's restic host
+// is TEAM/JOB/INDEX, and its tag is the volume's name. Never change these conventions: users rely on them to restore without Mezzo.
 package restic
 
 import (

@@ -90,7 +90,7 @@ func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, er
 	return restic.Output{}, errors.New("restic: " + strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1))
 }
 
-// awaitRun returns the restic job's first instance once it has ended. Retries don't count: they would find the first instance's files.
+// awaitRun returns the restic job's first instance once it has ended. It ignores retries, which would find that instance's leftover files.
 func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	var looked time.Time
 	for began := time.Now(); ; {

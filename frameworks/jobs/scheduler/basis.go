@@ -12,7 +12,7 @@ import (
 // ErrStale means that a request wasn't carried out, because a job has changed since the request's Basis was recorded.
 var ErrStale = errors.New("the job has changed meanwhile")
 
-// Basis records the state of the jobs that the decision about a request depended on, by job name.
+// Basis records the state, by job name, of the jobs that the caller looked at when it decided to allow a request.
 type Basis map[string]edition
 
 // edition identifies a job's state at one time. It's zero if there is no job. It includes the version's time, because a
@@ -35,15 +35,15 @@ func (b Basis) Add(name string, j *job.Job) { b[name] = editionOf(j) }
 
 type basisKey struct{}
 
-// WithBasis returns a context with which a team's methods return ErrStale, and change nothing, if a job in b has changed.
+// WithBasis adds b to ctx. If a job in b has changed, a Team method called with the new context returns ErrStale and changes nothing.
 func WithBasis(ctx context.Context, b Basis) context.Context {
 	return context.WithValue(ctx, basisKey{}, b)
 }
 
 type headKey struct{}
 
-// FromHead returns a context with which a team's methods fail, and change nothing, if the head no longer has these
-// workers when the call reaches the core.
+// FromHead marks ctx as a request from the named head. A Team method called with the new context fails and changes
+// nothing if, by the time the call reaches the core, the head no longer dispatches all of these workers.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

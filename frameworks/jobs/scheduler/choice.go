@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// defaultUser runs the tasks that get no user from their job, their team, their image or policies.
+// defaultUser is the user that a task runs as if neither its job, its team, its image nor the policies name a user.
 const defaultUser = "nobody"
 
 // errChosen ends a session because the team's role or user has changed since its framework was created.
@@ -39,8 +39,9 @@ func (t *Team) choice() job.Choice {
 	return t.State().Choice
 }
 
-// choose asks the master which role and user the team can have, retrying until it answers, unless the configuration sets both. The
-// team keeps its current role and user for as long as policies allow. If either changes, choose stores them and returns errChosen.
+// choose asks the master which role and user the team can have, and retries until the master answers. The team keeps
+// its current role and user for as long as policies allow them. If either must change, choose stores both and returns
+// errChosen. It does nothing if the configuration sets both.
 func (s *session) choose(ctx context.Context) error {
 	t := s.team
 	if t.Principal == "" || t.Role != "" && t.User+t.LocalUser != "" {

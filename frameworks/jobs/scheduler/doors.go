@@ -30,7 +30,7 @@ type Doors struct {
 	outdated <-chan struct{}
 
 	claimsMu sync.Mutex
-	// claims has the routes of the requests that are being stored. Each team has its own core, which can't see other teams' routes.
+	// claims has the routes of the requests that are being stored. It's shared because a team's core can't see other teams' routes.
 	claims map[*claim][]frontdoor.Route
 
 	holds holdCache
@@ -126,7 +126,7 @@ func (s *session) watchDoors(ctx context.Context) error {
 	}
 }
 
-// unrouted returns the IDs of the draining instances that no front door routes to anymore, and that aren't yet marked as Unrouted.
+// unrouted returns the IDs of the draining instances that have left all front doors' routes but aren't yet marked as Unrouted.
 func (t *Team) unrouted() (ids []string) {
 	var waiting []*job.Instance
 	state := t.State()

@@ -16,12 +16,12 @@ import (
 
 const noReports = "{}"
 
-// frameworkLabels has the framework's labels that change.
+// frameworkLabels tracks the framework labels that change during a session.
 type frameworkLabels struct {
 	// drains and borrowing are the values that were last sent to the master.
 	drains    string
 	borrowing bool
-	// user is the framework's original user, if the team has another user now. The master refuses updates without the original.
+	// user is the user that the framework registered with, if the team's user has changed since. The master requires it in updates.
 	user string
 }
 

@@ -65,8 +65,8 @@ func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	return all
 }
 
-// ownNetworkLabels returns the labels that a job sets on a network. It leaves out reserved labels: versions stored by
-// earlier releases can have them, although no policy has approved them.
+// ownNetworkLabels returns the labels that a job sets on a network, without the reserved labels. A version stored by an
+// earlier release can have reserved labels that no policy has approved.
 func (t task) ownNetworkLabels(network string) map[string]string {
 	labels := maps.Clone(t.NetworkLabels[network])
 	maps.DeleteFunc(labels, func(key, _ string) bool { return job.IsReservedNetworkLabel(key) })

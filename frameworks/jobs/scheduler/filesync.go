@@ -28,15 +28,15 @@ const (
 	// maxSyncWorkers is how many agents receive files at once. Each agent receives one instance's files at a time.
 	maxSyncWorkers  = 32
 	deliveryTimeout = 30 * time.Second
-	// A delivery counts as failed after maxRefusals refusals, or after failing in any way for retryDeadline. An agent
-	// that is down becomes unreachable before then, and its instances get their files when the agent is back.
+	// A delivery counts as failed after maxRefusals refusals, or once it has kept failing for retryDeadline. If the agent
+	// is down, its instances become unreachable before that deadline, and get their files when the agent is back.
 	maxRefusals     = 3
 	retryDeadline   = 5 * time.Minute
 	maxRetryBackoff = 15 * time.Second
 )
 
 // fileSyncer copies rendered templates into running containers, using nested container sessions with the team's own rights. It compares
-// the stored files with what each instance is known to have, so the next leader can continue the work. An instance may get a signal twice.
+// the stored files with what each instance is known to have, so the next leader can continue the work. That leader may repeat a signal.
 type fileSyncer struct {
 	session *session
 	// pending has the deliveries for instances with outdated files, by instance ID. busy has the agents that are receiving files.
@@ -50,7 +50,7 @@ type delivery struct {
 	generation int
 	files      []job.RenderedFile
 	signals    []string
-	// failures and refusals are counted since the last success. failing is the time of the first failure.
+	// failures and refusals count the failed and the refused attempts since the last success. failing is when the failures began.
 	failures, refusals int
 	failing, next      time.Time
 }
@@ -138,7 +138,7 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 	}
 }
 
-// recordAttempt records a delivery attempt's result. final reports whether to tell the core. A failed delivery is retried either way.
+// recordAttempt records a delivery attempt's result. If final is set, the caller must tell the core. A failure is retried even then.
 func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0

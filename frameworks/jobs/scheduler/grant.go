@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Grants has the rights that a request gives to jobs, by job name. They are stored with the change, so that they can be revoked.
+// Grants has the rights that a request gives to jobs, by job name. The rights are stored with the jobs, so that they can be revoked.
 type Grants struct {
 	Claims ClaimGrants
 	// Heads has the grantor of each head. The value is nil if the head's author hasn't signed in.
@@ -22,7 +22,7 @@ type ClaimGrant struct{ Made, Exempt []string }
 
 type grantsKey struct{}
 
-// WithGrants returns a context with which a team's SubmitNormalized and Rollback also store g if they succeed.
+// WithGrants adds g to ctx. If Team.SubmitNormalized or Team.Rollback succeeds with the new context, it also stores g.
 func WithGrants(ctx context.Context, g Grants) context.Context {
 	return context.WithValue(ctx, grantsKey{}, g)
 }
@@ -45,8 +45,8 @@ func granting(ctx context.Context, call func(*core.Core) (job.Receipt, error)) f
 	}
 }
 
-// SetClaims replaces a job's Claims. It returns ErrStale if a request has changed the claims since the caller read the
-// job. Other changes to the job are ignored, because a team could otherwise keep a host name by scaling its job nonstop.
+// SetClaims replaces a job's Claims. read is the job as the caller saw it. SetClaims returns ErrStale if the claims have changed
+// since then. It ignores other changes to the job, or else a team could hold on to a revoked host name by scaling its job nonstop.
 func SetClaims(ctx context.Context, t *Team, read *job.Job, claims *job.Claims) error {
 	_, err := ask(ctx, t, func(c *core.Core) (none struct{}, _ error) {
 		if now := c.Job(read.Name); now == nil || !now.Claims.Equal(read.Claims) {

@@ -26,7 +26,7 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 	if info.Container == nil {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	}
-	// A file can have an absolute path only in an image, and only the agent knows the sandbox's path.
+	// Without an image, the path stays relative to the sandbox, because only the agent knows where the sandbox is.
 	mount := func(path string, content []byte) string {
 		if spec.Task.Image != "" {
 			path = "/" + path
@@ -66,7 +66,7 @@ func checkReach(s *job.Spec, api string) error {
 		job.ErrInvalid, s.Name, u.Host, s.Task.Networks[0])
 }
 
-// countWorkers returns how many distinct worker jobs the specs name. Each name costs several policy queries, even if no such job exists.
+// countWorkers returns how many distinct worker jobs the specs name. It includes jobs that don't exist, as they also cost policy queries.
 func countWorkers(specs []job.Spec) int {
 	named := map[string]bool{}
 	for n := range specs {

@@ -12,8 +12,8 @@ import (
 // maxTags limits a team's image tags. Tags are stored as notes, and must leave room for the team's other notes.
 const maxTags = 1000
 
-// PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. PinImages
-// runs before authorization, so it must not reveal whether a tag exists. checkImageNames reports unknown tags later.
+// PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. Because it
+// runs before authorization, it must not reveal whether a tag exists, and leaves unknown tags for checkImageNames to report.
 func PinImages(state *job.State, jobs []job.Spec) {
 	for _, name := range clusterImages(jobs) {
 		if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
@@ -64,7 +64,7 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	return nil
 }
 
-// checkRollbackImages refuses a rollback to a version whose image has been deleted, before any instance is stopped for it.
+// checkRollbackImages refuses a rollback to a version whose image has been deleted, so that no instance is stopped in vain.
 func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
 	j := t.State().Job(name)
 	if j == nil || r.Target(j) == nil {

@@ -12,7 +12,7 @@ func Budgets(t *Team) []job.Budget {
 	return t.State().Budgets(t.Name, SettingsOf(t).Budget, time.Now().UTC())
 }
 
-// readLimits returns a function that gives a core the team's current limits. Adding up the month's usage is too slow for the loop.
+// readLimits adds up the month's usage, which is too slow to do in the session's loop. The loop calls apply to give the limits to c.
 func readLimits(t *Team, c *core.Core) (apply func()) {
 	personLimit, budgets := SettingsOf(t).PersonLimit, Budgets(t)
 	return func() { c.Queue.Limiter.Set(personLimit, budgets) }

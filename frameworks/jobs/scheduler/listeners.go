@@ -17,8 +17,8 @@ type listeners struct {
 	all []chan *job.Event
 }
 
-// add returns a channel that receives events until ctx ends. If this scheduler isn't the leader, the channel is closed
-// immediately. add calls leads under the lock, so that a session that is ending can't miss the new channel.
+// add returns a channel that receives events until ctx ends. If this scheduler isn't the leader, the channel is closed immediately.
+// The call to leads is made under the lock, so that a session that is ending can't miss the new channel and leave it open.
 func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	ls.mu.Lock()

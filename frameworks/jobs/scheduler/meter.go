@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// meterInterval is how often running instances are added to the stored ledger. Reports include them in between, too.
+// meterInterval is how often the usage of running instances is added to the stored ledger. Reports also count usage that isn't stored yet.
 const meterInterval = time.Hour
 
 // startMeter starts metering the team's usage, unless an earlier leader already has.
@@ -18,8 +18,8 @@ func (t *Team) startMeter(commit store.Commit) {
 	}
 }
 
-// meter periodically adds running instances to the ledger. It doesn't do so at startup or while there is no master,
-// because instances that seem to be running may then have ended long ago.
+// meter periodically adds the usage of running instances to the ledger. It skips this at startup and while there is no
+// master, because an instance that appears to be running at those times may have ended long ago.
 func (s *session) meter(ctx context.Context) error {
 	for {
 		select {

@@ -21,7 +21,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// MonitoringJob is the job of team.Monitoring that runs Prometheus, and also the name of its package in the catalog.
+// MonitoringJob is the name of the Prometheus job in the team team.Monitoring. The job's package in the catalog has the same name.
 const MonitoringJob = "monitoring"
 
 // These values must match the monitoring package in the catalog.

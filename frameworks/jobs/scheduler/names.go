@@ -17,8 +17,8 @@ import (
 type Names struct {
 	// Servers returns the schedulers' DNS addresses, as seen from the agent with the given address. It's nil without DNS servers.
 	Servers func(agent string) []netip.AddrPort
-	// Public is set if other teams may see the team's names. Tasks on an agent's network can use each other's
-	// resolvers, so they get a resolver only if Public is set.
+	// Public is set if other teams may see the team's names. Tasks that share their agent's network can query each other's
+	// resolvers, so such a task gets a resolver only if Public is set.
 	Public bool
 }
 
@@ -60,7 +60,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	return info
 }
 
-// dropResolverVariable removes a job's own jobproto.ResolverVariable, which the agent would trust, and reports whether it was set.
+// dropResolverVariable removes jobproto.ResolverVariable if the job has set it, as the agent would trust it. It reports whether it did.
 func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
 	isResolver := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")

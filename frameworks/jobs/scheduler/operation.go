@@ -74,7 +74,7 @@ func (s *session) carry(ctx context.Context, run transfer.Run, work func(context
 	return ended, cmp.Or(o.result.Err, err)
 }
 
-// tell calls the core of the session in which the operation began, and waits until the result is stored.
+// tell runs call in the core of the session in which the operation began, and waits until the result is stored.
 func (o *operation) tell(ctx context.Context, call func(*transfer.Transfers) error) error {
 	_, err := askSession(ctx, o.session, func(c *core.Core) (struct{}, error) { return struct{}{}, call(c.Transfers) })
 	return err
@@ -167,7 +167,7 @@ func (o *operation) move(ctx context.Context) error {
 	return o.switchOver(ctx, ids)
 }
 
-// checkMovable fails if an agent or the policies are too old for a move, so that no job is stopped for nothing.
+// checkMovable returns an error if an agent or the policies are too old for a move. Checking first avoids stopping jobs in vain.
 func (o *operation) checkMovable(ctx context.Context) error {
 	c := o.Copies[0]
 	for host, agent := range map[string]string{c.Volume.At.Host: c.From, c.At.Host: c.At.Agent} {

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// CheckOwner returns an error if the jobs and secrets that are stored under the team's name belong to an earlier team of that name.
+// CheckOwner returns an error if the stored jobs and secrets belong to an earlier team that had the same name.
 func (t *Team) CheckOwner() error {
 	if t.ID == "" {
 		return nil

@@ -36,7 +36,7 @@ func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.O
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
 }
 
-// containerLaunch returns a launch for one container, as if it were its own job. Unless ownPorts is set, it has all of the pod's ports.
+// containerLaunch returns a launch for one container, as if it were its own job. ownPorts leaves out the other containers' ports.
 func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placement.Launch {
 	v := *l.Version
 	v.Spec.Task = c.Task

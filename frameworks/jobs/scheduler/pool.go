@@ -77,7 +77,7 @@ func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all ma
 }
 
 // take returns the resources that a launch uses, the operations that must precede the launch, and the rest of the offer. An instance
-// with persistent volumes uses its reservation, which grows or shrinks to the instance's current needs. Ports aren't reserved.
+// with persistent volumes runs in its own reservation, which the operations resize to fit. The reservation never includes ports.
 func (t *Team) take(offered resource.Resources, l placement.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
 	id, pool := l.Instance.Reservation, t.inPool(offered, l.Pool)
 	if id == "" {

@@ -17,8 +17,8 @@ import (
 const (
 	// templateRound is how often the renderer checks templates and their endpoints for changes.
 	templateRound = 200 * time.Millisecond
-	// Changed endpoints are rendered once they have been stable for settleTime, or after maxSettleTime at the latest.
-	// That's less than the default of update.drain, so a balancer drops an instance before it's killed.
+	// Changed endpoints are rendered once they have been stable for settleTime, or after maxSettleTime at the latest. maxSettleTime
+	// is less than the default of update.drain, so that a load balancer drops an instance before the instance is killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
 	// renderRest limits a renderer's CPU use: after each pass, it sleeps at least this many times as long as the pass took.
@@ -46,7 +46,7 @@ type revision struct {
 	number int
 }
 
-// watch tracks changes to a revision's endpoints. It holds two hashes of them: the one last rendered, and the latest one seen.
+// watch tracks changes to a revision's endpoints. rendered is their hash when they were last rendered, and seen is their latest hash.
 type watch struct {
 	rendered, seen string
 	// first and last are the times of the first and the latest change that isn't rendered yet.

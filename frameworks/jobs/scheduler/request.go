@@ -55,7 +55,7 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 				scalar.AllocationInfo, entry.Resources = role, append(entry.Resources, scalar)
 			}
 		}
-		// Only the number of ports matters. If the request had none, the free ports could be in another framework's offer.
+		// Ask for ports, although only their count matters. Otherwise, the agent's free ports could be in another framework's offer.
 		if count := uint64(p.Amounts[fleet.Ports].Float()); count > 0 {
 			entry.Resources = append(entry.Resources, &mesos.Resource{
 				Name: new("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: role,
@@ -71,8 +71,8 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 	s.framework.Send(&calls.Call{Type: calls.Call_REQUEST.Enum(), Request: call})
 }
 
-// watchRequest polls the role's guarantee and the status of the request, while the team waits for resources. Older
-// masters and other allocators don't report that status. Jobs can start without either answer.
+// watchRequest polls the role's guarantee and the request's status while the team waits for resources. It ignores errors,
+// because jobs can start without either answer. Older masters and other allocators don't report a request's status at all.
 func (s *session) watchRequest(ctx context.Context) error {
 	for {
 		if err := backoff.Sleep(ctx, time.Second); err != nil {
@@ -89,7 +89,7 @@ func (s *session) watchRequest(ctx context.Context) error {
 	}
 }
 
-// unmetGuarantee returns the unused part of the guarantee of the most deeply nested role that has a guarantee.
+// unmetGuarantee finds the most deeply nested role that has a guarantee, and returns the unused part of that guarantee.
 func unmetGuarantee(roles []roleQuota) map[string]float64 {
 	var lowest roleQuota
 	for _, role := range roles {

@@ -14,8 +14,9 @@ import (
 // The minimum interval between searches for unknown tasks is searchPause, plus searchPausePerAgent for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// reconnectTracker tracks agents that reconnect, to decide when to reconcile all of the team's tasks again (a search). The reconciliation
-// after subscribing covers only connected agents. After a restore, other agents may return with unreported instances newer than the backup.
+// reconnectTracker watches for agents that reconnect, to decide when to search for unknown tasks by reconciling all
+// tasks again. The reconciliation after subscribing covers only the agents connected at that time. After a restore, an
+// agent that connects later may run instances that the backup doesn't have.
 type reconnectTracker struct {
 	// seen has the IDs of the agents that an earlier agent list showed as reregistered. It's nil before the first list.
 	seen map[string]bool
@@ -75,16 +76,16 @@ func (s *session) askAbout(tasks []step.Task) {
 	}
 }
 
-// goneFilter delays a TASK_GONE status for a volume's writer. After a restore, the agent may run a newer
-// instance that still writes, and the core must learn about that instance before starting another. An instance with
-// at_most_one counts as a writer. The zero value is ready to use.
+// goneFilter delays the TASK_GONE status of an instance that writes to a volume or has at_most_one. After a restore,
+// the agent may be running a newer instance that the backup doesn't have. The core must learn about that instance
+// before it starts a replacement. The zero value is ready to use.
 type goneFilter struct {
 	// searched is the set of agent IDs that a full reconciliation has covered. held is the set of task IDs whose status is delayed.
 	searched, held map[string]bool
 }
 
-// holdBack returns the reconciliation calls to send instead of passing a status to the core, or nil. The master answers
-// in order: first with all tasks that it knows, and then with this status again.
+// holdBack returns nil if a status can go to the core now. Otherwise, it returns reconciliation calls to send instead.
+// The master answers those in order: it first reports all tasks that it knows, and then repeats the status.
 func (f *goneFilter) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
 	task, agent := status.GetTaskId().GetValue(), status.GetAgentId().GetValue()
 	if status.GetState() != mesos.TaskState_TASK_GONE || status.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION {

@@ -33,7 +33,7 @@ func (t *Team) reserveIn() string {
 	return "jobs-" + t.Name
 }
 
-// pools returns the pools that the team's stored jobs and the extra specs in more use, except for the zero Pool.
+// pools returns the pools, other than the zero Pool, that the team's jobs use. more has specs to include besides the stored jobs.
 func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	var specs []*job.Spec
 	for _, j := range t.State().Jobs() {
@@ -60,7 +60,7 @@ func (t *Team) otherRoles(more []job.Spec) []string {
 	return slices.Sorted(maps.Keys(roles))
 }
 
-// obstacle returns why the master wouldn't let the team use a role (and reserve resources for it, if reserve is set), or "".
+// obstacle says why the master wouldn't let the team use a role, or returns "". If reserve is set, it also checks reserving for the role.
 func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
 	if err := resource.ValidateRole(role); err != nil {
 		return err.Error(), nil //nolint:nilerr // that is the answer
@@ -79,8 +79,8 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 	return allowed.CannotReserve, nil
 }
 
-// CheckRoles rejects normalized jobs that need a role or reservations that policies deny the team. It skips stored jobs
-// whose roles are unchanged, so that they can still be scaled down.
+// CheckRoles rejects normalized jobs that need a role or a reservation that the policies don't allow the team. It skips
+// stored jobs whose roles are unchanged, so that those jobs can still be scaled down.
 func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
 	for _, s := range specs {
@@ -113,8 +113,8 @@ func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	return nil
 }
 
-// watchRoles adds the roles that jobs need to the framework, as far as policies allow. A session subscribes without
-// these roles, because a single denied role would stop all jobs.
+// watchRoles adds the extra roles that jobs need to the framework, as far as policies allow. A session adds them only
+// after subscribing, because one denied role would make the subscription fail, which would stop all jobs.
 func (s *session) watchRoles(ctx context.Context) error {
 	var asked []string
 	for retry := (time.Time{}); ; {

@@ -66,7 +66,7 @@ func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.Task
 	return info
 }
 
-// ownURLs returns this scheduler's API URLs for an agent. It guesses them if the API listens on all addresses and advertises none.
+// ownURLs returns the URLs at which an agent can reach this scheduler's API. They're guesses if the API's URL names no specific host.
 func (t *Team) ownURLs(agent string) (all []string) {
 	api, err := url.Parse(t.Store.API())
 	if err != nil || api.Hostname() != "" && !net.ParseIP(api.Hostname()).IsUnspecified() {

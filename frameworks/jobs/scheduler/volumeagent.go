@@ -127,8 +127,8 @@ func failureOf(err error) volume.Failure {
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
-// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. It probes by renaming
-// the named volume, which must not exist.
+// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. As a harmless test, it
+// asks the agent to rename a volume that doesn't exist, so no volume may have the given name.
 func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 	err := a.do(ctx, volume.Chore{Name: name, To: name + "0"})
 	if isMissing(err) {

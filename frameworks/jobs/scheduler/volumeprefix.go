@@ -74,8 +74,8 @@ func (t *Team) listedPrefixes() (all []string) {
 
 func (t *Team) usualPrefixes() []string { return []string{"", t.Principal + "_", t.Principal + "-"} }
 
-// volumePrefix returns the prefix of the team's local volumes, and whether the policies allow it. A team block doesn't list its
-// prefixes, so volumePrefix asks the policies about each usual prefix, using a test task with the image and user of sample.
+// volumePrefix returns the prefix of the team's local volumes, and whether the policies allow it. Only a shared team lists its
+// prefixes. For any other team, volumePrefix asks the policies about each usual prefix, using a test task with sample's image and user.
 func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix string, allowed bool, _ error) {
 	if listed := t.listedPrefixes(); len(listed) > 0 {
 		return listed[0], true, nil

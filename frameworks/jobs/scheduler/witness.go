@@ -34,13 +34,13 @@ const (
 	agentSilent
 )
 
-// witness asks the master about the agents of instances that this leader has never reached. The scheduler can't tell a
-// firewall from a dead machine, which may have died together with the previous leader. The master can, because agents
-// connect to the master. A witness is safe for concurrent use.
+// witness asks the master whether an agent is alive, if this leader has never reached an instance there. To the
+// scheduler, a firewall looks the same as a machine that died together with the previous leader. The master can tell
+// them apart, because agents connect to it. A witness is safe for concurrent use.
 type witness struct {
 	questions singleflight.Group
 	asking    atomic.Int32
-	// settled is when missing agents will have had enough time to find the master. It's nil until the first list of agents.
+	// settled is the time by which missing agents should have found the master. It's nil until the first list of agents.
 	settled atomic.Pointer[time.Time]
 	// mostMissing is used only by noteAgents.
 	mostMissing bool
@@ -104,14 +104,14 @@ func callAgent(ctx context.Context, masters *leader.Client, agent string) verdic
 	return undecided
 }
 
-// needsWitness reports whether a failed probe needs the master's verdict. A machine that refuses a connection is known to be alive.
+// needsWitness reports whether a failed probe needs the master's verdict. A refused connection already shows that the machine is alive.
 func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
 
-// judgeUnreached evaluates a failed connection to an instance that this leader has never reached. It reports whether
-// the failure is harmless: there may be a firewall, or the instance may not listen by design. After a harmless failure,
-// the master isn't asked again, so an agent's restart changes nothing.
+// judgeUnreached evaluates a failed connection to an instance that this leader has never reached. It reports whether the
+// failure is harmless, as when a firewall is in the way or the instance doesn't listen by design. Once a failure is judged
+// harmless, the prober stops asking the master, so that a later restart of the agent doesn't count against the instance.
 func (p *prober) judgeUnreached(b *probe) (harmless bool) {
 	switch {
 	case !b.needsWitness():

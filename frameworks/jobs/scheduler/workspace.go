@@ -26,14 +26,14 @@ func idleTimeout(t *Team) time.Duration {
 	return job.Duration(SettingsOf(t).WorkspaceIdle).Value()
 }
 
-// activity tracks for how long a workspace's instance has been idle. It isn't stored, so a new leader starts to count from zero.
+// activity tracks how long a workspace's instance has been idle. The time isn't stored, so a new leader counts from zero.
 type activity struct {
 	// last is the previous measurement, or nil if there was none.
 	last *containerReport
 	idle time.Duration
 }
 
-// observe adds a measurement, which is nil if the agent hasn't answered. Whatever the agent can't measure counts as use.
+// observe adds a measurement, which is nil if the agent didn't answer. A missing or incomplete measurement resets the idle time.
 func (a *activity) observe(now *containerReport, hasGPUs bool) {
 	before := a.last
 	a.last = now
@@ -53,12 +53,12 @@ func isIdle(before, now *containerReport, hasGPUs bool) bool {
 	cpuSeconds := *to.UserSeconds + to.SystemSeconds - *from.UserSeconds - from.SystemSeconds
 	seconds := to.Timestamp - from.Timestamp
 	usesGPU := slices.ContainsFunc(now.GPUs, func(g gpuReport) bool { return g.Utilization == nil || *g.Utilization > 0 })
-	// After a longer gap, the agent may have forgotten a connection, or its clock has jumped.
+	// Don't trust a long gap between measurements: the agent may have forgotten a connection, or its clock may have jumped.
 	isGapless := seconds > 0 && seconds <= 3*usageInterval.Seconds()
 	return isGapless && *now.Connections == 0 && cpuSeconds < idleCPUs*seconds && !usesGPU
 }
 
-// watchWorkspaces measures the running workspaces, and tells the core for how long each has been idle.
+// watchWorkspaces measures the running workspaces, and tells the core how long each has been idle.
 func (s *session) watchWorkspaces(ctx context.Context) error {
 	known := map[string]*activity{}
 	for {

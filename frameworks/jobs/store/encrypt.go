@@ -26,7 +26,7 @@ const (
 	storeDir    = "store"
 	copyDir     = "store.encrypting"
 	replacedDir = "store.replaced"
-	// keyIDFile has the ID of the key that encrypts everything in its folder. A copy of the store writes this file last.
+	// keyIDFile has the ID of the key that encrypts its folder. It's written last, so it also marks a copy of the store as complete.
 	keyIDFile = "key-id"
 )
 

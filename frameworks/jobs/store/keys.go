@@ -19,9 +19,9 @@ import (
 	"strings"
 )
 
-// An encrypted message is magic, the ID of a key, a salt, and then chunks that are sealed with AES-256-GCM. Each
-// message has its own AES key, derived from the key and the salt, so a chunk's number can be its nonce. Every chunk is
-// full except the last, which never is. So a truncated message can't pass for a whole one.
+// An encrypted message consists of magic, a key's ID, a salt, and chunks that are sealed with AES-256-GCM. Each message
+// has its own AES key, derived from the key and the salt, so a chunk's number can be its nonce. The last chunk is
+// always shorter than chunkSize, and all others are full, so a truncated message can't pass for a whole one.
 const (
 	magic      = "mezzo-encrypted-1 " // JSON never begins like this
 	idSize     = 16

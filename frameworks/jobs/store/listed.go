@@ -16,11 +16,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// lastMemberWait is how long the last listed scheduler waits for a removed scheduler that it needs for a majority.
+// lastMemberWait is how long the only listed scheduler waits for a removed scheduler to answer, before giving up with ErrLastMember.
 const lastMemberWait = 5 * time.Second
 
-// ErrLastMember means that the only other member was removed from the list and doesn't answer, so no majority can drop it. In a
-// group of two, each member has all committed changes. So it's safe to close the store, call Recover, and open it again.
+// ErrLastMember means that the group's only other member was removed from the list and doesn't answer, so there is no majority to remove
+// it from Raft. The caller can safely close the store, call Recover, and reopen it: in a group of two, both have all committed changes.
 var ErrLastMember = errors.New("the only other scheduler has left, and doesn't answer")
 
 // List is the shared list of schedulers.
@@ -75,7 +75,8 @@ func (s *Store) foundIfFirst(ctx context.Context, list List) error {
 	return s.found()
 }
 
-// adjustToList adds the listed schedulers that answer. It also removes one member, possibly itself, that is unlisted or lost its data.
+// adjustToList adds the listed schedulers that answer. It also removes at most one member that is unlisted or has lost
+// its data. That member can be this scheduler, if it's unlisted.
 func (s *Store) adjustToList(ctx context.Context, list List) error {
 	applied := s.raft.AppliedIndex()
 	peers := s.survey(ctx, s.withMembers(list.Peers))

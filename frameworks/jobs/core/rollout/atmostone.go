@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// byIndex reports whether each new instance replaces the old instance with the same index. The current version's
-// at_most_one applies to the instances of all versions.
+// byIndex reports whether each new instance replaces the old instance with the same index. It's true for every goal if
+// the job's current version has at_most_one, because that setting also covers the instances of older versions.
 func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }

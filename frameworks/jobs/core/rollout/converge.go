@@ -145,8 +145,8 @@ func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	})
 }
 
-// sortByWorth sorts the instances to keep longest to the front. A newly ready instance ranks lower, because it may be about to crash.
-// Among equals, an instance whose index has a replacement is dismissed first, so that the other indexes' addresses keep working.
+// sortByWorth sorts instances so that the most valuable come first. A newly ready instance ranks lower, because it may be about to
+// crash. Among equals, an instance whose index already has a replacement ranks last, so that the other indexes' addresses keep working.
 func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[int]bool) {
 	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
@@ -177,9 +177,9 @@ func (ro *Rollouts) rebalance(e *cache.Entry) {
 	}
 }
 
-// dismissSurplus dismisses the instances whose index is beyond the goal's range, and returns the rest. It applies to
-// members, and to instances with local volumes or at_most_one. Scaling such jobs down in any other order would leave a
-// gap in the names, give a replacement another index's data, or start a replacement while its predecessor still runs.
+// dismissSurplus dismisses the instances whose index is beyond the goal's range, and returns the rest. It applies only to members,
+// and to instances with local volumes or at_most_one. Such jobs must lose their highest indexes first: any other order would leave
+// a gap in the members' names, give a replacement another index's data, or start a replacement while its predecessor still runs.
 func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) []*job.Instance {
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
 		surplus := i.Index >= g.first+g.count &&
@@ -225,8 +225,8 @@ func excludesReplacement(e *cache.Entry, i *job.Instance, g goal) bool {
 	return e.Spec().AtMostOne || g.version.Spec.NamesMembers() || i.Reservation != "" || volume.Clash(e.VersionOf(i), g.version) != nil
 }
 
-// Crowding returns a predicate that reports whether an old instance occupies the room that its replacement needs on the agent with
-// their local volume. The predicate is false while another instance is being replaced or is ending, because that may make room.
+// Crowding returns a predicate that reports whether an old instance's replacement lacks room until the old instance ends. Both must run on
+// the agent with their local volume. The predicate is false while any instance is being replaced or is ending, since that may free room.
 func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job.Instance) func(*job.Instance) bool {
 	replaced := job.IndexesOf(staying)
 	if len(old) == 0 || !v.Spec.Task.HasVolume(job.Volume.Local) || slices.ContainsFunc(old, func(i *job.Instance) bool { return replaced[i.Index] }) ||
@@ -239,7 +239,7 @@ func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job
 	}
 }
 
-// unblock dismisses the old instances that write to a volume of a vacant index.
+// unblock dismisses the old instances that write to a volume that an index in vacant needs for its new instance.
 func (ro *Rollouts) unblock(e *cache.Entry, g goal, old []*job.Instance, vacant []int, p *placement.Placer) {
 	wanted := map[fleet.Machine]bool{}
 	for _, index := range vacant {
@@ -255,7 +255,7 @@ func (ro *Rollouts) unblock(e *cache.Entry, g goal, old []*job.Instance, vacant 
 	}
 }
 
-// placerWithout returns a placer that assumes that all of a job's instances have ended, except for peers.
+// placerWithout returns a placer that acts as if peers were the job's only instances.
 func (ro *Rollouts) placerWithout(e *cache.Entry, v *job.Version, peers []*job.Instance) *placement.Placer {
 	sites := ro.placers.Vacancies()
 	leaving := job.Without(e.Instances, peers)

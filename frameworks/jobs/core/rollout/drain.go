@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// drainLinger is how long a drain outlasts its inverse offer, because the master rescinds an inverse offer before repeating it.
+	// drainLinger is how long a drain continues after the master rescinds its inverse offer. The master may be about to repeat the offer.
 	drainLinger = 5 * time.Second
-	// roomPatience is how long an instance on a drained agent waits for room elsewhere. The list of agents may be out of date.
+	// roomPatience is how long an instance on a drained agent waits for room elsewhere, in case the list of agents is out of date.
 	roomPatience = 3 * time.Second
-	// maxDrainNotes limits the notes of all reports together.
+	// maxDrainNotes limits the total number of notes that DrainReports returns.
 	maxDrainNotes = 50
 
 	// These are the prefixes of the messages for instances that a drain ends.
@@ -30,17 +30,17 @@ const (
 	NoQuota    = "the team's quota has no room for another instance"
 )
 
-// drain is an operator's request to move off an agent before the agent kills its tasks. Unlike maintenance, a drain stops
-// the instances that can't move, so that they leave service discovery first. Batch jobs run for as long as they can.
+// drain is an operator's request to move instances off an agent before the agent kills them. Unlike maintenance, a drain stops
+// the instances that can't move, so that they leave service discovery before the kill. Batch jobs run for as long as they can.
 type drain struct {
 	// offer is the ID of the inverse offer. It's valid only on one connection to the master; connected is when that connection began.
 	offer     string
 	connected time.Time
 	// start identifies the request, and began is when it arrived. end is zero while the inverse offer is valid.
 	start, began, deadline, end time.Time
-	// active is set while the agent is deactivated. Other agents of its machine get the same request.
+	// active is set while the agent is deactivated. The machine's other agents get the same inverse offer, but their drains stay inactive.
 	active bool
-	// moving is set while the agent has movable instances. The immovable instances keep running meanwhile, as others may depend on them.
+	// moving is set while the agent has movable instances. Until those have left, the immovable ones keep running: they may be needed.
 	moving bool
 	// stuck maps each job that has no room on other agents to the time at which that began. stopped maps a job's name
 	// to the reason why an instance was stopped before being replaced.
@@ -120,9 +120,9 @@ func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 	return nil
 }
 
-// awaited reports whether a drain waits for an instance. A drain doesn't wait for an instance that is being killed, so
-// that the drain can shorten the grace period. Nor does a drain wait for a system job without ports or routes: such a
-// job isn't in service discovery, and other teams' services may still need it.
+// awaited reports whether a drain waits for an instance to leave. A drain doesn't wait for an instance that is being
+// killed, so that the drain can shorten the grace period. It also doesn't wait for a system job without ports or
+// routes, because such a job isn't in service discovery, and other teams' services may need it until the end.
 func (ro *Rollouts) awaited(i *job.Instance) bool {
 	e := ro.cache.Jobs[i.Job]
 	kind, listed := e.Spec().Type, len(i.Ports) > 0 || e.Spec().Task.Routed != nil
@@ -151,7 +151,7 @@ func whyMoved(e *cache.Entry, i *job.Instance) string {
 	return drained
 }
 
-// maxUnavailable returns how many instances of a job may be missing. In a drain, replacements start first if the job lets them.
+// maxUnavailable returns how many of a job's instances may be missing. During a drain, it returns 0 if replacements can start first.
 func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) int {
 	u := e.Spec().Update
 	if len(ro.drains) > 0 && *u.MaxSurge > 0 && !g.byIndex(e) && slices.ContainsFunc(old, func(i *job.Instance) bool { return ro.movesOff(e, i) }) {
@@ -203,7 +203,7 @@ func whyStays(e *cache.Entry, i *job.Instance) string {
 	return why + "; " + e.MoveAdvice(i)
 }
 
-// stopIfStuck stops instances whose replacements can't start. If stopping an instance makes room for its replacement, it stops only one.
+// stopIfStuck stops the waiting instances if their replacements can't start. It stops only one if that makes room for its replacement.
 func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	d := ro.drainOf(waiting[0])
 	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })
@@ -225,8 +225,8 @@ func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	}
 }
 
-// stuck reports whether a job lacks room or quota, and nothing is under way that could change that, such as a replacement that isn't
-// healthy yet.
+// stuck reports whether a job lacks room or quota, with no change in sight. For example, a job isn't stuck while one of
+// its instances is ending, or while a replacement has yet to become healthy.
 func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) (why string, _ bool) {
 	if !e.Wanting() && !e.Stalled || !ro.fleet.Listed || ro.fleet.Connected.IsZero() {
 		return "", false

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxRounds limits how often changed files restart a job whose templates are part of a dependency cycle. The count
-	// resets once the files have been unchanged for the duration Calm.
+	// A job whose templates form a dependency cycle is restarted for changed files at most MaxRounds times. The count
+	// resets once the files have stayed unchanged for as long as Calm.
 	MaxRounds = 3
 	Calm      = time.Hour
 )
@@ -27,7 +27,7 @@ func stale(i *job.Instance, r *job.Rendering, templates []job.File) bool {
 	return i.Templated.Undelivered
 }
 
-// inRound reports whether the current round of replacements covers an instance, because its files are stale.
+// inRound reports whether an instance has stale files and is due for replacement in the current round.
 func inRound(e *cache.Entry, i *job.Instance) bool {
 	r := e.Rendering(i.Revision)
 	return r != nil && i.Templated.Launched < r.Round && stale(i, r, e.TaskOf(i).Templates())
@@ -55,8 +55,8 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 	}
 }
 
-// reviewRound starts the next round of replacements, once the current deployment or round has finished. Otherwise, frequent changes would
-// keep replacing the newest instances, and never the oldest. It starts early if an instance may need the new files to become ready.
+// reviewRound starts a round of replacements for stale files. It first waits for the current deployment or round to finish, or else
+// frequent changes would keep replacing only the newest instances. It doesn't wait if an instance may need the new files to become ready.
 func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job.File) {
 	busy := e.Deployment.Phase == job.Running && (e.Waiting == "" || e.Waiting == job.WaitingForOffers)
 	waiting, stuck := false, false
@@ -80,8 +80,8 @@ func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job
 	ro.cache.SetRendering(e, &r)
 }
 
-// loopThrough looks for a restart cycle. Starting at the job from, it follows the templates that restart a job when
-// another job's endpoints change. It returns the name of the job on that path whose template reads e, or "".
+// loopThrough looks for a restart cycle that leads back to e. It starts at from, and visits each job whose endpoints are read by
+// a template that restarts the job visited before. It returns the name of the first job that has such a template for e, or "".
 func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool) string {
 	if from == nil || seen[from] || from.Spec().Type == job.Batch {
 		return ""
@@ -109,8 +109,8 @@ func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool
 	return ""
 }
 
-// stopStale stops one instance with stale files if its replacement can't start while it runs, as with a static port or
-// max_per. Unlike an update, a round has no deadline and nobody watches it, so the files would otherwise stay stale forever.
+// stopStale stops an instance with stale files to make room for its replacement, as a static port or max_per can require. Without
+// this, the files could stay stale forever: unlike an update, a round of replacements has no deadline, and nobody watches it.
 func (ro *Rollouts) stopStale(e *cache.Entry) {
 	since := e.Blocked
 	if e.Blocked = (time.Time{}); len(e.Renderings) == 0 || !e.Wanting() {

@@ -36,7 +36,7 @@ func (ro *Rollouts) faltering(e *cache.Entry, i *job.Instance) bool {
 	return clustered(e) && i.Phase == job.Running && !i.Serving() && !ro.cache.Due(e, i.Unready.Add(electionTime))
 }
 
-// awaitedPeer returns the index that must be ready before a member may stop, or -1. A member that its peers don't need can always stop.
+// awaitedPeer returns the index of a peer that must be ready before member may stop. It returns -1 if member can stop now.
 func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	if !clustered(e) || member.Index >= e.Wanted || !member.Serving() && !ro.faltering(e, member) {
 		return -1
@@ -53,9 +53,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. It stays even past
-// the deadline, which fails the drain. It doesn't wait if the agent runs all members, or holds the awaited peer's data. A job
-// with member_env or peers waits even in that last case, because it certainly needs a quorum, so the operator must decide.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even past the
+// deadline, which fails the drain. It may leave if waiting is pointless, because the agent runs all members or has the peer's data. A job
+// with member_env or peers certainly needs a quorum, so its member stays even if the agent has the peer's data: the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

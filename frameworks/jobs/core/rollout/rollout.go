@@ -170,7 +170,8 @@ func (ro *Rollouts) Wanted(s *job.Spec) int {
 	return ro.placers.ForSpec(s, ro.placers.Vacancies(), nil).Matching()
 }
 
-// enough returns how many healthy instances complete a deployment. Agents that never had room for a system job don't block its updates.
+// enough returns how many healthy instances complete a deployment. A system job needs no more than were serving before
+// the deployment, so that agents that never had room for the job don't block its updates.
 func enough(e *cache.Entry, wanted int) int {
 	if e.Spec().Type == job.System && e.Deployment.Before > 0 {
 		return min(wanted, e.Deployment.Before)
@@ -241,9 +242,9 @@ func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	ro.SetPhase(e, job.Running, "") // a rollback doesn't wait for other jobs
 }
 
-// ChooseSecrets updates v, a copy of an earlier version, to the team's current secrets, because an old value has
-// usually been retired for a reason. v keeps its old values if old is set, or if the secrets are the only change to
-// undo. The returned note tells the user which values were chosen.
+// ChooseSecrets gives the team's current secrets to v, a copy of an earlier version, because an old value has usually
+// been retired for a reason. However, v keeps its old values if old is set, or if only its secrets differ from the
+// current version. The returned note tells the user which values v has.
 func (ro *Rollouts) ChooseSecrets(e *cache.Entry, v *job.Version, old bool) (note string, _ error) {
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(v.Secrets)) {

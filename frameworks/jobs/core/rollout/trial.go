@@ -18,7 +18,7 @@ func (ro *Rollouts) TrialSize(s *job.Spec) int {
 	return ro.cache.CountOf(s)
 }
 
-// InPlace reports whether trial instances must replace old instances, because they need the same volumes or names.
+// InPlace reports whether trial instances must replace old instances rather than run beside them, as both need the same volumes or names.
 func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	stable := e.Version(e.Stable)
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// ItemSize is the approximate memory use of a list or map item in bytes, even if the item takes only three bytes in JSON.
+	// ItemSize is about how many bytes of memory an item of a list or map takes, even an item that takes only three bytes in JSON.
 	ItemSize = 64
 	// MapSize is the approximate memory use of a map itself in bytes. Even the smallest map has room for eight items.
 	MapSize = 256

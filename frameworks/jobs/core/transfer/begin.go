@@ -39,7 +39,7 @@ func (ts *Transfers) find(request job.VolumeRequest, match func(*job.LocalVolume
 	return nil, fmt.Errorf("%w: several machines have a volume %s: %.400s; choose one with --on", job.ErrConflict, request.Volume, strings.Join(hosts, ", "))
 }
 
-// exists reports whether users can name a record's volume. A record without data or users only documents a failed operation.
+// exists reports whether r describes a volume that requests can name. A record with neither data nor users only documents a failure.
 func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	if r.State == job.VolumeNew {
 		return len(ts.volumes.UsersOf(r)) > 0
@@ -47,7 +47,7 @@ func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	return r.InService() || r.State == job.VolumeRetired
 }
 
-// Concerned returns the names of the jobs whose data a request reads or changes, including purged jobs.
+// Concerned returns the names of the jobs, including purged jobs, whose data a request reads or changes.
 func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ error) {
 	r, err := ts.Find(request)
 	if err != nil && !errors.Is(err, job.ErrNotFound) {
@@ -65,7 +65,8 @@ func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ err
 	return slices.Compact(slices.Sorted(slices.Values(names))), nil
 }
 
-// Begin starts an operation, which the next call to Review returns. Repeating a request returns the existing operation, without Copies.
+// Begin starts an operation, which the next call to Review also returns. For a repeated request, Begin returns the
+// existing operation, with Run.Copies left empty.
 func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	for _, r := range ts.records.Named(request.Volume) {
 		if r.Operation != nil && r.Operation.ID == request.ID {

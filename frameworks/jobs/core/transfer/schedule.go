@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// failureLife is how long a record is kept after the operation that should have created its volume failed, so that users can see why.
+// failureLife is how long a volume's record is kept if the operation to create the volume has failed, so that users can see why.
 const failureLife = time.Hour
 
 // Series describes the backups of one volume.

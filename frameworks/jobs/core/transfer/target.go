@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// companions returns r and all volumes on its machine that must move with r, because they share an instance, directly or transitively.
+// companions returns r and the volumes that must move with it: those on its machine that share an instance with r or with a companion.
 func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	group, m := []*job.LocalVolume{r}, ts.fleet.Locate(r.At)
 	for n := 0; n < len(group); n++ {
@@ -48,7 +48,7 @@ func (ts *Transfers) usersOf(group []*job.LocalVolume) (users []volume.User) {
 // target returns the agent where an operation makes its copies.
 func (ts *Transfers) target(group []*job.LocalVolume, request job.VolumeRequest) (*fleet.Agent, error) {
 	own := ts.records.Reachable(group[0].At)
-	// A working instance must not end up with its volumes on two machines.
+	// If the instance has other volumes on this machine, the new copy must stay here, or the instance would need two machines.
 	tied := own != nil && request.Kind != job.MoveVolume && !ts.records.Lost(group[0]) && len(ts.companions(group[0])) > 1
 	switch {
 	case !request.Kind.Replaces():
@@ -87,8 +87,8 @@ func (ts *Transfers) named(group []*job.LocalVolume, request job.VolumeRequest) 
 	return nil, err
 }
 
-// besideOthers returns a usable agent that has another volume of the instance that uses r, or nil. After a machine has
-// died, an instance's volumes are restored one by one, and must end up on the same machine.
+// besideOthers returns a usable agent that already has another of the volumes that r's instance mounts, or nil. After a
+// machine has died, an instance's volumes are restored one by one, and must all end up on the same machine.
 func (ts *Transfers) besideOthers(r *job.LocalVolume) *fleet.Agent {
 	for _, u := range ts.usersOf([]*job.LocalVolume{r}) {
 		e := ts.cache.Jobs[u.Job]

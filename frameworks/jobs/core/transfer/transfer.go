@@ -178,7 +178,7 @@ func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	}
 	run := ts.running[id]
 	source := run.Copies[0].Volume.At
-	// A restore must work while the volume's machine is dead. Whatever still runs there has only the old copy.
+	// A restore must work while the volume's machine is dead, so don't wait for instances there. They can only write to the old copy.
 	cutOff := run.Kind != job.MoveVolume && ts.fleet.Locate(source) != ts.fleet.Locate(run.Copies[0].At) && ts.records.Reachable(source) == nil
 	using := ts.instancesOf(run)
 	why := fmt.Sprintf("stopped for the %s of its volume", run.Kind)
@@ -232,7 +232,7 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 	return ts.Enter(id, job.StepSwitching)
 }
 
-// checkVacant returns an error if a job has begun to use a volume of the same name on the target since the operation began.
+// checkVacant returns an error if, during the operation, a job has begun to use a volume with the same name on the target machine.
 func (ts *Transfers) checkVacant(id string) error {
 	run, err := ts.get(id)
 	if err != nil {

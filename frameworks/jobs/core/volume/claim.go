@@ -24,7 +24,7 @@ type Claim struct {
 	holders map[fleet.Machine]string
 	// busy maps each index to the instance that is writing to its anonymous volume.
 	busy map[int]*job.Instance
-	// hindrances says why no instance can use the volume at a place. unchecked says why a launch must wait for the agent's volume list.
+	// hindrances says why no instance can use the volume at a place. unchecked says why a launch there must wait for the agent's list.
 	hindrances, unchecked map[place]string
 	// survey says why a launch must wait for the volume lists of all agents.
 	survey string
@@ -45,7 +45,7 @@ type place struct {
 	machine fleet.Machine
 }
 
-// ClaimsOf returns the volume claims for a version's next instances. If vacated is set, it ignores the job's instances except peers.
+// ClaimsOf returns the volume claims for a version's next instances. If vacated is set, it acts as if peers were the job's only instances.
 func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool) (all []*Claim) {
 	s, staying := &v.Spec, map[*job.Instance]bool{}
 	if !s.Task.HasVolume(Named) {
@@ -133,7 +133,7 @@ func Remedies(volume, name, host string) string {
 		volume, name, host)
 }
 
-// Trust drops the checks that only a launch needs.
+// Trust drops the checks that make a launch wait for the agents' volume lists.
 func (cl *Claim) Trust() { cl.unchecked, cl.survey = nil, "" }
 
 // Unchecked reports whether a launch must wait for an agent to list its volumes.

@@ -65,8 +65,8 @@ func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
 	return cohort
 }
 
-// steer decides where a job's first instance goes if none of its local volumes exists yet. Because the rest of the cohort must run on
-// the same machine, the job joins the cohort's machine if there is one, and otherwise takes a machine that suits the whole cohort.
+// steer decides where a job's first instance goes if none of the job's local volumes exists yet. The whole cohort must run on one
+// machine. So steer picks the machine that the cohort already uses or, if there is none, the machines that suit all of the cohort's jobs.
 func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	first := slices.IndexFunc(claims, func(cl *Claim) bool { return cl.homes != nil })
 	if first < 0 || slices.ContainsFunc(claims, func(cl *Claim) bool { return len(cl.homes)+len(cl.Found) > 0 }) {

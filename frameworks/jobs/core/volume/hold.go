@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A service holds each volume that one of its instances has written to. While an instance is being replaced, only the
-// hold keeps a waiting job from taking the volume.
+// A service holds each volume that one of its instances has written to. Without this hold, another job could take the
+// volume while the service's instance is being replaced.
 
 // LoadHolds records the holds of a stored job. Older releases didn't store holds, so it also derives them from the instances.
 func (vs *Volumes) LoadHolds(j *job.Job, instances []*job.Instance) {

@@ -32,7 +32,7 @@ type Volumes struct {
 	planned map[string]bool
 	// strangers maps each job to its unknown tasks, which may still write to the job's volumes. They are being killed.
 	strangers map[string][]string
-	// releasable holds the released reservations that can be destroyed. missing records when each other one vanished from the agent list.
+	// releasable has the released reservations that can be destroyed. missing says since when a released reservation has been unlisted.
 	releasable map[fleet.Pool]bool
 	missing    map[string]time.Time
 }
@@ -152,7 +152,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes a job's homes so that they don't outlive the job. It keeps a home if no other job has one on that machine.
+// DropSpareHomes removes each of a job's homes that is redundant, because another job has a home for the same volume on the same machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]
@@ -174,7 +174,7 @@ func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	}
 }
 
-// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting an old home would lose its data.
+// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting old homes instead would lose data.
 func (vs *Volumes) CheckHomes(versions []*job.Version) error {
 	for _, v := range versions {
 		unknown := func(o job.Volume) bool {

@@ -18,7 +18,7 @@ import (
 const (
 	// usualPause is the normal interval between visits. shortPause is the interval while a launch or a chore is waiting.
 	usualPause, shortPause = 30 * time.Second, time.Second
-	// checkLife is how long a volume list proves that a volume exists, on an agent that might not verify volume IDs itself.
+	// checkLife is how long launches trust an agent's volume list. It matters only for agents that might not verify volume IDs themselves.
 	checkLife = 5 * time.Second
 	// maxVisits is how many agents are visited at once.
 	maxVisits = 32
@@ -29,7 +29,7 @@ type Visit struct {
 	Agent  string
 	Chores []Chore
 
-	// records has the agent's records as of the start of the visit. The agent's list says nothing about newer records.
+	// records has the records of the agent's volumes when the visit began. The agent's list says nothing about newer records.
 	records []*job.LocalVolume
 	// awaited is set if a launch was waiting for this visit's volume list.
 	awaited bool
@@ -133,7 +133,7 @@ func (rs *Records) Lost(r *job.LocalVolume) bool {
 // Used returns how many bytes of a volume were in use at the last visit.
 func (rs *Records) Used(r *job.LocalVolume) uint64 { return rs.sightings[r.Key].Used }
 
-// Hindrance says why no instance can use a volume now, even if its machine takes instances. It returns "" if the volume is usable.
+// Hindrance says why no instance can use a volume now, or returns "". It doesn't check whether the volume's machine accepts instances.
 func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	s, host := rs.sightingOf(r), rs.fleet.Locate(r.At).Host
 	var why string
@@ -159,8 +159,8 @@ func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	return strings.TrimSuffix(why+": "+s.failure, ": ")
 }
 
-// unchecked says why a launch must wait for the agent's volume list, or returns "". An agent that has reported a
-// volume's ID verifies the ID at each launch. Other agents would silently replace a missing volume with an empty volume.
+// unchecked says why a launch must wait for the agent's volume list, or returns "". There is no need to wait if the agent has reported
+// the volume's ID, because such an agent verifies the ID at each launch. Any other agent would silently recreate a missing volume, empty.
 func (rs *Records) unchecked(r *job.LocalVolume) string {
 	a := rs.fleet.AgentAt(r.At)
 	if a == nil || r.State != job.VolumePresent || r.ID != "" && a.ID == r.At.Agent {
@@ -181,7 +181,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a fresh volume list. Once an instance has ended, its volumes could be deleted at any time.
+// NoteEnded makes the next launch wait for a fresh volume list, because an ended instance's volumes could be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unused is a placeholder job name for the homes of a volume that was imported, retired or found. A job that later
-// names the volume finds it through these homes, just as it would find a purged job's volume.
+// Unused is a placeholder job name. It owns the homes of volumes that were imported, retired or found, and so have no
+// job. A job that later names such a volume finds it through these homes, just as it would find a purged job's volume.
 const Unused = "_unused"
 
 // recordSize is about how many bytes a job.LocalVolume takes, with its operation and its list of backups.
@@ -190,7 +190,7 @@ func (rs *Records) ensure(wanted job.LocalVolume) {
 	}
 }
 
-// NoteStarted records that an instance has run. From now on, a missing volume of this instance is never recreated empty.
+// NoteStarted records that an instance has run. From now on, if one of its volumes goes missing, it's never replaced by an empty volume.
 func (vs *Volumes) NoteStarted(i *job.Instance, t *job.Task) {
 	vs.NoteUsed(i)
 	for _, r := range vs.Records.Of(i, t) {

@@ -18,7 +18,7 @@ import (
 const (
 	// surveyPatience is how long launches wait for agents that don't answer.
 	surveyPatience = 10 * time.Minute
-	// surveyLife is how long the survey continues afterward, for agents that connect late.
+	// surveyLife is how long the survey continues once launches have stopped waiting, so that it covers agents that connect late.
 	surveyLife = 24 * time.Hour
 )
 
@@ -50,7 +50,7 @@ func (rs *Records) unsurveyed() (agents []*fleet.Agent) {
 	return slices.DeleteFunc(step.Sorted(rs.fleet.Agents), func(a *fleet.Agent) bool { return rs.surveyed[a.ID] })
 }
 
-// advanceSurvey unblocks launches and ends the survey when each is due. It returns the agents to ask now.
+// advanceSurvey unblocks launches once the agents have answered or timed out, and later ends the survey. It returns the agents to ask now.
 func (rs *Records) advanceSurvey() (due []string) {
 	left := rs.unsurveyed()
 	rs.began = step.Earlier(rs.began, rs.Now)

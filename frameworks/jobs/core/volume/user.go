@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// User identifies a job's index that has its data in a volume. The job may have been purged. For a system job, Index is -1.
+// User identifies one index of a job, possibly a purged job, that keeps its data in a volume. For a system job, Index is -1.
 type User struct {
 	Job   string
 	Index int
@@ -114,8 +114,8 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the jobs that must give up a volume when the named job does. Otherwise, the named job would be sent
-// back to a purged job's copy of the data, and a reader would keep using the old copy.
+// followers returns the jobs that must give up a volume when the named job does. These are the purged jobs, whose homes would send the
+// named job back to the old copy. If the named job is the last writer, they include the readers, which would keep using the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -162,8 +162,8 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 	return found
 }
 
-// Forget cleans up after a purged job, and deletes its anonymous volumes. The job's other homes are kept, because their
-// data is kept. The exceptions are previews, one-off jobs, and the jobs that run restic for a volume operation.
+// Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes keep their data, so the job's
+// homes for them stay. Previews, one-off jobs and restic jobs are exceptions: their homes can be removed, too.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
@@ -196,7 +196,7 @@ func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	return names
 }
 
-// outlastsPreviews reports whether a volume has a past or future user other than j and the purged previews.
+// outlastsPreviews reports whether any job besides j and the purged previews has used a volume, or is going to.
 func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	others := maps.Clone(vs.homes[name])
 	delete(others, j.Name)
@@ -209,8 +209,8 @@ func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	return len(others) > 0
 }
 
-// forgetTemporary removes a purged preview or one-off job from a named volume's users. It deletes the volume unless
-// another job is about to use it or has used it. Purged jobs count, too.
+// forgetTemporary removes a purged preview or one-off job from a named volume's users. It also deletes the volume,
+// unless another job is about to use it or has ever used it, even a job that has since been purged.
 func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
 	hasOthers := slices.ContainsFunc(slices.Collect(maps.Keys(vs.homes[v.Name])), func(name string) bool { return name != j.Name })
 	isWanted := slices.ContainsFunc(vs.Naming(v.Name), func(o *job.Job) bool { return !o.Purge || !o.Spec().Preview })
@@ -239,8 +239,8 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 	}
 }
 
-// LostAnonymous returns the records of an index's lost anonymous volumes. It skips an absent machine if a named volume
-// ties the index to that machine anyway, or if the machine was drained before it left.
+// LostAnonymous returns the records of an index's lost anonymous volumes. A volume on an absent machine doesn't count
+// as lost if a named volume makes the index wait for that machine anyway, or if the machine was drained before it left.
 func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
 	kept := map[fleet.Machine]bool{}
 	for _, v := range s.Task.Volumes {

@@ -81,8 +81,8 @@ func WaitingFor(i *job.Instance) string {
 		"and then restore a backup with `mezzo job volume restore`, or go on with EMPTY local volumes: mezzo job abandon %s %.200s", i.ID, i.Job, i.Host)
 }
 
-// SetStranger records whether a task that isn't a known instance may still write to a job's volumes. While such a task
-// runs, the job starts no new writer.
+// SetStranger records whether an unknown task, one that isn't among a job's instances, may still write to the job's
+// volumes. While such a task runs, the job starts no new writer.
 func (vs *Volumes) SetStranger(name, id string, running bool) {
 	vs.strangers[name] = slices.DeleteFunc(vs.strangers[name], func(other string) bool { return other == id })
 	if running {
