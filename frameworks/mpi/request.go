@@ -67,8 +67,8 @@ func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	return best
 }
 
-// exceedsShare reports whether the allocator is setting resources aside for the job, but the job needs more than its
-// role's fair share. The job must then hold ordinary offers for the rest, for as long as the allocator allows.
+// exceedsShare reports whether the allocator is setting resources aside for the job, although the job needs more than its
+// role's fair share. To collect what exceeds that share, the job must hold ordinary offers for as long as the allocator allows.
 func (r *runner) exceedsShare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -16,10 +16,12 @@ const (
 	// maxKinds limits the number of task sizes in a Workload, because scoring a machine loops over them. The rarest sizes are dropped.
 	maxKinds = 64
 
-	// A scheduler doesn't see other teams' work, nor sizes that haven't come yet. So two more kinds of task always count, with these
-	// weights beside a total of 1 for the workload: a task that needs all GPUs of a machine, and tasks that need as large a share of the
-	// machine's CPUs and memory as of its GPUs. The first weight is for each CPU of the machine, so that the largest machines stay whole
-	// longest: some tasks fit only there.
+	// A scheduler can't see other teams' tasks, or task sizes that haven't been submitted yet. To allow for those,
+	// fragmentation always counts two extra kinds of task. These are their weights; the workload's own weights add up to 1.
+	//
+	// wholeMachineWeight is for a task that needs all of a machine's GPUs. It's multiplied by the machine's CPUs, so that
+	// the largest machines stay whole longest: some tasks fit only there. proportionalWeight is for tasks that need equal
+	// shares of a machine's CPUs, memory and GPUs.
 	wholeMachineWeight = 0.0005
 	proportionalWeight = 0.01
 )

@@ -127,7 +127,7 @@ func (c *cursor) findOldest(ctx context.Context) error {
 	return err
 }
 
-// oldest returns the highest number of a rotated file, or 0. During a rotation, one name in the middle is missing.
+// oldest returns the highest number of a rotated file, or 0. It looks past one missing number, because a rotation leaves a brief gap.
 func (c *cursor) oldest(ctx context.Context) (oldest int, _ error) {
 	const beyondEnd = 1 << 40
 	for age := 1; age <= min(oldest+2, oldestRotated); age++ {

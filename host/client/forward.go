@@ -149,8 +149,8 @@ func (t *Tunnel) Relay(ctx context.Context, conn net.Conn) error {
 	return nil
 }
 
-// Forwarder connects to the task that currently has a given name, so it follows a job across instances. It's safe for
-// concurrent use.
+// Forwarder connects to whichever task currently has a given name, so it keeps working when a job's instance is
+// replaced. It's safe for concurrent use.
 type Forwarder struct {
 	client *Client
 	find   func(context.Context) (*mesos.Task, error)
@@ -164,7 +164,7 @@ func (c *Client) NewForwarder(find func(context.Context) (*mesos.Task, error)) *
 	return &Forwarder{client: c, find: find, turn: make(chan struct{}, 1)}
 }
 
-// Connect opens a connection that lasts until ctx ends; see PortOf for port. It uses the same task until a connection fails.
+// Connect opens a connection that lasts until ctx ends; see PortOf for port. The Forwarder reuses one task until a connection fails.
 func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	task, fresh, err := f.current(ctx, nil)
 	if err != nil {
@@ -184,7 +184,7 @@ func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	return f.connect(ctx, next, port)
 }
 
-// isFinal reports whether the task's agent has refused a connection. Other errors may come from a former leader.
+// isFinal reports whether err is a refusal by the task's agent. Any other error may come from a former leader, and is worth a retry.
 func isFinal(err error) bool {
 	return leader.IsStatus(err, http.StatusConflict) || leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusBadRequest)
 }

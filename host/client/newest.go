@@ -12,8 +12,8 @@ import (
 )
 
 // FindNewestTask is like FindTask, but accepts a ref that matches several tasks of one principal. It returns the newest
-// running task, or else the newest starting task, or else the newest ended task. among is the number of tasks that it
-// chose from. Ended tasks count only if all of the tasks have ended.
+// running task, or else the newest starting task, or else the newest ended task. The result among is the number of
+// candidates, which includes ended tasks only if every match has ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {
@@ -127,7 +127,8 @@ func passesChecks(t *mesos.Task) bool {
 	return true
 }
 
-// started returns the time of a task's first status, because checks update later statuses. A task without a status is brand new.
+// started returns the time of a task's first status. Later statuses won't do, because checks update them. A task
+// without a status counts as the newest.
 func started(t *mesos.Task) float64 {
 	first := math.Inf(1)
 	for _, s := range t.GetStatuses() {

@@ -38,7 +38,7 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts are the ranges to pick a free port from, best first. The order avoids ports that tasks may ask for by number.
+// unnumberedPorts lists the ranges to pick a free port from, best first. Ports that tasks are likely to ask for by number come last.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },
@@ -82,7 +82,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 	return bound, used, true
 }
 
-// withPorts returns a copy of task with port mappings and the PORT variables that jobs get. The task's own variables win.
+// withPorts returns a copy of task with port mappings and the PORT variables that jobs get. It keeps variables that the task already sets.
 func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	task = proto.CloneOf(task)
 	if len(ports) == 0 {

@@ -31,9 +31,9 @@ func (l listed) permissions() (bits int64) {
 	return bits
 }
 
-// Download is like Container.Download, but the agent reads the files, so the task needs no tar and may have ended. from
-// is relative to the sandbox. Agents don't say where a link leads: a link to a file in the sandbox becomes a copy of
-// that file, and other links are passed to leftOut.
+// Download is like Container.Download, but the agent reads the files, so the task needs no tar and may have ended. The
+// path from is relative to the sandbox. Agents don't report a link's target, so a link to a file in the sandbox becomes
+// a copy of that file. Download skips all other links, and calls leftOut for each.
 func (s *Sandbox) Download(ctx context.Context, from, to string, leftOut func(link string)) error {
 	inside := from
 	if rest, found := strings.CutPrefix(from+"/", sandboxMount+"/"); found {
@@ -98,7 +98,7 @@ func (p sandboxPacker) find(ctx context.Context, name string) (listed, error) {
 	return files[at], nil
 }
 
-// pack leaves out devices, pipes and sockets.
+// pack adds a file or folder to the archive. It leaves out devices, pipes and sockets.
 func (p sandboxPacker) pack(ctx context.Context, name string, f listed) error {
 	switch {
 	case f.is("d"):

@@ -42,7 +42,7 @@ func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
 // Decrypt reverses Encrypt. size is r's length. It returns a reader for the plaintext, and the plaintext's size.
 func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { return k.decrypter(r, size) }
 
-// IsOutdated reports whether output of Encrypt should be encrypted again, because the first key has changed.
+// IsOutdated reports whether r, which Encrypt wrote, should be encrypted again because it doesn't use the current (first) key.
 func (k Keys) IsOutdated(r io.Reader) bool {
 	start := make([]byte, len(magic)+idSize)
 	_, _ = io.ReadFull(r, start) // shorter data isn't encrypted

@@ -78,7 +78,7 @@ func (l *lister) next(s *api.Status) []*job.Instance {
 	return nil
 }
 
-// goesOn reports whether there is more to report.
+// goesOn reports whether more tasks may still start or end, so that the lister has to keep polling.
 func (l *lister) goesOn(jobs []*api.Status) bool {
 	if len(l.open) > 0 || l.instance != "" {
 		return len(l.open) > 0

@@ -31,7 +31,7 @@ type lister struct {
 	seen map[string]bool
 	// open has the reported tasks that haven't ended.
 	open []jobtask.Task
-	// last is the instance that was chosen last, as it was last seen.
+	// last is the most recently chosen instance, in its last known state.
 	last *job.Instance
 	// width is the length of the longest label. looks counts the polls so far.
 	width, looks int
@@ -108,7 +108,6 @@ func find(s *api.Status, id string) *job.Instance {
 	return nil
 }
 
-// load returns the job, or the jobs of the group.
 func (l *lister) load(ctx context.Context) (jobs []*api.Status, err error) {
 	listed := []api.Status{{Job: job.Job{Name: l.Name}}}
 	if l.group() != "" {

@@ -1,6 +1,6 @@
-// Package tasklist chooses the tasks of jobs whose sandboxes `mezzo logs` and `mezzo cp` read, and follows them as they start and end.
+// Package tasklist chooses the tasks whose sandboxes `mezzo logs` and `mezzo cp` read, and follows those tasks as they start and end.
 //
-// It's a client of the scheduler's API, and imports nothing of the host.
+// It's a client of the scheduler's API, and imports no host package.
 package tasklist
 
 import (
@@ -20,7 +20,7 @@ const AnyIndex = -1
 
 // Query selects tasks. Without All, it selects one task at a time.
 type Query struct {
-	// Name is a job, a group with a slash at its end, the ID of an instance, or the ID of one of its tasks.
+	// Name is a job's name, a group's name with a trailing slash, an instance's ID, or a task's ID.
 	Name  string
 	Index int
 	// Task is the name of a task in an instance that has several.
@@ -29,7 +29,7 @@ type Query struct {
 	All, Previous, Follow bool
 	// Results selects the successful instance of each index of a batch job. The list ends with an error if any index has none.
 	Results bool
-	// From is the instance with which to begin, and FromFramework the framework that it must belong to.
+	// From is the instance to begin with. FromFramework is the framework that this instance must belong to.
 	From, FromFramework string
 }
 
@@ -65,7 +65,8 @@ func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 	return chosen
 }
 
-// stillCounts reports whether an ended instance belongs to the job's current run or count, rather than to an earlier run or a larger count.
+// stillCounts reports whether an ended instance is still part of its job. It isn't if it's from an earlier run of a
+// batch job, or if a scale-down has removed its index.
 func stillCounts(s *api.Status, i *job.Instance) bool {
 	if s.Type == job.Batch {
 		return s.LastRun().Includes(i)
@@ -87,7 +88,7 @@ func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	return nil
 }
 
-// current returns the newest running instance, or else the newest that hasn't ended, or else the newest. It's nil if there are none.
+// current returns the newest instance in known, or nil. It prefers running instances, and then other active instances.
 func current(known []*job.Instance) (best *job.Instance) {
 	rank := func(i *job.Instance) int {
 		switch {
@@ -106,7 +107,7 @@ func current(known []*job.Instance) (best *job.Instance) {
 	return best
 }
 
-// whyNone returns the error for a job in which choose has found nothing.
+// whyNone returns an error that explains why choose found no instance of the job.
 func (q Query) whyNone(s *api.Status) error {
 	what := "instance"
 	if q.Previous {

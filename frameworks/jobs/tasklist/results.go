@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// sendResults reports the task of each index that has succeeded, with the index as its label. The error names all other indexes.
+// sendResults reports the task of each successful index, labeled with the index. It returns an error that lists the
+// indexes without a result.
 func (l *lister) sendResults(s *api.Status) error {
 	if s.Type != job.Batch || l.group() != "" || l.instance != "" {
 		return errors.New("--all needs the name of one batch job")
@@ -54,7 +55,7 @@ func (l *lister) sendResult(s *api.Status, i *job.Instance) error {
 	return l.report(tasks[0])
 }
 
-// whyNoResult returns "" if an index has a result. latest is the run's latest instance with that index, or nil.
+// whyNoResult says why an index has no result, or returns "" if it has one. latest is the index's newest instance in the run, or nil.
 func whyNoResult(run *job.Run, index int, latest *job.Instance) string {
 	waits := slices.ContainsFunc(run.Array.Again, func(r job.Retry) bool { return r.Index == index })
 	switch {

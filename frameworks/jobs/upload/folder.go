@@ -30,10 +30,10 @@ import (
 )
 
 const (
-	// grace is how long an unused upload is kept after it was last sent or offered. shortGrace applies if the team needs the room.
+	// grace is how long an unused upload is kept after it was last sent or offered. shortGrace replaces grace when the team is out of quota.
 	grace      = time.Hour
 	shortGrace = time.Minute
-	// minCharge is the minimum size that an upload counts as, so that the quota also limits the number of files.
+	// minCharge is the least quota that an upload uses, however small it is. That way, the quota also limits the number of files.
 	minCharge = 64 << 10
 	// partial is the name prefix of files that aren't complete yet.
 	partial   = "partial-"
@@ -50,9 +50,10 @@ type Folder struct {
 	MaxSize, Quota int64
 	// ImageQuota limits the total size of a team's images.
 	ImageQuota int64
-	// Used returns the upload digests that a team's stored jobs use. For a name from ImagesOf, it returns the manifests to keep.
+	// Used returns the digests of the uploads that a team's stored jobs use. If team is a name from ImagesOf, Used returns
+	// the digests of the manifests to keep.
 	Used func(team string) map[string]bool
-	// History returns the digests of old manifests, oldest first. They're kept while the quota allows. It's only called for images.
+	// History returns the digests of a team's old image manifests, oldest first. Those images are kept while the quota allows.
 	History func(team string) []string
 
 	accounts sync.Map // *account, by the team's name
@@ -291,7 +292,7 @@ func (f *Folder) Limits(team string) job.UploadLimits {
 	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.quota(team), Used: f.deleteUnused(team, nil, time.Time{})}
 }
 
-// Sweep deletes the uploads that no stored version uses, once their grace period is over.
+// Sweep deletes the uploads that no stored job version uses, once their grace period is over.
 func (f *Folder) Sweep(now time.Time) {
 	f.manifests.Clear()
 	for _, team := range f.teams() {
@@ -319,7 +320,7 @@ func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Tim
 	return taken
 }
 
-// verify deletes this scheduler's copy of an upload if it's damaged. A copy larger than maxSize is only opened, not read.
+// verify deletes this scheduler's copy of an upload if it's damaged. If the copy is larger than maxSize, verify only checks that it opens.
 func (f *Folder) verify(team, digest string, maxSize int64) error {
 	content, size, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {

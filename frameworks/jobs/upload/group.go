@@ -107,8 +107,8 @@ func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	return l
 }
 
-// URI returns the URI that an agent fetches. own has the URLs at which the agent reaches this scheduler. Agents cache
-// downloads by URI, so the URI depends only on the set of schedulers, and not on which one leads.
+// URI returns the URI from which an agent fetches an upload. The argument own lists this scheduler's URLs, as the agent reaches
+// them. Agents cache downloads by URI, so the URI depends only on the set of schedulers, and not on which scheduler leads.
 func (g *Group) URI(team, digest string, own []string) string {
 	l := g.link(agent, team, digest)
 	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.Peers())))

@@ -32,7 +32,7 @@ const (
 // the upload methods in place of the team's name. Images are then stored like other uploads, but with their own folder and quota.
 func ImagesOf(team string) string { return team + imagesSuffix }
 
-// UsedIn returns Folder.Used for a store.
+// UsedIn returns a function for Folder.Used that reads from s.
 func UsedIn(s *store.Store) func(string) map[string]bool {
 	return func(name string) map[string]bool {
 		team, isImages := strings.CutSuffix(name, imagesSuffix)
@@ -44,7 +44,7 @@ func UsedIn(s *store.Store) func(string) map[string]bool {
 	}
 }
 
-// HistoryIn returns Folder.History for a store.
+// HistoryIn returns a function for Folder.History that reads from s.
 func HistoryIn(s *store.Store) func(string) []string {
 	return func(name string) []string {
 		state, _ := s.State(strings.TrimSuffix(name, imagesSuffix))
@@ -136,7 +136,7 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
-// withHistory adds the blobs of older images to the result of withBlobs. spare lists the added digests, newest image first.
+// withHistory returns used, which comes from withBlobs, plus the blobs of older images. spare lists the added digests, newest image first.
 func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
 	if !isImages(team) || f.History == nil {
 		return used, nil, nil

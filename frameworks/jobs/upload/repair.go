@@ -103,8 +103,8 @@ func (g *Group) lacking(uploads []reference) []reference {
 	})
 }
 
-// obtainAll copies one upload at a time, and returns an error for each failed copy. An upload that no scheduler has
-// doesn't count as a failure here. Its job reports that when an instance starts.
+// obtainAll copies one upload at a time, and returns an error for each failed copy. It ignores an upload that no
+// scheduler has, because the job that uses the upload reports the loss when an instance starts.
 func (g *Group) obtainAll(ctx context.Context, uploads []reference) (failures []error) {
 	if len(uploads) > 0 {
 		g.survey(ctx) // a new scheduler may not know the others yet

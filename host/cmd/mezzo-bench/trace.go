@@ -17,7 +17,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A replay ends when the tasks have asked for finalDemand percent of the GPUs. Below lightDemand, even the largest tasks should fit.
+// A replay ends once the tasks have asked for finalDemand percent of the GPUs. Below lightDemand percent, even the largest should fit.
 const finalDemand, lightDemand = 130, 80
 
 // replay places the tasks of a trace one at a time, as in "Beware of Fragmentation" (Weng and others, USENIX ATC 2023). No task ends.
@@ -33,7 +33,7 @@ type replay struct {
 	launches chan traceLaunch
 }
 
-// traceJob is a task that was drawn.
+// traceJob is a task that was drawn at random from the trace.
 type traceJob struct {
 	name   string
 	size   traceSize
@@ -181,8 +181,8 @@ func (p *replay) placeOrStop(ctx context.Context, s jobScheduler, jobs []*traceJ
 	})
 }
 
-// stopUnfit purges the jobs of which the scheduler says that no agent fits, and removes them from waiting. That answer is final even
-// if the scheduler's list of agents is old, because no task ends.
+// stopUnfit purges each job whose status says that no agent fits, and removes it from waiting. No task ever ends in a
+// replay, so the job won't fit later either, even if the scheduler's list of agents is stale.
 func (s jobScheduler) stopUnfit(ctx context.Context, waiting map[string]*traceJob) error {
 	var unfit []string
 	for name := range waiting {

@@ -8,15 +8,15 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// traceMachine has the room that is left on a simulated agent. A replay's result thus doesn't rest on the scheduler's word.
+// traceMachine tracks a simulated agent's free resources, so that a replay can check the scheduler's placements independently.
 type traceMachine struct {
 	free traceSize
 	// shared has the free thousandths of each shared GPU, by the holder's task ID.
 	shared map[string]int
 }
 
-// take subtracts a launched task from the machine's room, and returns an error if the task overfills the machine or a shared GPU.
-// take then marks the task's job as placed. The job is nil if the task only holds a shared GPU.
+// take subtracts a launched task from the machine's free resources, and marks j as placed. It returns an error if the
+// task overfills the machine or a shared GPU. j is nil for a task that only holds a shared GPU.
 func (m *traceMachine) take(task *mesos.TaskInfo, j *traceJob) error {
 	milli, labels := map[string]int{}, map[string]string{}
 	for _, r := range task.GetResources() {

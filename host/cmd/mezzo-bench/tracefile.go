@@ -9,7 +9,6 @@ import (
 	"strings"
 )
 
-// wholeGPU is one GPU in thousandths.
 const wholeGPU = 1000
 
 // traceSize is what a machine has, or what a task asks for.
@@ -30,7 +29,6 @@ func readMachines(path string, every int) (machines []traceSize, _ error) {
 	return machines, nil
 }
 
-// readTasks reads a trace's tasks.
 func readTasks(path string) (tasks []traceSize, _ error) {
 	rows, err := readColumns(path, "cpu_milli", "memory_mib", "num_gpu", "gpu_milli")
 	if err != nil {
@@ -49,7 +47,6 @@ func readTasks(path string) (tasks []traceSize, _ error) {
 	return tasks, nil
 }
 
-// totalGPUs returns the sum of the GPUs, in thousandths.
 func totalGPUs(sizes []traceSize) (total int) {
 	for _, s := range sizes {
 		total += s.milliGPUs

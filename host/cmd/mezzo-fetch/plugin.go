@@ -33,7 +33,7 @@ func servePlugin() int {
 	case errors.Is(err, artifact.ErrExists):
 		return artifact.ExitExists
 	}
-	// The advice in these errors is written for pulls by agents, but masters and commands also run this code.
+	// These errors give advice for agents. Masters and commands also run this code, so remove the agent-specific words.
 	general := strings.NewReplacer("on the agent, ", "", " on the agent", "", "the agent's ", "", "(images.", "(", " images.", " ")
 	fmt.Fprintln(os.Stderr, shortened(general.Replace(err.Error())))
 	return 1

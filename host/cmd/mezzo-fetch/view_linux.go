@@ -83,7 +83,7 @@ func (v visibleFiles) check(path string) error {
 }
 
 // ownNetwork is the fetcher.Access of a task with its own network namespace. Only one thread enters the namespace, and creates the
-// sockets and processes. The others stay in the machine's network, where they can reach a resolver or proxy on loopback.
+// sockets and processes. The other threads stay in the machine's network, where they can reach a resolver or proxy on loopback.
 type ownNetwork struct {
 	visibleFiles
 
@@ -144,8 +144,8 @@ func (n ownNetwork) moveInside(family, _ string, socket syscall.RawConn) error {
 	})
 }
 
-// renew replaces an unconnected TCP socket with a new one in this thread's network namespace. There's no other way to
-// give a net.Dialer a socket.
+// renew replaces an unconnected TCP socket with a new socket in this thread's network namespace. That's the only way to
+// give a net.Dialer a socket from another namespace.
 func renew(fd int, family string) error {
 	domain := unix.AF_INET
 	if family == "tcp6" {

@@ -138,8 +138,8 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 	return calls
 }
 
-// findSchedulers returns the schedulers that the user or the shared list names. If there are none, it tries the
-// masters' machines. It also returns the other members of the schedulers' group.
+// findSchedulers returns a call for each scheduler that the user named, or else for each one in the shared list. If
+// both are empty, it tries the masters' machines. It then adds the other members of the schedulers' group.
 func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, named string, masters []*auditCall) (calls []*auditCall) {
 	ctx, cancel := context.WithTimeout(ctx, 2*listTimeout)
 	defer cancel()

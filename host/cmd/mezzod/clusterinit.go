@@ -38,7 +38,6 @@ because the machine is set up. With -o json, the results are in "findings".
 You can always run the command again. It continues where it was interrupted, or starts daemons that have stopped, and it keeps your
 edits. If there is nothing to do, it exits with 0, and -o json has "changed": false.`
 
-// setUpFlags are the flags that init and join have in common.
 type setUpFlags struct {
 	machine.Options
 

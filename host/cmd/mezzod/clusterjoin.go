@@ -93,7 +93,7 @@ func (s *setUpFlags) describeJoin(r machine.Result) string {
 	return text + s.describeTrial(r.Findings)
 }
 
-// majorityNote returns a line if a new master has made the number of masters even.
+// majorityNote returns a warning line if a new master has made the number of masters even. Otherwise, it returns "".
 func majorityNote(r machine.Result) string {
 	if r.Kind != machine.MasterKind || len(r.Masters)%2 != 0 {
 		return ""

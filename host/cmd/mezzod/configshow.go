@@ -39,7 +39,7 @@ A plugin's settings are described in the lock file. If they aren't, it starts th
 			if o.Output == "json" {
 				return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"files": files, "settings": all}})
 			}
-			// A table would be as wide as the longest value.
+			// Don't print a table, because its column would be as wide as the longest value.
 			for _, e := range all {
 				if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%-56s  # %s\n", cli.Escape(e.Name+" = "+e.Text()), cli.Escape(e.Origin())); err != nil {
 					return err

@@ -86,7 +86,7 @@ func reportFindings(cmd *cobra.Command, o *cli.Options, found []doctor.Finding, 
 	return err
 }
 
-// formatFindings doesn't make a table, which would wrap the commands that people paste.
+// formatFindings formats the findings as plain lines. A table would wrap the commands, and people need to paste those.
 func formatFindings(found []doctor.Finding) string {
 	var b strings.Builder
 	for _, f := range found {

@@ -38,8 +38,8 @@ func forAdministrators(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// seedRegistry creates a cluster on a stopped master, with a registry that already has documents. So the master's plugins see the
-// documents when they first start. If the master has a registry, the error is raftstore.ErrExists, and nothing changes.
+// seedRegistry creates a cluster on a stopped master. The new registry already has the given documents, so the master's plugins
+// see them on their first start. If the master has a registry, seedRegistry changes nothing and returns raftstore.ErrExists.
 func seedRegistry(conf *config.Master, log *slog.Logger, changes ...document.Change) error {
 	state, write := registry.NewState(), registry.WriteDocuments{ID: rand.Text(), Changes: changes}
 	if err := write.Validate(); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// comparison finds the daemons of one kind that differ from a reference in one respect.
+// comparison describes one property, such as the policies' revision, that all daemons of one kind should share with a reference daemon.
 type comparison struct {
 	kind string
 	// revision returns the value to compare.
@@ -25,8 +25,8 @@ func policiesOf(s clusteradmin.DaemonSetup) string { return s.Policies }
 func teamsOf(s clusteradmin.DaemonSetup) string    { return s.Teams }
 func loginsOf(s clusteradmin.DaemonSetup) string   { return s.Logins }
 
-// drift describes the differences between daemons that should be alike. Problems are differences that give the same
-// request different answers. Warnings are differences that an operator may want.
+// drift describes the differences between daemons that should be alike. A difference is a problem if the same request
+// could get different answers from those daemons. It's a warning if an operator may have intended it.
 func drift(daemons []clusteradmin.DaemonStatus) (problems, warnings []string) {
 	const (
 		otherPolicies = "the policies differ from the leading master's; copy them again, or share them with `mezzo policy push`"

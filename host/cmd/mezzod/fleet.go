@@ -36,7 +36,6 @@ type daemonPlugins struct {
 	err   error
 }
 
-// errNoAnswer means that a daemon hasn't answered within its timeout.
 var errNoAnswer = errors.New("no answer in time")
 
 // survey asks all agents for their plugins through the master, with a timeout for each agent. It returns the agents

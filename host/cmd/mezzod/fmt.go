@@ -19,8 +19,7 @@ import (
 
 type formatter struct {
 	check, recursive bool
-	// changed lists the files whose formatting had to change.
-	changed []string
+	changed          []string
 }
 
 func newFmt(o *cli.Options) *cobra.Command {
@@ -123,7 +122,7 @@ func (f *formatter) file(path string) error {
 	return nil
 }
 
-// format keeps a byte order mark, which hclwrite would drop.
+// format returns the formatted source. It keeps a byte order mark, which hclwrite would drop.
 func format(name string, source []byte) ([]byte, error) {
 	if err := config.CheckSyntax(name, source); err != nil {
 		return nil, err

@@ -72,7 +72,6 @@ func createKeyFile(path string, key []byte, mode os.FileMode) error {
 	return errors.Join(err, f.Close())
 }
 
-// readKey reads a minisign secret key.
 func readKey(path, passwordFile string) (key minisign.PrivateKey, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

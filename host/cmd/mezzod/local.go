@@ -57,7 +57,7 @@ func newLocal(*cli.Options) *cobra.Command {
 	return cmd
 }
 
-// runLocal runs the daemons. Once they have ended the tasks, it removes what the network has left on the machine.
+// runLocal runs the daemons. After they have ended their tasks and stopped, runLocal removes the cluster network from the machine.
 func runLocal(ctx context.Context, masters *localMasters, o daemon.Options) error {
 	if err := masters.run(ctx, o); err != nil || masters.member > 0 {
 		return err

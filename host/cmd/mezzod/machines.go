@@ -20,7 +20,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall may drop the packets.
+// guessTimeout limits the search for job schedulers in a cluster that lists none. Without it, a firewall that drops
+// packets would stall status.
 const guessTimeout = 4 * time.Second
 
 // readSchedulers returns the job schedulers, if the user may see them, and warns about unresponsive ones. It reports a
@@ -85,7 +86,7 @@ func namedSchedulers() []string {
 	return strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
 }
 
-// noTeamsYet is the revision of a job scheduler that follows the shared teams, but has none.
+// noTeamsYet is the teams revision that a job scheduler reports if it follows the shared teams, but hasn't received any.
 const noTeamsYet = "none"
 
 const maxAgentRows = 10

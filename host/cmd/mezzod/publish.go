@@ -85,7 +85,8 @@ func (p *publisher) publish(ctx context.Context, destination string, arguments [
 	if st.Version != version {
 		return nil, fmt.Errorf("%s says that it's version %s, not %s", own, st.Version, version)
 	}
-	// Builds for other platforms can't be run here. But if this build contains the version string, the others must too, or they're stale.
+	// Builds for other platforms can't run here to report their version. So if the local build contains the version
+	// string, require that string in every other build, too.
 	if described, err := os.ReadFile(own); err == nil && bytes.Contains(described, []byte(version)) {
 		for platform, content := range programs {
 			if platform != artifact.Any && !bytes.Contains(content, []byte(version)) {

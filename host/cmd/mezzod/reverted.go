@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// reverted returns one line for each change that replacing the current documents with the restored ones would make.
+// reverted describes what would change if the restored documents replaced the current documents, with one line per change.
 func reverted(current, restored []document.Document) (lines []string) {
 	now, then := documentsByName(current), documentsByName(restored)
 	for _, name := range keysOfBoth(now, then) {

@@ -134,7 +134,6 @@ func (r *rollout) among(plugins []plugin.Status) (plugin.Status, bool) {
 	return plugin.Status{}, false
 }
 
-// forward rolls a version out.
 func (r *rollout) forward(ctx context.Context, version string) error {
 	var done, rest []*target
 	for _, t := range r.targets {
@@ -188,7 +187,8 @@ func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) 
 	return upgraded, err
 }
 
-// watch returns an error unless a batch stays healthy for long enough, and the earlier batches are still healthy at the end.
+// watch returns an error if the batch doesn't stay healthy for r.healthyFor. It then checks once that the earlier
+// batches are still healthy.
 func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)
@@ -205,8 +205,8 @@ func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	return inParallel(earlier, func(t *target) error { return t.check(ctx, false) })
 }
 
-// putBack undoes the changes of this run. An agent that already had the new version may have had it for months, so
-// putBack reverts such an agent only if it's unhealthy.
+// putBack undoes the changes of this run. If an agent had the new version before this run, putBack reverts it only if
+// it's unhealthy, because that agent may have run the version for months.
 func (r *rollout) putBack(ctx context.Context) error {
 	changed := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.wayBack() == "" })
 	if len(changed) == 0 {

@@ -18,7 +18,7 @@ import (
 const (
 	// changeTimeout is how long an agent may take to download and start a version.
 	changeTimeout = 10 * time.Minute
-	// failedCalls is how many calls of a method must fail, with no success, before a version counts as unhealthy.
+	// failedCalls is how many calls of one plugin method must fail, while none succeeds, before the version counts as unhealthy.
 	failedCalls = 3
 )
 
@@ -28,7 +28,8 @@ type target struct {
 	agent   *daemonPlugins
 	// before is the plugin's status before the rollout. since is the baseline for health checks.
 	before, since plugin.Status
-	// version is the version that the agent last reported. perhaps is the version from an unanswered call, which it may be running now.
+	// version is the version that the agent last reported. perhaps is set if the agent didn't answer a request to change
+	// its version. It's the requested version, which the agent may or may not be running.
 	version, perhaps string
 	unhealthy        bool
 }
@@ -116,8 +117,8 @@ func (t *target) wayBack() string {
 	return ""
 }
 
-// newTrouble describes what went wrong with a plugin between the since and now statuses, or returns "". before is its
-// status with the old version. Counters reset when the agent restarts, so they can decrease.
+// newTrouble compares the statuses since and now, and describes what went wrong with the plugin in between, or returns "". The status
+// before is from the old version. A counter in now can be lower than in since, because counters reset when the agent restarts.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
 	case now.State != plugin.Ready && now.Error != "":

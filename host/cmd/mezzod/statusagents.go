@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// statusPatience is how long status waits for an agent before it calls that agent frozen. The master's pings take over a minute to notice.
+// statusPatience is how long status waits for an agent before reporting it as frozen. The master itself takes over a minute to notice.
 const statusPatience = 4 * time.Second
 
 // agentTrouble is what status says about the agents that are in one state. The message follows their names.

@@ -44,8 +44,9 @@ func (j listedJob) isDown() bool {
 	return j.FrontDoor || j.Type == "service" && j.Serving == 0
 }
 
-// readServices adds the services that are down, and that the user may see. It takes the first complete answer, because a scheduler
-// may be frozen, or cut off from the leader. It says nothing if no scheduler answers at all, because readSchedulers reports that.
+// readServices adds the services that are down, and that the user may see. It asks each scheduler and takes the first
+// complete answer, because a scheduler may be frozen, or cut off from the leader. If no scheduler answers, it adds
+// nothing, and readSchedulers reports the problem.
 func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -104,8 +104,8 @@ func (c *teamCluster) read(ctx context.Context) error {
 	return nil
 }
 
-// hasNetwork reports whether the masters have the cluster network. It returns false if agents exist but none has the
-// network (as when they run without root), because a new team's jobs couldn't run.
+// hasNetwork reports whether jobs can use the cluster network. The masters must have the network. If there are agents,
+// at least one must have it, too; an agent that runs without root doesn't.
 func (c *teamCluster) hasNetwork(ctx context.Context) (bool, error) {
 	d, err := c.documents.Get(ctx, network.Key())
 	if published := network.RangeIn(d.Data).IsValid(); err != nil || !published || c.api == nil {

@@ -117,7 +117,6 @@ type teamResult struct {
 	Applied bool `json:"applied"`
 }
 
-// run validates and prints a plan, asks for confirmation, and applies the plan.
 func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	if t.o.Output == "json" {

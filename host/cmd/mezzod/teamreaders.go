@@ -93,7 +93,7 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 		if err = r.schedulers.Get(ctx, api, "/v1/jobs?team="+url.QueryEscape(team), &listed); err == nil {
 			err = r.schedulers.Get(ctx, api, "/v1/secrets?team="+url.QueryEscape(team), &secrets)
 		}
-		// The scheduler has accepted the caller as an administrator, so these errors mean that it doesn't know the
+		// The scheduler has accepted the caller as an administrator. So these errors mean that the scheduler doesn't know the
 		// team, or that the data belongs to an earlier team of that name.
 		if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusConflict) {
 			return nil, nil, nil

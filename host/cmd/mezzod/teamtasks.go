@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 )
 
-// warnOfRunningTasks adds warnings about running tasks that use a right which the plan revokes. They keep the right until they end.
+// warnOfRunningTasks warns about running tasks that use a right which the plan revokes. Those tasks keep the right until they end.
 func (c *teamCluster) warnOfRunningTasks(ctx context.Context, o *cli.Options, plan *teamfile.Plan) {
 	if c.api == nil || !plan.ChangesTeams() {
 		return

@@ -31,8 +31,8 @@ func readImageCheckOptions(ti *mesos.TaskInfo) imageCheckOptions {
 
 // addImageCheck makes the image's HEALTHCHECK the task's health check. t and c may be nil.
 //
-// Docker waits one interval before each probe, so a container must first pass within the start period plus retries
-// times the interval. The task gets the same deadline, but is probed more often until then.
+// In Docker, a container's deadline for passing its first probe is StartPeriod + Retries*Interval. The task gets the
+// same deadline, but is probed more often until then.
 func (t *task) addImageCheck(c *containerizer.ImageCheck) {
 	if t == nil || c == nil {
 		return

@@ -29,7 +29,7 @@ func (s *State) keptBelow(prefix string) (found []*record.Container) {
 }
 
 // KeptExecutors yields an executor's ended runs whose sandboxes still exist, newest first. Unlike completed executors,
-// they survive a restart. Only the sandbox and the fields that policies need are set.
+// these runs survive an agent restart. Only the sandbox and the fields that policies need are set.
 func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, *Executor] {
 	return func(yield func(*Framework, *Executor) bool) {
 		for _, c := range slices.Backward(s.keptBelow(framework + "/" + executor + "/")) {

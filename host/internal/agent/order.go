@@ -5,7 +5,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// predecessor returns the task that a launch must wait for, or nil. If the executor doesn't have that task, it counts as failed.
+// predecessor returns the task that a launch must wait for, or nil. If the executor doesn't have that task, it returns
+// a failed placeholder.
 func (x *arrival) predecessor() *task {
 	id := labels(x.infos[0].GetLabels())[jobproto.AfterLabel]
 	if id == "" || labels(x.info.GetLabels())[jobproto.OrderedLabel] != "true" {
@@ -19,8 +20,8 @@ func (x *arrival) predecessor() *task {
 
 func (g *group) waits() bool { return g.after != nil && g.after.state != mesos.TaskState_TASK_FINISHED }
 
-// refuseSuccessor ends an executor's next group if its predecessor has failed. The executor is then rechecked, which
-// ends later groups.
+// refuseSuccessor ends an executor's next task group if the task that the group waits for has failed. That makes the
+// agent check the executor again, and so end the later groups, too.
 func (a *Agent) refuseSuccessor(e *executor) {
 	if len(e.queue) > 0 && e.queue[0].waits() && terminal(e.queue[0].after.state) {
 		a.refuseGroup(e.queue[0], agentStatus(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,

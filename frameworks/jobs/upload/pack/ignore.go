@@ -16,7 +16,6 @@ import (
 // ownIgnoreFile is like .gitignore, for files that belong in the repository but not in an upload, or the other way around.
 const ownIgnoreFile = ".mezzoignore"
 
-// ignorer says which files stay out of an archive.
 type ignorer struct {
 	all      bool
 	patterns *gitignore.Matcher
@@ -24,8 +23,8 @@ type ignorer struct {
 	prefix string
 }
 
-// newIgnorer reads the ignore files from the top of the repository down to root, as Git does. If they ignore root
-// itself, as with build output, the user clearly wants it anyway, so they are skipped.
+// newIgnorer reads the ignore files from the top of the repository down to root, as Git does. If those files ignore
+// root itself, as they do for build output, newIgnorer skips them: the user clearly wants to upload root anyway.
 func newIgnorer(root string, all bool) (*ignorer, error) {
 	alone := &ignorer{all: all, patterns: gitignore.New("")}
 	top := repositoryOf(root)

@@ -27,7 +27,6 @@ type entry struct {
 	path string
 }
 
-// listing has the entries of an archive, in order.
 type listing struct {
 	root    string
 	ignored *ignorer

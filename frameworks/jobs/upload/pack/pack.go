@@ -27,13 +27,13 @@ var ErrTooLarge = errors.New("it's too large")
 type Options struct {
 	// Source is a folder or a file. It can be a link to one.
 	Source string
-	// All also packs .git, and what .gitignore files list.
+	// All includes .git and the files that .gitignore excludes.
 	All bool
 	// Omit is the path of a file to leave out of the folder, or "".
 	Omit string
-	// MaxSize limits the archive, unless it's 0.
+	// MaxSize limits the archive's size in bytes. 0 means no limit.
 	MaxSize int64
-	// Progress, if set, gets how many of the files' bytes have been packed.
+	// Progress, if set, is called with the number of file bytes packed so far, and the total.
 	Progress func(done, total int64)
 }
 

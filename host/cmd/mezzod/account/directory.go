@@ -22,7 +22,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxName is the longest name of a user or a group, in bytes.
 const maxName = 100
 
 // directory is a client for a cluster's user database.
@@ -91,7 +90,7 @@ func teamsOf(name string, u user.User, teams team.Document) []string {
 	return names
 }
 
-// mentions returns the places where the teams' document has a user's name.
+// mentions describes each place in the teams document that names a user, such as "the admins".
 func mentions(name string, teams team.Document) (places []string) {
 	if slices.Contains(teams.Admins, name) {
 		places = append(places, "the admins")
@@ -149,7 +148,7 @@ func isWord(text string) bool {
 	return text != "" && len(text) <= maxName && utf8.ValidString(text) && !strings.ContainsFunc(text, odd)
 }
 
-// checkTeamName returns an error if a name is a team's. A login with that name has the team's rights.
+// checkTeamName returns an error if name belongs to a current or removed team, because a login with that name gets the team's rights.
 func checkTeamName(name string, teams team.Document) error {
 	if _, isTeam := teams.Teams[name]; isTeam {
 		return fmt.Errorf("%s is the name of a team, so this login would have the team's rights; "+

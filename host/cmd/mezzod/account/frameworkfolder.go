@@ -61,7 +61,7 @@ func (l *frameworkLogin) file(name string) string { return filepath.Join(l.Folde
 func (l *frameworkLogin) secretName() string      { return l.Team + ".secret" }
 func (l *frameworkLogin) secretFile() string      { return l.file(l.secretName()) }
 
-// storedSecret returns "" if the folder has no secret.
+// storedSecret returns the secret in the folder, or "" if there is none.
 func (l *frameworkLogin) storedSecret() (string, error) {
 	if _, err := os.Stat(l.secretFile()); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -69,7 +69,7 @@ func (l *frameworkLogin) storedSecret() (string, error) {
 	return readSecret(l.secretFile())
 }
 
-// writeSecret writes no newline, because some frameworks send the whole file.
+// writeSecret writes the secret without a trailing newline, because some frameworks send the whole file as the secret.
 func (l *frameworkLogin) writeSecret(secret string) error {
 	if err := atomicfile.Write(l.secretFile(), []byte(secret), 0o600); err != nil {
 		return fmt.Errorf("write the secret: %w; run the command again with --new-secret", err)
@@ -105,7 +105,6 @@ func (l *frameworkLogin) heading() string {
 	return "# The settings for the frameworks of the team " + l.Team + ".\n"
 }
 
-// script returns the content of the file env.
 func (l *frameworkLogin) script(folder string) string {
 	lines := []string{
 		"# Bash and Zsh find this folder wherever it is. For other shells, correct its path after you move it.",
@@ -129,7 +128,6 @@ func (l *frameworkLogin) script(folder string) string {
 
 var plainWord = regexp.MustCompile(`^[\w@%+:,./-]+$`)
 
-// shellWord quotes text for a shell, if necessary.
 func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text

@@ -99,7 +99,7 @@ func allSaved() (all []savedlogin.Login) {
 	return all
 }
 
-// isSameCluster reports whether two logins have the same CA, and a master in common. A company's CA can sign for several clusters.
+// isSameCluster reports whether two logins share their CA and a master. The CA isn't enough, because it may sign for several clusters.
 func isSameCluster(a, b savedlogin.Login) bool {
 	for _, master := range b.Masters {
 		if a.CA == b.CA && a.HasMasters(master) {

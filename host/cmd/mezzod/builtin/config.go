@@ -167,7 +167,7 @@ func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 
 func (c *Cluster) path(name string) cty.Value { return cty.StringVal(filepath.Join(c.Dir, name)) }
 
-// has reports whether whyNot is empty. Otherwise, it prints that part is left out, with whyNot as the reason.
+// has reports whether a part of the cluster is available, which an empty whyNot means. If it isn't, has prints the reason.
 func (c *Cluster) has(part, whyNot string) bool {
 	if whyNot != "" {
 		fmt.Fprintf(c.out, "mezzo: leaving out %s: %s\n", part, whyNot)
@@ -175,7 +175,7 @@ func (c *Cluster) has(part, whyNot string) bool {
 	return whyNot == ""
 }
 
-// lacks returns why one of Mezzo's programs can't run, or "".
+// lacks returns the reason why one of Mezzo's programs can't run, or "" if it can.
 func (c *Cluster) lacks(program string) string {
 	if _, err := exec.LookPath(config.Program(c.programs, program)); err != nil {
 		return fmt.Sprintf("there is no program %s in %s", program, c.programs)
@@ -183,7 +183,7 @@ func (c *Cluster) lacks(program string) string {
 	return ""
 }
 
-// noContainers returns why tasks must be plain processes, or "".
+// noContainers returns the reason why containers can't run here, or "" if they can.
 func (c *Cluster) noContainers() string {
 	const capSysAdmin = 1 << 21
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {

@@ -28,7 +28,7 @@ const (
 	poll        = 200 * time.Millisecond
 )
 
-// checkAddress fails if the master's port is in use. Otherwise, the job scheduler could join another cluster.
+// checkAddress fails if the master's port is in use. Without this check, the job scheduler could join the cluster that has the port.
 func checkAddress() error {
 	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster can block the port
 	if err != nil {
@@ -37,8 +37,8 @@ func checkAddress() error {
 	return l.Close()
 }
 
-// Run calls daemons, which runs the masters and the agent, and runs the job scheduler alongside. When all are ready, it
-// prints what to try. When ctx ends, the scheduler stops first, so that it doesn't replace the tasks that the agent ends.
+// Run runs the job scheduler and the function daemons, which runs the masters and the agent. When all are ready, Run prints commands
+// to try. When ctx ends, Run stops the scheduler first, so that the scheduler doesn't replace the tasks that the agent ends.
 func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

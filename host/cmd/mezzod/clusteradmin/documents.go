@@ -1,5 +1,5 @@
-// Package clusteradmin has what the administrators' commands share: a client for the shared documents, also with --recover, and the
-// revisions of those documents that each daemon uses. Only mezzod's commands import it.
+// Package clusteradmin has code that the administrators' commands share. It connects to the shared documents, with or
+// without --recover, and reads which revisions of those documents each daemon uses. Only mezzod's commands import it.
 package clusteradmin
 
 import (

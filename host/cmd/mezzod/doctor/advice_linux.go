@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 )
 
-// These are the findings for steps that a firewall can block. They don't suggest a command: the network plugin already
-// does that for the firewalls that it can read, and any other firewall isn't on these machines.
+// The following methods return the findings for steps that a firewall can block. The findings suggest no command: the
+// network plugin already suggests one for each firewall that it can read, and any other firewall is outside these machines.
 
 func (c *containerTrial) namesFailure(problem string) Finding {
 	host, port, _ := net.SplitHostPort(c.api.address)

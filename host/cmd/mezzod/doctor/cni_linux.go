@@ -45,8 +45,8 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	return all
 }
 
-// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they end in .conflist,
-// .conf or .json.
+// setAside matches hidden files, and backup copies such as web.conf.bak. isolator-cni skips such a file unless its name
+// ends in .conflist, .conf or .json.
 var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
 
 // checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.

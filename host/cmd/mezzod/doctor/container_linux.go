@@ -85,7 +85,7 @@ func isOnNetwork(a *master.Response_GetAgents_Agent) bool {
 	return slices.ContainsFunc(a.GetAgentInfo().GetAttributes(), func(a *mesos.Attribute) bool { return a.GetName() == clusternet.Attribute })
 }
 
-// jobName is the same for all trials on a machine, so that each trial removes what a killed trial has left behind.
+// jobName returns the same name for all trials on a machine, so that each trial removes what a killed trial has left behind.
 func (c *containerTrial) jobName() string {
 	sum := sha256.Sum256([]byte(c.hostname))
 	return fmt.Sprintf("mezzo-doctor-%x", sum[:4])
@@ -207,7 +207,7 @@ func (c *containerTrial) job(image string, plan probe.Plan) object {
 	}
 }
 
-// startPeer starts a container on another machine. It has no image, because only this machine's agent reaches the registry.
+// startPeer starts a container on another machine. That container has no image, because only this machine can reach the trial's registry.
 func (c *containerTrial) startPeer(ctx context.Context) (instance, error) {
 	job := object{
 		"name": c.peerName(), "type": "batch", "constraint": []object{{"attribute": "hostname", "unlike": regexp.QuoteMeta(c.hostname)}},

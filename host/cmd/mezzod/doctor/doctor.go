@@ -21,7 +21,7 @@ import (
 // State is a finding's severity.
 type State string
 
-// The states. With a warning, the daemon runs, but something is slower, less safe or unavailable.
+// The states of a finding. Warning means that the daemon runs, but that something is slower, less safe or unavailable.
 const (
 	OK      State = "ok"
 	Warning State = "warning"
@@ -38,7 +38,7 @@ type Finding struct {
 }
 
 // Run checks this machine against a configuration file. It contacts only the masters and registries that the file
-// names, and the extra registries in more.
+// names, and any extra registries in the argument more.
 func Run(ctx context.Context, file string, more []string) []Finding {
 	if jobsconfig.Is(file) {
 		return append(named("configuration", checkScheduler(ctx, file)), checkMachine(ctx, file, &config.Settings{})...)
@@ -78,7 +78,6 @@ func checkConfiguration(ctx context.Context, file string, s *config.Settings) []
 	return orOK(found, "%s is valid; plugins checked: %d", file, plugins)
 }
 
-// checkScheduler checks the job scheduler's configuration.
 func checkScheduler(ctx context.Context, file string) (found []Finding) {
 	report, err := jobsconfig.Inspect(ctx, file)
 	for _, w := range report.Warnings {

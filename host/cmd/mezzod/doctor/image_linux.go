@@ -86,8 +86,8 @@ func registryWith(layer []byte) (_ http.Handler, digest string) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
-// removeImages asks this machine's agent to remove the trial images, and fails while any are left. The agent's API
-// prunes all unused images except a given list, so removeImages reads the names of the other images from the store.
+// removeImages asks this machine's agent to remove the trial images, and fails if any remain. The agent's API can only prune
+// all unused images except those on a list, so removeImages reads the image store, and puts every non-trial image on that list.
 func removeImages(ctx context.Context, c *client.Client, at *client.Agent, workDir string) error {
 	ofTrials, others := storedImages(workDir)
 	if len(ofTrials) == 0 {

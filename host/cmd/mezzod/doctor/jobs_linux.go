@@ -120,7 +120,7 @@ func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool
 	}
 }
 
-// purge removes a job and its volume. It fails while either still exists.
+// purge starts to remove a job and its volume. It returns an error until both are gone, so call it repeatedly.
 func (a jobsAPI) purge(ctx context.Context, name string) error {
 	switch err := a.call(ctx, "/v1/jobs/"+name, nil, new(any)); {
 	case err == nil:

@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
-// syncClock is the command that turns on time synchronization.
 const syncClock = "timedatectl set-ntp true"
 
 // machine is the path that contains /proc, /sys, /dev and /etc. It's "/" except in tests.
@@ -34,7 +33,6 @@ func (m machine) has(name string) bool {
 	return err == nil
 }
 
-// hasProgram reports whether one of the folders has a program.
 func (m machine) hasProgram(name string, folders ...string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool {
 		info, err := os.Stat(m.path(filepath.Join(folder, name)))
@@ -76,7 +74,7 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 }
 
 // isolatorsOf returns each configured isolator's settings, including defaults, keyed by the name that the plugin
-// reports. The settings are empty if the plugin or its block has errors, which checkConfiguration reports.
+// reports. If a plugin or its block has errors, its settings are empty, and checkConfiguration reports the errors.
 func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
 	specs, _ := admin.AllSpecs(s)

@@ -16,7 +16,7 @@ import (
 const (
 	// patience is the timeout for a master's or registry's response.
 	patience = 10 * time.Second
-	// maxSkew is how far the clock may be from a master's. The Date header counts whole seconds, and the answer takes time.
+	// maxSkew is how far the clock may differ from a master's. It allows for the response time, and for the Date header's whole seconds.
 	maxSkew = 15 * time.Second
 )
 

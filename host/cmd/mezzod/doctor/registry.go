@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// soon is how long before a registry's certificate expires the doctor starts to warn.
+// soon is how early the doctor warns that a registry's certificate will expire.
 const soon = 7 * 24 * time.Hour
 
 func checkRegistries(ctx context.Context, i *config.Images, more []string) []Finding {
@@ -29,8 +29,8 @@ func checkRegistries(ctx context.Context, i *config.Images, more []string) []Fin
 	return orOK(found, "the configuration names none; check one with --registry HOST")
 }
 
-// registriesOf returns the registries in the settings and in more. It skips Docker Hub if that's only the default,
-// since many sites never use it.
+// registriesOf returns the registries that the settings name, plus the extra registries in more. It skips Docker Hub
+// where that's merely the default, since many sites never use it.
 func registriesOf(i *config.Images, more []string) []string {
 	names := slices.Concat(more, slices.Collect(maps.Values(i.Mirrors)), slices.Collect(maps.Keys(i.AllowedRedirects)))
 	for _, name := range append([]string{i.Registry}, i.InsecureRegistries...) {

@@ -53,8 +53,8 @@ func (d Daemon) plugin(kind, name string) *plugin.Status {
 	return nil
 }
 
-// Security lists what a cluster lacks to keep its teams apart. An error means that a protection which new clusters have
-// is missing. A warning is about something that an administrator has chosen, or still has to choose.
+// Security lists what a cluster lacks to keep its teams apart. An error means that the cluster lacks a protection that
+// new clusters get by default. A warning is about a choice that an administrator has made, or still has to make.
 func Security(c Cluster) []Finding {
 	return slices.Concat(
 		named("versions", checkVersions(c)),
@@ -147,7 +147,7 @@ func checkSecrets(c Cluster) (found []Finding) {
 	return orOK(found, "stored secrets are encrypted, and no token for machines is valid for long")
 }
 
-// namesOf returns the names of the daemons that answered and that satisfy holds.
+// namesOf returns the names of the daemons that answered, and for which holds returns true.
 func namesOf(daemons []Daemon, holds func(Daemon) bool) (names []string) {
 	for _, d := range daemons {
 		if d.Err == nil && holds(d) {

@@ -30,7 +30,7 @@ type trial struct {
 	hostname string
 }
 
-// Run runs the trial. It does nothing unless the caller is root and the file has an agent with containers; doctor.Run reports why.
+// Run runs the trial. It needs root, and a file that configures an agent with containers. Otherwise, it does nothing.
 func (o Trial) Run(ctx context.Context) []Finding {
 	s, err := config.Load(o.File)
 	if err != nil || s.Agent == nil || s.Agent.Launcher == "posix" || os.Geteuid() != 0 {

@@ -58,8 +58,8 @@ func (t *trial) entries() (own entry, others []entry) {
 	return own, others
 }
 
-// reports returns what the network's plugin says about this machine. If a step has failed, it adds other machines' reports,
-// since the cause may be there. All are only warnings, because a report stays for a while after its cause is fixed.
+// reports returns findings for the problems that the network plugin reports on this machine. If failed is set, it adds the problems
+// of other machines, since the cause may be there. All findings are warnings, because a report lingers after its cause is fixed.
 func (t *trial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
@@ -114,8 +114,8 @@ func (t *trial) tryTunnel(ctx context.Context) []Finding {
 		asked[0].Hostname, asked[0].Endpoint, t.tunnelAdvice(asked[0]))}
 }
 
-// handshake returns a peer with a live WireGuard session, or else the peers that it's waiting for. WireGuard sends
-// nothing while idle, so handshake turns on keepalives. The plugin turns them off again.
+// handshake returns a peer that has a live WireGuard session. If there is none, it returns the peers that haven't answered
+// yet. WireGuard sends nothing while idle, so handshake turns on keepalives. The network plugin later turns them off again.
 func handshake(own entry, others []entry) (answered *entry, waiting []entry) {
 	wireguard, err := wgctrl.New()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Is reports whether a file is a job scheduler configuration. Only those can be JSON, or have team blocks or a top-level data_dir.
+// Is reports whether a file configures the job scheduler. Only such a file can be JSON, or have team blocks or a top-level data_dir.
 func Is(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return false

@@ -44,8 +44,8 @@ func lookUp(ctx context.Context, host string) []netip.Addr {
 	return found
 }
 
-// isLocalName reports whether host is this machine's name, but resolves to a usable address only on other machines.
-// Debian and Ubuntu map a machine's own name to 127.0.1.1, and some machines can't resolve their own name at all.
+// isLocalName reports whether host is a name for this machine that other machines can use, but this machine itself can't. For
+// example, Debian and Ubuntu map a machine's own name to 127.0.1.1, and some machines can't resolve their own name at all.
 func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	if net.ParseIP(host) != nil || strings.HasSuffix(host, "localhost") {
 		return false
@@ -53,8 +53,8 @@ func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	return slices.ContainsFunc(found, netip.Addr.IsLoopback) || len(found) == 0 && strings.EqualFold(host, hostname)
 }
 
-// isTranslated reports whether the addresses are public but not on this machine, as with a cloud's NAT. A private
-// address that the machine doesn't have is more likely a mistake.
+// isTranslated reports whether the addresses are public but not on this machine, as with a cloud's NAT. Private
+// addresses don't count, because a private address that the machine doesn't have is more likely a mistake.
 func isTranslated(found []netip.Addr) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return a.IsPrivate() || !a.IsGlobalUnicast() || isOwn(a) })
 }
@@ -93,7 +93,7 @@ func addressToward(masters []string) string {
 	return ""
 }
 
-// mainAddress prefers the interface with the default route, and IPv4.
+// mainAddress picks one of this machine's addresses, and says why. It prefers IPv4, and the interface with the default route.
 func mainAddress() (address, why string) {
 	interfaces, _ := net.Interfaces() // on error, fall back to loopback
 	preferred := defaultInterface()

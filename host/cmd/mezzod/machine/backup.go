@@ -156,7 +156,7 @@ func findLeadingScheduler(ctx context.Context, schedulers group.Client) (string,
 	}
 }
 
-// fetchSealed returns the encrypted registry, if Restore can make a cluster from it.
+// fetchSealed returns the encrypted registry. It fails if Restore couldn't create a cluster from that registry.
 func fetchSealed(ctx context.Context, c *client.Client) ([]byte, error) {
 	var backup registry.SealedBackup
 	switch err := c.PostJSON(ctx, nil, "/registry/backup?sealed", &backup); {

@@ -116,7 +116,6 @@ encryption_key_file = $KEY
 
 func hasContainers() bool { return runtime.GOOS == "linux" && isRoot() }
 
-// render returns a daemon's configuration.
 func (m *Machine) render(r *record, d daemon) []byte {
 	text := map[daemon]string{master: masterFile, agent: agentFile, scheduler: jobsFile}[d]
 	if d == agent && hasContainers() {
@@ -185,7 +184,7 @@ func listOf(texts []string) cty.Value {
 
 func literal(v cty.Value) string { return string(hclwrite.TokensForValue(v).Bytes()) }
 
-// canDropRights reports whether plugins can run as their own users, who must be able to reach the programs and the data folder.
+// canDropRights reports whether plugins can run as their own users. Those users must be able to reach the programs and the data folder.
 func (m *Machine) canDropRights() bool {
 	return hasContainers() && openToAll(m.programs) && openToAll(m.data)
 }
@@ -245,7 +244,6 @@ func (m *Machine) checkOffer(r *record) error {
 	return nil
 }
 
-// configure writes the daemons' configurations, and the lock files that pin their plugins.
 func (m *Machine) configure(ctx context.Context, r *record) error {
 	for _, d := range r.Kind.daemons() {
 		if err := m.configureDaemon(ctx, r, d); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// delegate controls the daemons when their supervisor runs in another process. It asks that supervisor to start them,
-// so that stopping the supervisor's command still stops all daemons.
+// delegate controls the daemons when their supervisor runs in another process. It asks that supervisor to start a
+// daemon, instead of starting the daemon itself. That way, stopping the supervisor's command still stops all daemons.
 type delegate struct{ *supervisor }
 
 // requestFile returns the path of the file that exists while a delegate waits for the supervisor to start d.

@@ -1,6 +1,5 @@
 package machine
 
-// diskBlocks configures the plugins that manage a new agent's disk.
 const diskBlocks = `
 # Ends a task that writes more than its disk.
 plugin "isolator" "disk" {

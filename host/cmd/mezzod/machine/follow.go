@@ -90,8 +90,8 @@ func (m *Machine) hasLeader(ctx context.Context, master string) bool {
 	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
 
-// checkAbandoned returns an error if the machine's old masters are still working. They have changes that are newer than
-// the backup, and the restored scheduler would kill any instances that it doesn't know.
+// checkAbandoned returns an error if the machine's old masters are still working. In that case, the old cluster has
+// changes that are newer than the backup, and the restored scheduler would kill the instances that started since then.
 func (m *Machine) checkAbandoned(ctx context.Context, r *record, restored []string) error {
 	former := slices.DeleteFunc(m.knownMasters(r), func(address string) bool { return slices.Contains(restored, address) })
 	problems := make([]error, len(former))

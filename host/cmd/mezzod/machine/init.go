@@ -66,7 +66,8 @@ func (f founding) resume(r *record) error {
 		"To create another cluster here, first run %s", r.Masters[0], f.command("join"), f.command("leave"))
 }
 
-// prepare starts over each time, because the CA's key exists only in memory until the registry has stored it.
+// prepare creates the cluster's CA, configuration and registry. It discards an earlier attempt, because the CA's key
+// exists only in memory until the registry has stored it.
 func (f founding) prepare(ctx context.Context, r *record) error {
 	if _, err := setAside(f.dataDir(master), f.dataDir(scheduler)); err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxMasterSkew is how far a new master's clock may be from the leader's. The leader checks too, but only after using up the token.
+// maxMasterSkew is how far a new master's clock may be from the leader's. The leader checks this too, but only after the token is spent.
 const maxMasterSkew = time.Minute
 
 // ErrNoToken is returned by Join if the machine needs a token and has none.
@@ -85,8 +85,8 @@ func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) er
 	return cmp.Or(err, checkSamePorts(r, cluster.Masters))
 }
 
-// checkSamePorts returns an error if a new master's ports differ from the other masters' ports. The masters wouldn't
-// mind, but each job scheduler assumes that all schedulers serve DNS on the same port as it does.
+// checkSamePorts returns an error if a new master's ports differ from the other masters' ports. The ports must match
+// because each job scheduler assumes that all schedulers serve DNS on the same port.
 func checkSamePorts(r *record, masters []string) error {
 	var theirs string
 	for _, address := range masters {

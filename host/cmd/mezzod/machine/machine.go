@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
-// The folders of an installed machine, which systemd's units name.
+// The folders of an installed machine. The systemd units refer to these paths.
 const (
 	installedConfig = "/etc/mezzo"
 	installedData   = "/var/lib/mezzo"
@@ -33,7 +33,6 @@ type Machine struct {
 	config, data string
 	// programs is the folder with Mezzo's programs.
 	programs string
-	// log receives progress messages.
 	log      io.Writer
 	services services
 }
@@ -73,7 +72,6 @@ func SchedulerBeside(masterFile string) string {
 
 func isRoot() bool { return os.Geteuid() == 0 }
 
-// installed reports whether the machine uses the folders that systemd's units name.
 func (m *Machine) installed() bool { return m.config == installedConfig && m.data == installedData }
 
 func (m *Machine) configFile(d daemon) string { return filepath.Join(m.config, string(d)+".hcl") }
@@ -145,7 +143,6 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// writeFile replaces a file atomically.
 func writeFile(path string, data []byte, mode os.FileMode) error {
 	if err := atomicfile.Write(path, data, mode); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

@@ -117,7 +117,7 @@ func (m *Machine) foundNetwork(ctx context.Context, r *record) error {
 	return nil
 }
 
-// joinNetwork takes the range from the cluster's document, if there is one.
+// joinNetwork copies the containers' address range from the cluster's network document to r, and plans the agent's network.
 func (m *Machine) joinNetwork(ctx context.Context, r *record, document []byte) error {
 	addresses := network.RangeIn(document)
 	if !addresses.IsValid() {
@@ -170,7 +170,7 @@ func checkTunnelPort(r *record) error {
 	return packets.Close()
 }
 
-// awaitNetwork returns an error until the first master has published the range. A machine that joined earlier would get no network.
+// awaitNetwork returns an error until the first master has published the range. A machine that joined before then would get no network.
 func awaitNetwork(ctx context.Context, c *client.Client, r *record) error {
 	if r.Origin != byInit || !r.hasNetwork() {
 		return nil

@@ -13,11 +13,10 @@ import (
 // A new machine offers the ports between the privileged range and Linux's ephemeral range.
 const firstOffered, lastOffered = 1024, 32767
 
-// socketTables is the folder in which Linux lists the sockets.
 const socketTables = "/proc/net"
 
-// choosePorts sets the ports that a new machine offers, unless the operator has named some. If it can't tell which
-// ports are in use, the agent keeps its default.
+// choosePorts sets the ports that a new machine offers, unless the operator has named some. If choosePorts can't tell
+// which ports are in use, it sets none, and the agent offers its default range.
 func choosePorts(r *record, tables string) {
 	used, known := portsInUse(tables)
 	if !known || namesPorts(r.Resources) {

@@ -15,7 +15,7 @@ import (
 )
 
 // syncFolders fsyncs a new machine's folders. The files' contents are already synced, but a power loss could still drop
-// a new folder, and nothing is rewritten once the record is past the preparing state.
+// a new folder. That loss would be permanent, because setup writes the files only in the preparing state.
 func (m *Machine) syncFolders() error {
 	err := errors.Join(atomicfile.SyncDir(m.config), atomicfile.SyncDir(m.data))
 	for _, dir := range m.dataDirs() {

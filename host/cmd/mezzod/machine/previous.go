@@ -22,7 +22,8 @@ import (
 // asideMark is the name prefix of the folders that setAside creates.
 const asideMark = "old-"
 
-// isShipped reports whether a configuration is unchanged since a package installed it. Upgrades keep the files of earlier releases.
+// isShipped reports whether a configuration file is unchanged since a package installed it. The files of earlier
+// releases count too, because an upgrade doesn't replace them.
 func isShipped(d daemon, text []byte) bool {
 	released := []string{ // 0.1.0
 		"6968076afc00c5fc3814204703c4deea4a2fc8141d2b2d5b2dabe92202a18bc3",
@@ -33,8 +34,8 @@ func isShipped(d daemon, text []byte) bool {
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// checkUnused returns an error if a machine without a record has an operator's files, or work that setup would
-// interrupt. It accepts only the shipped configuration files, and data from idle daemons that ran with those files.
+// checkUnused returns an error if setting up this machine would overwrite an operator's files, or interrupt work. The
+// shipped configuration files are fine, and so is the data of idle daemons that ran with those files.
 func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	var own []string
 	for _, d := range allDaemons() {
@@ -96,7 +97,7 @@ func (m *Machine) hasJobs(ctx context.Context) bool {
 // hasTasks reports whether a task of this machine's agent is running, even if the agent itself has stopped.
 func (m *Machine) hasTasks() bool { return hasTasksIn(m.dataDir(agent)) }
 
-// hasTasksIn is like hasTasks, for any agent folder. It looks for open stdout files, which each container's first process holds.
+// hasTasksIn is like hasTasks, for any agent folder. It looks for an open stdout file, since each container's first process holds one.
 func hasTasksIn(agentDir string) bool {
 	sandboxes, err := filepath.EvalSymlinks(filepath.Join(agentDir, "slaves"))
 	if err != nil {
@@ -109,7 +110,7 @@ func hasTasksIn(agentDir string) bool {
 	})
 }
 
-// sameFile distinguishes this machine's files from files with the same path in another mount namespace.
+// sameFile reports whether a and b are the same file. Comparing paths isn't enough, because a path may be from another mount namespace.
 func sameFile(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// patience is how long a command waits before it says what it's waiting for. It's also the timeout for one check.
+// patience is how long a command waits silently before it prints what it's waiting for. It's also the timeout for one check.
 const patience = 15 * time.Second
 
 // errGaveUp means that a step still failed at the timeout.
@@ -174,7 +174,7 @@ func checkHealth(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	// No client trusts an agent's certificate, and the request has no credentials.
+	// Skip verification, since no client trusts an agent's certificate. That's safe because the request has no credentials.
 	unverified := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // see above
 	resp, err := (&http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: unverified, DisableKeepAlives: true}}).Do(req)
 	if err != nil {

@@ -39,7 +39,7 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 		}
 	}
 	slices.SortFunc(all, func(a, b formerAgent) int { return cmp.Compare(b.date, a.date) })
-	// Entries are moved one at a time. If a move was interrupted, the CA is in an earlier folder than the plugins.
+	// setAside moves entries one at a time. After an interrupted move, the CA can be in an earlier folder than the plugins.
 	for n := len(all) - 2; n >= 0; n-- {
 		if earlier := all[n+1]; all[n].cas == nil && !exists(filepath.Join(earlier.dir, "plugins")) {
 			all[n].cas = earlier.cas
@@ -52,9 +52,9 @@ func (f formerAgent) belongedTo(fingerprint string) bool {
 	return slices.ContainsFunc(f.cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })
 }
 
-// returnVolumes gives the agent back the local volumes that it had in this cluster. It leaves out volumes from other
-// clusters, because a team here could have the same name as their owner. The volumes are renamed rather than copied, so
-// they keep the extended attributes that store their IDs.
+// returnVolumes gives the agent back the local volumes that it had in this cluster. It skips volumes from other
+// clusters, because an unrelated team in this cluster could have their owner's name. It renames the volumes rather than
+// copying them, to keep the extended attributes that store their IDs.
 func (m *Machine) returnVolumes(r *record) error {
 	for _, former := range m.formerAgents() {
 		folder := volumeFolder(former.dir)
@@ -93,7 +93,7 @@ func (m *Machine) takeVolumes(former formerAgent) error {
 	return atomicfile.SyncDir(m.dataDir(agent))
 }
 
-// mergeVolumes adds a former agent's volumes to newer ones. If names collide, the newer volume wins, because jobs used it last.
+// mergeVolumes adds a former agent's volumes to the current agent's. If names collide, the newer volume wins, because jobs used it last.
 func (m *Machine) mergeVolumes(former formerAgent) error {
 	from, to := volumeFolder(former.dir), volumeFolder(m.dataDir(agent))
 	if sameFile(from, to) { // both lead to the same disk

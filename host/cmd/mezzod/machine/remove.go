@@ -21,10 +21,9 @@ import (
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
-// byHostname is advice for when a name matches no agent.
 const byHostname = "The masters know an unreachable agent only by its host name and its ID, not by its address."
 
-// target holds the daemons that the cluster knows on one machine. There are several agents if the machine came back under new IDs.
+// target holds the daemons that the cluster knows on one machine. It has several agents if the machine came back under new agent IDs.
 type target struct {
 	masters    []raftstore.Member
 	schedulers []team.Address
@@ -178,8 +177,8 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 		}
 		return bootstrap.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
 	}
-	// Revoke the certificate first, because the registry forgets it once the agent is gone. But if the agent may be
-	// running, mark it gone first, so that it finds out and ends its tasks.
+	// The order matters. If the agent may be running, mark it gone first, so that it finds out and ends its tasks.
+	// Otherwise, revoke first, because the registry forgets the certificate of an agent that is gone.
 	steps := []func() error{revoke, markGone}
 	if a.Address != "" {
 		slices.Reverse(steps)
@@ -197,7 +196,7 @@ func leavePath(raft string) string { return "/masters/leave?master=" + url.Query
 // planMasterRemoval explains how removing the master at a Raft address affects the quorum. The leader refuses to remove
 // the last master, or a master that's needed for a majority.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
-	// Check the quorum here, since a leader that just lost its majority would still approve. If policies hide the list, skip this check.
+	// Check the quorum here, since a leader that just lost its majority would still approve. Skip the check if policies hide the masters.
 	var all []raftstore.Member
 	if c.GetJSON(ctx, nil, "/masters", &all) == nil {
 		if summary, works := raftstore.Quorum(all); !works {

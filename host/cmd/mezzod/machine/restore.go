@@ -85,7 +85,7 @@ func (s restoring) resume(r *record) error {
 		"To restore the backup, use a new machine, or see docs/backup.md#back-up-the-parts for how to restore in place", r.Masters[0], s.command("join"))
 }
 
-// prepare starts over each time.
+// prepare fills the machine's folders from the backup, after discarding any earlier attempt.
 func (s restoring) prepare(ctx context.Context, r *record) error {
 	if err := s.discardAttempt(); err != nil {
 		return err
@@ -96,7 +96,8 @@ func (s restoring) prepare(ctx context.Context, r *record) error {
 	return nil
 }
 
-// discardAttempt deletes what an earlier attempt copied from the backup. No daemon has added to it, and keeping it would fill the disk.
+// discardAttempt deletes what an earlier attempt copied from the backup. Deleting is safe, because no daemon has added
+// to that data. Setting it aside instead could fill the disk.
 func (s restoring) discardAttempt() error {
 	for _, dir := range []string{s.dataDir(master), s.dataDir(scheduler)} {
 		entries, _ := dataIn(dir) // the first attempt has no folder

@@ -28,7 +28,7 @@ type Settings struct {
 	NetworkRange string `json:"network_range,omitempty"`
 }
 
-// maxPort is the highest first port that leaves room for the others.
+// maxPort is the highest value of Settings.Port that leaves room for the machine's other ports.
 const maxPort = 65535 - int(lastPort)
 
 // Validate returns an error if the settings are invalid for any machine.
@@ -83,7 +83,7 @@ func checkPorts(r *record, daemons []daemon) error {
 	return nil
 }
 
-// errPortInUse continues a sentence that names the port.
+// errPortInUse is worded as a clause, to be appended to a message that names the port.
 var errPortInUse = errors.New("which is in use: stop the program that has the port (`ss -lntup` names it), or choose other ports with --port")
 
 func checkPort(address string, p port) error {

@@ -24,7 +24,8 @@ type Options struct {
 	// Report is called once the machine is ready.
 	Report func(Result) error
 
-	// brought lists the files that the operator may have copied to a new machine.
+	// brought lists the files that the operator may have copied to a new machine. Setup accepts them, although it refuses
+	// other existing files.
 	brought []string
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
-// signIn saves the administrator's login for this process's user. Under sudo, it also saves one for the invoking user,
-// who may run the next command without sudo. The cluster works without these logins, so failures are only reported.
+// signIn saves the administrator's login for this process's user. Under sudo, it also saves a login for the invoking user,
+// who may run the next command without sudo. The cluster works without these logins, so signIn only prints its errors.
 func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
 	caller := os.Getenv("SUDO_USER")
 	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the caller has chosen where the login goes
@@ -59,7 +59,7 @@ func (m *Machine) saveLogin(r *record, name, secret string) error {
 	})
 }
 
-// signInAs runs `mezzo login` as another user. Root mustn't write to that user's home itself, because it would follow any symlink there.
+// signInAs runs `mezzo login` as another user. Root mustn't write to that user's home directly, because root would follow symlinks there.
 func (m *Machine) signInAs(ctx context.Context, account string, r *record, name, secret string) error {
 	who, err := user.Lookup(account)
 	if err != nil {

@@ -27,7 +27,8 @@ import (
 
 // Source names the files that a cluster is restored from.
 type Source struct {
-	// File is a `mezzo cluster backup`. If JobsFile is set, File is a `mezzo registry backup`, and JobsFile a `mezzo job scheduler backup`.
+	// File comes from `mezzo cluster backup`. If JobsFile is set, File comes from `mezzo registry backup` instead, and
+	// JobsFile comes from `mezzo job scheduler backup`.
 	File, JobsFile string
 	// KeyFile is a copy of the cluster's key.
 	KeyFile string
@@ -95,7 +96,7 @@ func (s Source) open() (*opened, error) {
 	return o, nil
 }
 
-// checkJobs returns an error if a source has no jobs. Without them, the scheduler would end all instances that have survived.
+// checkJobs returns an error if the source has no backup of the jobs. Without the jobs, the scheduler would end all surviving instances.
 func (s Source) checkJobs() error {
 	if s.JobsFile != "" {
 		if data, err := os.ReadFile(s.JobsFile); err != nil || !json.Valid(data) {
@@ -170,8 +171,8 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	}
 }
 
-// Equip creates the certificates that a new machine lacks after a master's configuration and record were copied to it. This
-// completes `mezzo registry restore`. The backup must include its private documents. On any other machine, Equip does nothing.
+// Equip completes `mezzo registry restore` on a replacement machine, to which a master's configuration and record were copied. It creates
+// the certificates that such a machine lacks, and does nothing on any other machine. The backup must include its private documents.
 func Equip(masterFile string, backup registry.Snapshot) error {
 	m := &Machine{config: installedConfig, data: installedData}
 	dir, err := filepath.Abs(filepath.Dir(masterFile))

@@ -109,7 +109,6 @@ func (s *supervisor) needsDaemons() bool {
 	return err != nil || r != nil && (r.State == starting || r.State == member)
 }
 
-// launch starts a daemon once.
 func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error, _ error) {
 	program, arguments := "mezzod", []string{string(d)}
 	if d == scheduler {

@@ -11,7 +11,7 @@ func checkSystem() error {
 	return errors.New("this doesn't work on Windows; see docs/windows.md for how to add an agent there")
 }
 
-// The other functions are never called, because Open fails.
+// The rest of this file only has to compile. It's never used, because Open fails on Windows.
 
 const leaveSignal = syscall.SIGTERM
 

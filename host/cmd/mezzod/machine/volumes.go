@@ -26,7 +26,7 @@ func volumePlugin(agentDir string) string { return filepath.Join(agentDir, "plug
 // volumeFolder returns the folder in which volume-local keeps the volumes by default.
 func volumeFolder(agentDir string) string { return filepath.Join(volumePlugin(agentDir), "volumes") }
 
-// volumeFiles returns the names of the volumes' files and folders. It skips the plugin's unfinished ones.
+// volumeFiles returns the names of the volumes' files and folders. It skips volumes that the plugin hasn't finished creating.
 func volumeFiles(folder string) (files []string) {
 	entries, _ := os.ReadDir(folder) // most machines have none
 	for _, e := range entries {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// The largest and the smallest range, as lengths of their prefixes.
+// The prefix lengths of the largest and the smallest range allowed.
 const (
 	largestRange  = 8
 	smallestRange = 24

@@ -14,7 +14,7 @@ import (
 // pushPoll is how often a push checks which machines have the new policies.
 const pushPoll = 250 * time.Millisecond
 
-// awaitMachines waits until all connected daemons with an authorizer use the pushed revision, and names those that don't.
+// awaitMachines waits until all connected daemons with an authorizer use the pushed revision. After the timeout, it lists the late daemons.
 func (x *push) awaitMachines(ctx context.Context) error {
 	if x.timeout <= 0 {
 		x.sayf("`mezzo status` shows which machines use it.")

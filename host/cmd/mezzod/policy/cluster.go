@@ -26,7 +26,7 @@ type policyCluster struct {
 	documents replica.Client
 	// recovering is set with --recover, whose token is only valid for documents.
 	recovering bool
-	// config is the configuration file that names the authorizer for the tools. Empty means authorizer-opa.
+	// config is the path of the configuration file whose authorizer provides the policy tools. Empty means authorizer-opa.
 	config string
 }
 
@@ -91,7 +91,8 @@ func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, team
 	)
 }
 
-// checkSettings returns an error if the tools' configuration ignores pushes. With --recover, there is no other way to find out.
+// checkSettings returns an error if the authorizer is configured to ignore pushed policies. It reads the tools'
+// settings, because the command can't ask the master with --recover.
 func (c *policyCluster) checkSettings(t *policytools.Tools) error {
 	text, err := t.Settings()
 	if err != nil {

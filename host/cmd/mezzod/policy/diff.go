@@ -110,7 +110,7 @@ func (p *policies) launches(ctx context.Context) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// reportLines returns the text of a report. logs and tasks say what was asked for.
+// reportLines returns the text of a report. The arguments logs and tasks say whether decision logs and running tasks were compared.
 func (p *policies) reportLines(r policydiff.Report, logs, tasks bool) (lines []string) {
 	for _, change := range [][2]string{{contract.NewlyDenied, "newly denied"}, {contract.NewlyAllowed, "newly allowed"}, {contract.Uncertain, "uncertain"}} {
 		lines = append(lines, p.groups("Decisions, "+change[1], change[0], r.Decisions)...)

@@ -70,8 +70,9 @@ func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.D
 	return c.checkTeamsWithoutPolicies(ctx, teams)
 }
 
-// checkTeamsWithoutPolicies checks for a lockout when the policies are in a folder or a bundle, which only the daemons can read.
-// It assumes the shipped rules, and refuses a change only if the current teams give the caller access and the new teams don't.
+// checkTeamsWithoutPolicies checks for a lockout when the policies are in a folder or a bundle, which only the daemons
+// can read. It uses the shipped rules in their place. It refuses the change only if those rules admit the caller with
+// the current teams, but not with the new teams.
 func (c *policyCluster) checkTeamsWithoutPolicies(ctx context.Context, next []byte) error {
 	now, err := c.documents.Get(ctx, replica.Teams)
 	if err != nil {

@@ -20,7 +20,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 )
 
-// policies has the flags that all policy commands share.
 type policies struct {
 	*cli.Options
 	config string
@@ -45,8 +44,8 @@ policies of an existing configuration. In a cluster with shared policies, push a
 	return cmd
 }
 
-// use starts the authorizer, and calls f with its tools and the absolute paths. If that takes over a second, it prints
-// the doing argument as a progress message.
+// use starts the authorizer, and calls f with the authorizer's tools and the absolute form of paths. If that takes over
+// a second, use prints a progress message with the text in doing.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}

@@ -118,7 +118,6 @@ func readPolicyFolder(folder string) (policyset.Set, error) {
 	return nil, fmt.Errorf("no .rego file in %s", folder)
 }
 
-// run reviews the policy files, and applies them.
 func (x *push) run(ctx context.Context, c *policyCluster, files policyset.Set) error {
 	x.cluster, x.files = c, files
 	x.result = pushedJSON{Revision: files.Revision(), Files: policystore.Compare(c.Files, files)}

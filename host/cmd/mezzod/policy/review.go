@@ -104,7 +104,7 @@ func (x *push) showFiles() {
 	}
 }
 
-// compare shows what `mezzo policy diff` would.
+// compare prints the same report as `mezzo policy diff`.
 func (x *push) compare(ctx context.Context, t *policytools.Tools) error {
 	tasks := !x.cluster.recovering
 	d, err := policydiff.New(ctx, t, nil)

@@ -22,8 +22,8 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// toolSetup returns the authorizer for the tools, and its shared documents. With --shared, the documents come from the cluster, and
-// otherwise from the local copy of the daemon in --config. The authorizer's configuration says whether it uses them.
+// toolSetup returns the authorizer that provides the tools, and the shared documents to give it. With --shared, the documents come from the
+// cluster. Otherwise, they come from the local copy of the daemon that --config names. The authorizer may be configured to ignore them.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {
@@ -73,7 +73,7 @@ type sharedSetting struct{ plugin.Values }
 // JSON implements plugin.Config.
 func (sharedSetting) JSON(*pluginv1.Block) ([]byte, error) { return []byte(`{"shared":true}`), nil }
 
-// daemonDocuments returns the local copy of the shared documents that belongs to the daemon configured by s.
+// daemonDocuments returns a daemon's local copy of the shared documents. s is that daemon's configuration.
 func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	dir := ""
 	if s.Master != nil {
@@ -109,7 +109,8 @@ func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, path
 	return existing(teams, pushed), err
 }
 
-// hasSharedTeams reports whether the cluster's authorizer uses shared teams that the user may read. The command reports other errors later.
+// hasSharedTeams reports whether the cluster's authorizer uses shared teams that the user may read. It leaves errors to
+// the command's later steps.
 func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 	c, err := p.Client()
 	if err != nil {

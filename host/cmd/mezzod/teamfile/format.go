@@ -42,7 +42,7 @@ func writeKeys(b *bytes.Buffer, name string, t team.Team) {
 	t.ID, t.Limits, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, nil, "", nil
 	values, omitted := literals(t), map[string]bool{}
 	for key := range keys(&t) {
-		// Some defaults depend on other keys, so try what happens without this one.
+		// Some defaults depend on other keys. So omit this key only if the defaults then yield the same values.
 		omitted[key] = true
 		omitted[key] = maps.Equal(values, literals(withDefaults(name, without(t, omitted), func(k string) bool { return !omitted[k] })))
 	}

@@ -11,7 +11,7 @@ import (
 func impliedLimits() []string { return []string{"cpus"} }
 
 // limitsOf returns a team's limits, given the limits that its block declares. If the block declares none, an existing team keeps its
-// limits. Otherwise, applying an unchanged file would give a team from an earlier release a right that's meant only for new teams.
+// limits. That way, applying an unchanged file doesn't give a team from an earlier release a right that's meant only for new teams.
 func (c Cluster) limitsOf(name string, declared []string) []string {
 	before, exists := c.Teams.Teams[name]
 	switch {

@@ -23,8 +23,9 @@ const (
 	hostNetwork = "host"
 )
 
-// withNetworks returns one of the file's teams with its networks, its default network and its low ports. Unlike other keys, these keep
-// their values if the block omits them. Otherwise, a file from before the cluster had the network would cut off the team's jobs.
+// withNetworks returns one of the file's teams, with its networks, default network and low ports filled in. Unlike
+// other keys, these three keep their current values if the block omits them. Without that rule, applying a file that
+// predates the cluster network would cut off the team's jobs.
 func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	t := f.Teams[name]
 	before, exists := c.Teams.Teams[name]
@@ -63,7 +64,8 @@ func (c Cluster) newTeam(name string) team.Team {
 	return team.Team{Networks: []string{clusternet.Name}, DefaultNetwork: clusternet.Name, LowPorts: new(false)}
 }
 
-// defaultNetworkOf returns the default network of a team whose block names none. It changes only if the team loses that network.
+// defaultNetworkOf returns the default network of a team whose block names none. The team keeps its old default, unless
+// it loses the right to use that network.
 func (c Cluster) defaultNetworkOf(t, before team.Team) string {
 	earlier := cmp.Or(before.DefaultNetwork, hostNetwork)
 	switch {

@@ -145,7 +145,7 @@ func (p *Plan) setTeam(name string, t team.Team) {
 	}
 }
 
-// removeTeam accepts a team that was removed before, so that the command can be repeated.
+// removeTeam adds a team's removal to the plan. It accepts a team that was already removed, so that the command can be repeated.
 func (p *Plan) removeTeam(name string) error {
 	if slices.Contains(p.Teams.Removed, name) {
 		return nil
@@ -213,8 +213,8 @@ func (p *Plan) Removed() (names []string) {
 	return names
 }
 
-// CheckReuse returns an error if a new team has the name of a removed one, unless that name is allowed. It refuses even if no volume
-// seems to be left: agents can be offline, other drivers can't list their volumes, and access to sandboxes also depends on the name.
+// CheckReuse returns an error if a new team has a removed team's name that isn't in allowed. The new team would get the old team's volumes
+// and sandboxes. CheckReuse doesn't look for leftover volumes, because agents can be offline, and some drivers can't list their volumes.
 func (p *Plan) CheckReuse(allowed []string) error {
 	var refusals []error
 	for _, name := range added(allowed, p.reused) {
@@ -225,7 +225,7 @@ func (p *Plan) CheckReuse(allowed []string) error {
 	return errors.Join(refusals...)
 }
 
-// AddsNeighbor reports whether the plan adds a team, and the cluster then has several.
+// AddsNeighbor reports whether the plan adds a team, and leaves the cluster with more than one team.
 func (p *Plan) AddsNeighbor() bool {
 	return len(p.Teams.Teams) > 1 && slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Kind == "team" && c.Action == Add })
 }

@@ -65,7 +65,7 @@ func (p *parser) readQuota(role string, block *hcl.Block) {
 	p.file.Quotas[role] = q
 }
 
-// readAmounts rounds to three decimals, as the master does. Otherwise, a file would never match the cluster.
+// readAmounts decodes resource amounts. It rounds them to three decimals as the master does, so that a file can match the cluster.
 func (p *parser) readAmounts(a *hcl.Attribute) (amounts Amounts) {
 	if a == nil {
 		return nil
@@ -89,7 +89,7 @@ func (p *parser) readAmounts(a *hcl.Attribute) (amounts Amounts) {
 	return amounts
 }
 
-// misspelledResource returns a suggestion for the common wrong names. Others, such as tpus, may be a site's own resources.
+// misspelledResource returns a suggestion for a common misspelling, or "". Any other name, such as tpus, may be a site's own resource.
 func misspelledResource(name string) string {
 	right := map[string]string{"cpu": "cpus", "cpus": "cpus", "cores": "cpus", "gpu": "gpus", "gpus": "gpus", "mem": "mem", "memory": "mem", "ram": "mem"}
 	if meant := right[strings.ToLower(name)]; meant != "" && meant != name {

@@ -20,11 +20,12 @@ import (
 type File struct {
 	// Admins, AdminGroups and Monitors are nil if the file leaves them as they are.
 	Admins, AdminGroups, Monitors []string
-	// Teams have their defaults filled in, but an ID only if the file names one. Plan adds their networks, which depend on the cluster.
+	// Teams holds the teams with their defaults filled in. A team has an ID only if the file sets it. Plan adds the
+	// networks, which depend on the cluster.
 	Teams map[string]team.Team
 	// Quotas maps each team's role to its quota block.
 	Quotas map[string]Quota
-	// Warnings are about variables.
+	// Warnings lists the warnings about the file's variables.
 	Warnings []string
 
 	// namesDefaultNetwork is the set of teams whose blocks set default_network, even to "".
@@ -65,7 +66,6 @@ func errorOf(file string, problems hcl.Diagnostics) error {
 	return errors.Join(all...)
 }
 
-// parser collects all problems of a file.
 type parser struct {
 	context  *hcl.EvalContext
 	file     *File

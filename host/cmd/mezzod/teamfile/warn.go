@@ -52,7 +52,8 @@ func (p *Plan) warnOfLogins(principals, users []string) {
 	}
 }
 
-// warnOfPeople notes what stays when people leave a team, and who can't run jobs because of personal_users.
+// warnOfPeople warns that the jobs and volumes of people who leave a team remain. It also warns if personal_users keeps
+// someone from running jobs.
 func (p *Plan) warnOfPeople(name string, before team.Team) {
 	t := p.Teams.Teams[name]
 	people := slices.Concat(t.Owners, t.Members, slices.Sorted(maps.Keys(t.Deployers)))
@@ -75,8 +76,8 @@ func withoutGroups(people []string) []string {
 	return slices.DeleteFunc(people, func(name string) bool { return strings.HasPrefix(name, groupPrefix) })
 }
 
-// warnOfOverlaps notes the roles and volumes that a team is about to share with another team, or to take from it. Among all teams, the
-// longest match owns a role or a volume.
+// warnOfOverlaps warns about the roles and volumes that a team is about to share with another team, or take from that
+// team. A role or a volume belongs to the team with the longest matching prefix.
 func (p *Plan) warnOfOverlaps(name string, before team.Team) {
 	t := p.Teams.Teams[name]
 	for _, otherName := range slices.Sorted(maps.Keys(p.Teams.Teams)) {

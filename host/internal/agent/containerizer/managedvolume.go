@@ -33,10 +33,10 @@ type ManagedVolume struct {
 	InUse     bool   `json:"in_use"`
 }
 
-// VolumeRef names a volume the way a task does, and the requesting principal. If ID is set, the volume must have that ID.
+// VolumeRef identifies a volume by driver and name, as a task does. Principal is the requester. If ID is set, the volume must have that ID.
 type VolumeRef struct{ Driver, Name, ID, Principal string }
 
-// VolumeManager is implemented by Volumes whose plugin may serve the optional ManagerService.
+// VolumeManager is an optional interface of Volumes, for plugins that serve ManagerService. Check Manages before you use it.
 type VolumeManager interface {
 	// Manages reports whether the plugin has the service. It's false for a plugin that has never been up.
 	Manages() bool
@@ -45,7 +45,7 @@ type VolumeManager interface {
 	Delete(ctx context.Context, volume, id string) error
 }
 
-// VolumeCopier is implemented by Volumes whose plugin may serve the optional CopyService.
+// VolumeCopier is an optional interface of Volumes, for plugins that serve CopyService. Check Copies before you use it.
 type VolumeCopier interface {
 	// Copies reports whether the plugin has the service. It's false for a plugin that has never been up.
 	Copies() bool

@@ -22,8 +22,8 @@ type Replaceable interface {
 	Pin(ctx context.Context) (_ context.Context, release func())
 }
 
-// InProcess is a list of abilities that a runtime inside the agent embeds. It supplies the methods that the agent needs
-// in addition to the SDK's Launcher interface.
+// InProcess lists the abilities of a runtime that runs inside the agent. Such a runtime embeds InProcess to get the
+// methods that the agent needs beyond the SDK's Launcher interface.
 type InProcess []isolator.Ability
 
 // Can implements Able.

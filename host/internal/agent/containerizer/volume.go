@@ -9,7 +9,7 @@ type Volume struct {
 	Capability   volume.Capability
 	MustExist    bool   // as in volume.MountRequest
 	ID           string // as in volume.MountRequest
-	// StageSecrets and PublishSecrets are what the driver needs to mount it. Nobody else gets them.
+	// StageSecrets and PublishSecrets are the secrets that the driver needs to mount the volume. Only the driver gets them.
 	StageSecrets, PublishSecrets map[string]string
 	// StageReferences and PublishReferences say where to get the secrets that aren't resolved yet.
 	StageReferences, PublishReferences map[string]*SecretReference

@@ -87,7 +87,7 @@ func (u *unpacker) byContent(file *os.File) error {
 	return u.tar(tar.NewReader(r))
 }
 
-// keepsError repeats its first error, which Peek would otherwise swallow.
+// keepsError is a reader that repeats its first error. Without it, Peek would swallow the error.
 type keepsError struct {
 	from io.Reader
 	err  error
@@ -101,8 +101,8 @@ func (k *keepsError) Read(p []byte) (n int, _ error) {
 	return n, k.err
 }
 
-// startsLikeTar reports whether r has tar's magic number. A tar starts with a file name, which can look like any other
-// format's magic number.
+// startsLikeTar reports whether r has tar's magic number. Check this before other formats, because a tar archive starts
+// with a file name, which can look like their magic numbers.
 func startsLikeTar(r *bufio.Reader) bool {
 	const magicAt, blockSize = 257, 512
 	block, err := r.Peek(blockSize)

@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	// fitnessInterval is how often the agent checks whether the machine can launch tasks.
 	fitnessInterval = time.Second
 	// pluginGrace is how long a plugin may be down before the agent refuses tasks. Until then, launches wait for it.
 	pluginGrace = 30 * time.Second
@@ -50,8 +49,8 @@ func downPlugin(plugins *plugin.Host) string {
 	return ""
 }
 
-// Watch posts an event whenever the machine becomes unable to launch tasks, or able again, until ctx ends. It returns after
-// the first check, so that the agent can register with the result.
+// Watch checks the machine in the background until ctx ends, and posts an event whenever the machine loses or regains
+// the ability to launch tasks. Watch returns after the first check, so that the agent can register with the result.
 func (f *Fitness) Watch(ctx context.Context, post func(agent.Event)) {
 	report := func() {
 		if f.check(time.Now()) {

@@ -1,5 +1,5 @@
-// Package inventory detects and monitors an agent's resources and operating system, the changes that isolators and hooks make to
-// them, free disk space, and what the agent can lend. It imports the plugin host, the configuration, and the state machine's events.
+// Package inventory detects and monitors what an agent has: its resources, operating system and free disk space, and what it can lend.
+// It includes the changes that isolators and hooks make. It imports the plugin host, the configuration, and the state machine's events.
 package inventory
 
 import (

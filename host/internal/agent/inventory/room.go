@@ -11,7 +11,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// minInodes is how many inodes must be free.
 const minInodes = 100
 
 type folder struct {
@@ -63,8 +62,8 @@ func (f folder) filledBy(sandbox string) (filled bool) {
 const diskGlance = 250 * time.Millisecond
 
 // WatchDisk periodically tells the state machine how full the sandboxes' disk is, until ctx ends. While free space is
-// below the headroom and shrinking, it reports every diskGlance, and calls dropCache. It doesn't do that for a disk
-// that's full but stable, because the output of short tasks would be deleted before anybody could read it.
+// below the headroom and shrinking, WatchDisk reports every diskGlance, and calls dropCache. A disk that's full but
+// stable gets only the normal reports, so that the output of short tasks isn't deleted before anybody can read it.
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)

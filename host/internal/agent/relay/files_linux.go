@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RefuseFiles keeps a Unix socket's clients from sending file descriptors. The kernel would close them in our reading
-// thread, which blocks forever on a pipe that a task has locked. Kernels before 6.16 lack the option.
+// RefuseFiles keeps a Unix socket's clients from sending file descriptors. Otherwise, the kernel would close those descriptors
+// in our reading thread, and closing a pipe that a task has locked blocks forever. RefuseFiles has no effect before Linux 6.16.
 func RefuseFiles(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PASSRIGHTS, 0) })
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// authorizerPause is the retry interval while the authorizer is down.
 const authorizerPause = 250 * time.Millisecond
 
 // Authorizer checks with the configured authorizer whether tasks may run on this agent.
@@ -38,8 +37,7 @@ type Authorizer struct {
 	// Audit records the tasks that are refused. It may be nil.
 	Audit *auth.Auditor
 
-	// decoded is a per-principal limit on concurrent requests, because a decoded request can be many times larger than
-	// its wire form.
+	// decoded limits each principal's concurrent requests, because a decoded request can be many times larger than its wire form.
 	decoded turn.Lines
 }
 

@@ -21,8 +21,8 @@ type Sandboxes struct {
 	workers map[string]int      // by principal
 }
 
-// removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task
-// can prolong a removal indefinitely, by keeping a sandbox folder open and creating new folders below it.
+// removalsAtOnce is how many sandboxes of one principal are deleted at a time. The limit is per principal because a
+// task can prolong a removal indefinitely, by keeping a sandbox folder open and creating new folders below it.
 const removalsAtOnce = 4
 
 // NewSandboxes returns a worker for the sandboxes in workDir.
@@ -33,8 +33,8 @@ func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
 	}}
 }
 
-// Remove queues a sandbox for deletion. It starts no goroutine per sandbox, because all sandboxes are due at once when
-// the disk fills up.
+// Remove queues a sandbox for deletion. It uses a few workers instead of a goroutine per sandbox, because a full disk
+// makes all sandboxes due at once.
 func (p *Sandboxes) Remove(principal, dir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// checkRoute returns an error if the request would bypass the master's authentication or policies, because this agent
-// has none of its own.
+// checkRoute returns an error if the request would bypass the master's authentication or policies. That can happen if a
+// client calls this agent directly, and the agent lacks its own authentication or policies.
 func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action authorizer.Action) error {
 	guarded, known := e.Agent.Authenticates()
 	if !known || e.Agent.State() == nil {

@@ -20,9 +20,8 @@ import (
 // forwardMemory is the memory that a forwarded connection's buffers use.
 const forwardMemory = 3*recordio.MaxRelayed + endpoint.TunnelWindow
 
-// forward serves /forward?container=NAME&port=NUMBER, which relays one TCP connection with recordio.Relay. With
-// check=true, it only checks permission. An exec session could make the same connection, so it's authorized as a
-// session, and all rules about exec apply.
+// forward serves /forward?container=NAME&port=NUMBER, which relays one TCP connection with recordio.Relay. With check=true, it
+// only checks permission. The request is authorized as an exec session, because such a session could make the same connection.
 func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	query := r.URL.Query()
 	port, err := strconv.ParseUint(query.Get("port"), 10, 16)

@@ -84,7 +84,6 @@ func (e *Endpoints) importVolume(w http.ResponseWriter, r *http.Request, who aut
 	return answerVolume(w, r, map[string]any{"id": made.ID, "sha256": made.Sha256}, err)
 }
 
-// answerVolume responds with answer as JSON, or with an error if err isn't nil.
 func answerVolume(w http.ResponseWriter, r *http.Request, answer map[string]any, err error) error {
 	if err != nil {
 		return volumeError(err)

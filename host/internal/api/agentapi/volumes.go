@@ -98,9 +98,9 @@ type permittedVolume struct {
 	ref containerizer.VolumeRef
 }
 
-// permitVolume returns the volume that the query names, if the caller may perform action on it. parameters lists the
-// query parameters that name volumes; all but the first need write permission. The request then gives up its admission
-// seat, because the plugin does the work.
+// permitVolume returns the volume that the query names, if the caller may perform action on it. The argument parameters
+// lists the query parameters that name volumes. The first volume needs permission for action, and any others need write
+// permission. On success, the request gives up its admission seat, because the plugin does the work.
 func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action authorizer.Action, parameters ...string) (v permittedVolume, _ error) {
 	query := r.URL.Query()
 	v.ref = containerizer.VolumeRef{Driver: query.Get("driver"), Name: query.Get("name"), ID: query.Get("id"), Principal: who.Name}
@@ -129,7 +129,7 @@ func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action aut
 	return v, nil
 }
 
-// explainOldPolicies adds upgrade advice to a denial, for the actions that earlier releases' policies deny to all teams.
+// explainOldPolicies adds upgrade advice to a denial if the policies of earlier releases deny the action to all teams.
 func explainOldPolicies(err error, action authorizer.Action) error {
 	refusal, ok := errors.AsType[*endpoint.Error](err)
 	if !ok || refusal.Status != http.StatusForbidden || action != authorizer.ReadLocalVolume && action != authorizer.WriteLocalVolume {

@@ -44,7 +44,7 @@ func readBody(r *http.Request) ([]byte, error) {
 	}
 }
 
-// spareRoom is extra capacity for the older endpoints, which wrap their bodies in the rest of a call.
+// spareRoom is extra capacity in a body's buffer, so that the last read, which only finds the end, doesn't make the buffer grow.
 const spareRoom = 128
 
 func readError(err error) error {
@@ -188,8 +188,8 @@ func decode(media Media, body []byte, m proto.Message, floats int) error {
 const (
 	// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
 	maxExtremes = 8
-	// maxFloats is how many floats a call may have. A slow float, such as 9007199254740993, takes about 1 µs to parse.
-	// An ACCEPT with that many resources exceeds maxDecoded anyway.
+	// maxFloats is how many floats a call may have, because a float such as 9007199254740993 takes about 1 µs to parse.
+	// The limit doesn't affect an ACCEPT, which would exceed maxDecoded before it had that many resources.
 	maxFloats = 100_000
 	noFloats  = -1
 )

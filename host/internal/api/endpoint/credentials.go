@@ -39,7 +39,7 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 	return e
 }
 
-// watchAfter is how long a request is open before its credentials are watched. Most requests end sooner.
+// watchAfter is how long a request must be open before whileValid starts to watch its credentials. Most requests end sooner.
 const watchAfter = 100 * time.Millisecond
 
 type rightKey struct{}
@@ -47,7 +47,8 @@ type rightKey struct{}
 // lostRight holds a function that reports whether the caller has lost the right to an open request.
 type lostRight = atomic.Pointer[func(context.Context) bool]
 
-// EndWhen ends a request that stays open, such as a shell, once lost returns true. lost is called whenever credentials are checked.
+// EndWhen ends a long-lived request, such as a shell, once the function lost returns true. It's called each time the
+// credentials are checked.
 func EndWhen(r *http.Request, lost func(context.Context) bool) {
 	if right, ok := r.Context().Value(rightKey{}).(*lostRight); ok {
 		right.Store(&lost)

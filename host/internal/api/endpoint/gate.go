@@ -17,8 +17,9 @@ func In(c admit.Class) func(*http.Request) admit.Class {
 	return func(*http.Request) admit.Class { return c }
 }
 
-// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter once it has decoded the
-// call. Until then, a short call is assumed to be an acknowledgement, so that it doesn't wait behind the principal's changes.
+// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter once it has
+// decoded the call. Until then, ByType treats a short call as an acknowledgement, so that the call doesn't wait behind
+// the principal's requests in the Changes class.
 func ByType(r *http.Request) admit.Class {
 	if r.ContentLength <= shortBody && r.ContentLength >= 0 || isRecords(r) {
 		return admit.Agents

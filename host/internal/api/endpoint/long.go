@@ -9,14 +9,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// LargeObject is a size in bytes. A piece of a response is only this large if it holds one large object.
+// LargeObject is the size in bytes above which a piece of a response is assumed to hold a single large object.
 const LargeObject = 256 << 10
 
 // maxStall is how long a client may take to read a piece of a response, plus a millisecond for each byte.
 const maxStall = 5 * time.Minute
 
-// longResponse is a response that is built piece by piece. It charges its buffers to the request's ticket. It may keep
-// an old state in memory, so it's aborted if the client stops reading.
+// longResponse is a response that is built piece by piece. It charges its buffers to the request's ticket. It aborts if
+// the client stops reading, because a stalled response may keep an old state in memory.
 type longResponse struct {
 	http.ResponseWriter
 	ctx     context.Context //nolint:containedctx // the request's
@@ -71,8 +71,8 @@ func (l *longResponse) hold(bytes int) error {
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created charges for the buffers that a piece of this size needed. Buffers never shrink, so only a new maximum costs
-// more. A large object is decoded and encoded all at once, which takes several times its size.
+// created charges for the buffers that a piece of this size needed. Buffers never shrink, so it charges more only for the largest
+// piece so far. A piece above LargeObject costs several times its size, because its object is decoded and encoded all at once.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil
@@ -83,7 +83,7 @@ func (l *longResponse) created(piece int) error {
 	return l.hold(more)
 }
 
-// measured charges for a piece that was built but not written. Then it yields to other reads, as a write does.
+// measured charges for a piece that was built but not written. It then lets other read requests take a turn, as a write does.
 func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err

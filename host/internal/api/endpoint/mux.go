@@ -30,18 +30,18 @@ type Route struct {
 	Realm string
 	// NoGuests requires credentials even if the realm is one of Mux.GuestRealms.
 	NoGuests bool
-	// Also, if it isn't nil, checks credentials that only this route accepts. It returns auth.ErrNoCredentials for
-	// other kinds of credentials, and an *Error for wrong ones.
+	// Also optionally checks credentials that only this route accepts. The function must return auth.ErrNoCredentials for
+	// other kinds of credentials, and an *Error for wrong credentials.
 	Also func(*http.Request) (auth.Principal, error)
-	// Exact excludes longer paths. Other routes also get requests for paths below their own, unless a longer route
-	// matches.
+	// Exact restricts the route to Path itself. Without Exact, the route also gets requests for paths below Path, unless a
+	// longer route matches.
 	Exact bool
 	// Body says whether the body of a request may be a stream.
 	Body Body
 	// Class returns a request's class at the gate; see In and ByType. If Class is nil, a request is a read if it uses GET or HEAD,
 	// or if Methods is empty. Otherwise, it's a change. Requests to a route without a Realm are always in the Strangers class.
 	Class func(*http.Request) admit.Class
-	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind the principal's others.
+	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind the principal's other requests.
 	Apart string
 	// Exempt lets requests bypass the gate. It's for handlers that take less time than a refusal, or that pass the request to another Mux.
 	Exempt  bool
@@ -104,7 +104,7 @@ func (m *Mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// statusHungUp is nginx's status for a request whose client has hung up. With 500, any client could set off alerts about server errors.
+// statusHungUp is nginx's status for a request whose client has hung up. Using 500 would let any client set off server error alerts.
 const statusHungUp = 499
 
 // explainCancel replaces context.Canceled with the reason why the request's context has ended. It returns other errors as they are.
@@ -164,7 +164,6 @@ func (m *Mux) isPlain(r *http.Request) bool {
 	return route.Class == nil
 }
 
-// identify returns the route and the caller of a request.
 func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who auth.Principal, err error) {
 	route, ok := m.find(r.URL.Path)
 	switch {

@@ -9,10 +9,10 @@ import (
 type piece [pieceSize]byte
 
 const (
-	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. Pieces only save
-	// time, so they aren't charged to a ticket, and no reader is shed because of them.
+	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. These shared pieces
+	// are only a cache, so they aren't charged to a ticket, and never cause a reader to be shed.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many pieces a response can always get, even if maxPieces is reached. They're charged to its ticket.
+	// ownPieces is how many pieces a response can always get, even if maxPieces is reached. Only these pieces are charged to its ticket.
 	ownPieces = 8
 )
 

@@ -17,9 +17,9 @@ func DefaultLimits() Limits { return server.DefaultLimits() }
 
 // Guard returns a handler that protects next, and the listener, from malicious requests. It limits request bodies and
 // refuses cross-origin requests that could change something. On loopback, it also refuses unknown hosts in the Host
-// header: a web page could otherwise reach a daemon on the machine of the person who reads it.
+// header: a web page could otherwise reach a daemon on the browser's machine.
 //
-// loopback says whether the listener is on loopback. hosts are extra names that clients may use.
+// The argument loopback says whether the listener is on loopback. The argument hosts lists extra names that clients may use.
 func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -17,9 +17,8 @@ type Body int
 const (
 	// OneMessage is a body that has to arrive within the listener's limits on length and time.
 	OneMessage Body = iota
-	// MessageOrStream is like OneMessage, unless the request is authenticated, and is a PUT or has the type
-	// TypeRecordIO. Then the body may be endless, and the handler may respond before its end. The handler has to limit
-	// what it buffers, and charge that to the ticket.
+	// MessageOrStream is like OneMessage, but allows an endless body in an authenticated request that is a PUT or has the type
+	// TypeRecordIO. The handler may respond before such a body ends. It has to limit what it buffers, and charge that memory to the ticket.
 	MessageOrStream
 )
 

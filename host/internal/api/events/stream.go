@@ -1,5 +1,5 @@
-// Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber keeps up
-// with the feed however slowly its client reads: its events are queued in a stream, and charged to the request's ticket.
+// Package events answers the operator's SUBSCRIBE call with a snapshot, and then an event for each change in a feed. A slow client
+// doesn't make its subscriber fall behind the feed: the events are queued in a stream, and charged to the request's ticket.
 //
 // It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/server/admit.
 package events
@@ -35,7 +35,7 @@ type Pending struct {
 // Source is a daemon's state S and its changes C, as one subscriber may see them.
 type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
-	// Snapshot returns the get_state field. After part is written, failed returns an error if anything was left out.
+	// Snapshot returns the get_state field as part. Call failed after writing the part: it returns an error if anything was left out.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)

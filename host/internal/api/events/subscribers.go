@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns a set of at most `most` subscribers. They pass through gate whenever they create events.
+// NewSubscribers returns an empty set whose size is limited to most. Subscribers pass through gate whenever they create events.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

@@ -13,9 +13,9 @@ import (
 // smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary updates never wait.
 const smallUpdate = 4 << 10
 
-// awaitRoom applies the link's flow control to executors. It blocks a call that carries a message or a large update
-// while the link is backed up. Call leave once the agent has handled the call. Each principal's calls proceed one at a
-// time; otherwise, all waiting calls would proceed at once, and the link would drop messages.
+// awaitRoom applies the link's flow control to executors. While the link is backed up, it blocks a call that carries a
+// message or a large update. Call leave once the agent has handled the call. Each principal's calls proceed one at a
+// time, because releasing all waiting calls at once would make the link drop messages.
 func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
 	hasData := call.GetType() == executorv1.Call_MESSAGE || isLarge(call.GetUpdate()) ||
 		slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)

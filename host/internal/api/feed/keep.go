@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// keepGrace is how long a reader is exempt from charges for other principals' changes. Without it, those principals
-// could get the reader's request shed.
+// keepGrace is how long a new reader isn't charged for other principals' changes. Without this grace period, those
+// principals could get the reader's request shed by making many changes.
 const keepGrace = 30 * time.Second
 
 // reader is a request that keeps a state in memory.
@@ -21,9 +21,9 @@ type reader struct {
 	held     int64 // bytes charged to ticket
 }
 
-// Keep tracks a request that reads the current state, and so keeps old objects in memory after they change. A
-// principal's oldest reader pins at most one copy of the state, so it's never charged, no matter how long it takes. The
-// second oldest reader is charged for all changes since it began, which also covers the later readers. f may be nil.
+// Keep tracks a request that reads the current state. Such a reader keeps old objects in memory after they change, so
+// Keep charges for them. A principal's oldest reader is never charged, because it pins at most one copy of the state.
+// The second oldest reader is charged for all changes since it began, which also covers the later readers. f may be nil.
 func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()) {
 	if f == nil {
 		return func() {}

@@ -69,7 +69,7 @@ func explainRejection(ctx context.Context, who auth.Principal, control *auth.Con
 }
 
 // Explain responds with the reasons why a framework's tasks were refused, and why it gets no more offers. The query
-// parameter "framework" is the framework's ID. ask is nil without an allocator.
+// parameter "framework" is the framework's ID. The function ask queries the allocator, and is nil if there is none.
 func Explain(w http.ResponseWriter, r *http.Request, who auth.Principal, control *auth.Control, state func() *master.State,
 	ask func(ctx context.Context, framework string) (allocator.Explanation, error),
 ) error {

@@ -10,14 +10,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// AuditRoute returns the endpoint that searches this master's audit records. Each master has only its own records, so followers answer.
+// AuditRoute returns the endpoint that searches this master's audit records. Followers answer too, since each master has its own records.
 func (a *API) AuditRoute() endpoint.Route {
 	return endpoint.Route{
 		Path: audit.MasterPath, Exact: true, Methods: []string{http.MethodGet}, Realm: masterapi.RealmWrite, NoGuests: true, Handler: a.searchAudit,
 	}
 }
 
-// searchAudit is authorized as a POST, because policies usually let everybody GET.
+// searchAudit serves a GET, but authorizes it as a POST, because policies usually let everybody GET.
 func (a *API) searchAudit(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	object := &auth.Endpoint{Path: audit.MasterPath, Method: http.MethodPost}
 	if _, err := a.Control.Check(r.Context(), who, authorizer.GetEndpointWithPath, object); err != nil {

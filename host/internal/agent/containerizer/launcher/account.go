@@ -35,7 +35,7 @@ type account struct {
 	home string         // empty if the image has no entry for the user
 }
 
-// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A user ID without an entry gets the group in `otherwise`.
+// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A UID without an entry gets the GID in the argument otherwise.
 func (lists userLists) lookUp(name string, otherwise int) (account, error) {
 	if lists.err != nil {
 		return account{}, lists.err
@@ -61,7 +61,7 @@ func (lists userLists) lookUp(name string, otherwise int) (account, error) {
 	return account{&fetcher.Owner{UID: ids[0], GID: ids[1], Groups: groups}, u.Home}, nil
 }
 
-// sameAsUser stands for the GID that equals the user's UID.
+// sameAsUser is a placeholder GID. lookUp replaces it with the user's UID.
 const sameAsUser = math.MinInt32
 
 // withHome returns an account with the given IDs, and the home folder that the image lists for the UID.
@@ -97,9 +97,9 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 	return account{}, fmt.Errorf("user %.100q: %w", name, err)
 }
 
-// findUntrusted resolves a user that policy has allowed by name only. If the machine has no such account, the image may
-// only assign IDs that are unused on the machine. That's because a container can reach the machine's files through
-// volumes, and through file descriptors that other tasks send it.
+// findUntrusted resolves a user that policy has allowed by name only. If the machine has no such account, the IDs come
+// from the image, and must be unused on the machine. Otherwise, the container could access another account's files
+// through volumes, or through file descriptors that other tasks send it.
 func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
 	ids, err := l.resolve(ctx, name)
 	if !isUnknownUser(err) {
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's
-// name, so the request is ignored for a non-root user. That isn't an error, because some frameworks always ask for a group.
+// addGroups adds the extra groups that a task with an image asks for. For a non-root user with the trust AsUser, it ignores the
+// request, because policy has approved only the user's name. It returns no error then, because some frameworks always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {

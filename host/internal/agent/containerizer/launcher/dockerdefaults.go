@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// wantsDockerDefaults reports whether a container asked to run as its image's user, as in Docker, even if policy hasn't
-// granted that. Such a container also gets Docker's working directory and HOSTNAME.
+// wantsDockerDefaults reports whether a container asked to run as its image's user, as in Docker. Such a container gets
+// Docker's working directory and HOSTNAME, even if policy has denied it the image's user.
 func wantsDockerDefaults(s *containerizer.Spec) bool {
 	if s.Image == nil || onWindows {
 		return false
@@ -21,8 +21,9 @@ func wantsDockerDefaults(s *containerizer.Spec) bool {
 	return s.Trust != containerizer.AsUser || label == "true" || s.Image.LikeDocker && label != "false"
 }
 
-// startsInRoot reports whether a command starts in / instead of the sandbox. If an image has no WORKDIR, its own program expects
-// /, as in ENTRYPOINT ["./start"]. A task that overrides the program, or puts files into the sandbox, expects the sandbox.
+// startsInRoot reports whether a command starts in / instead of the sandbox. That's the case for the image's own
+// program if the image has no WORKDIR, because an ENTRYPOINT such as ["./start"] expects /. A task that overrides the
+// program, or puts files into the sandbox, starts in the sandbox.
 func startsInRoot(s *containerizer.Spec, i *isolator.Image) bool {
 	own := slices.Concat(i.Entrypoint, i.Cmd)
 	return i.WorkingDir == "" && len(own) > 0 && !s.Command.Shell && s.Command.Value == own[0] && wantsDockerDefaults(s) && !fillsSandbox(s)

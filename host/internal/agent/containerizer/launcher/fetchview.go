@@ -30,8 +30,8 @@ func (l *Launcher) findView(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// connectEarly sets up the container's network before its downloads. The other isolators can't be asked yet, because
-// they need the container's image and volumes, and a volume can be a downloaded file.
+// connectEarly sets up the container's network before its downloads. It calls only the isolators with CanConnectEarly.
+// The other isolators need the container's image and volumes, and a volume can be a file that isn't downloaded yet.
 func (l *Launcher) connectEarly(ctx context.Context, c *container, plan *merged) error {
 	c.beginIsolating()
 	ctx, stop := l.withTimeout(ctx)

@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// fileModeLabel, followed by a secret's container_path, is the label that sets the file's mode. Mesos's API has no
-// field for the mode.
+// fileModeLabel is the prefix of the label that sets a secret file's mode, for which Mesos's API has no field. The rest
+// of the label's key is the secret's container_path.
 const fileModeLabel = "file_mode:"
 
-// secretFile is a volume that is a secret. The mode 0 means that only the command's user can read it.
+// secretFile is a volume whose content is a secret. Mode 0 means that only the command's user can read the file.
 type secretFile struct {
 	content string
 	mode    uint32

@@ -45,8 +45,8 @@ func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
 	return out
 }
 
-// identity returns the user for an additional command in a container, or nil for the container's own user. The new user
-// gets no capability that the container couldn't have.
+// identity returns the user for an additional command in a container, or nil to use the container's own user. A
+// different user gets only capabilities that the container could have.
 func (l *Launcher) identity(ctx context.Context, c *container, name string) (*isolator.Identity, error) {
 	r, i := c.recorded(), c.runBy()
 	enterer, ok := as[isolator.Enterer](i, isolator.CanEnter)
@@ -81,7 +81,7 @@ func (l *Launcher) identity(ctx context.Context, c *container, name string) (*is
 	return id, l.restrict(id, &n)
 }
 
-// restrict sets the privileges of a user other than the container's own.
+// restrict sets the privileges of an additional command that runs as a different user than its container.
 func (l *Launcher) restrict(id *isolator.Identity, n *memo) (err error) {
 	id.NoNewPrivileges = n.NoNewPrivs || n.Trust == containerizer.AsUser // see misleadsPrograms
 	id.NoUserNamespaces = n.NoUserNamespaces || id.UID != 0 && l.config.Namespaces && !n.Filtered && len(n.Seccomp) == 0 && !n.Unconfined

@@ -48,7 +48,7 @@ func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
 	return first, nil
 }
 
-// of returns a principal's range. The search for a free range starts at a hash of the name, so that most agents choose the same one.
+// of returns a principal's range. It searches for a free range from a hash of the name, so that most agents choose the same range.
 func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +79,7 @@ func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 	return 0, fmt.Errorf("no range of IDs is left (an operator can remove former principals from %s, or lower user_namespace_first_id)", folder)
 }
 
-// load reads the folder, unless it's cached. The folder has a file for each range, which holds the principal's name.
+// load reads the assigned ranges from folder, unless they're cached. Each range has a file there, which holds the principal's name.
 func (r *idRanges) load(folder string, start, end uint32) error {
 	if r.owners != nil {
 		return nil

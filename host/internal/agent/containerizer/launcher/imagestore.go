@@ -21,7 +21,8 @@ type ImageCounts struct {
 	Unremovable atomic.Int64 // failed attempts to remove a container's files
 }
 
-// imageRecord describes an image in a container's record. A placeholder is saved before the store is called, and filled in afterward.
+// imageRecord describes an image in a container's record. The launcher saves a placeholder before it calls the store,
+// and fills it in later.
 type imageRecord struct {
 	Name   string   `json:"name"`
 	Digest string   `json:"digest"`
@@ -30,8 +31,8 @@ type imageRecord struct {
 	InStore bool `json:"in_store,omitempty"`
 }
 
-// openImages keeps the runtime's image store open until the launcher is closed. It waits for the first attempt, and
-// returns that attempt's error if the settings caused it. Call it once all containers have been recovered or destroyed.
+// openImages keeps the runtime's image store open until the launcher is closed. It waits for the first attempt to open the store,
+// and returns an error if that attempt failed because of the settings. Call it once all containers have been recovered or destroyed.
 func (l *Launcher) openImages(ctx context.Context) error {
 	if l.images == nil {
 		return nil
@@ -69,7 +70,7 @@ func (l *Launcher) keepImagesOpen(report func(error)) {
 	}
 }
 
-// imageUsers returns the request that opens the store.
+// imageUsers returns the request that opens the image store. The request lists the containers that may use images.
 func (l *Launcher) imageUsers() isolator.OpenImagesRequest {
 	r := isolator.OpenImagesRequest{Instance: l.config.Instance, Settings: *l.config.Images}
 	r.Settings.FetchPath, r.Settings.Timeout, r.Settings.Isolated = l.config.FetchPath, l.config.FetchTimeout, l.config.IsolateFetching
@@ -136,8 +137,7 @@ func (l *Launcher) releaseImages(c *container) error {
 	return nil
 }
 
-// PruneImages removes the images that no container uses, except those with these names. able is false if the agent
-// doesn't support images.
+// PruneImages removes the images that no container uses, except those named in keep. able is false if the agent doesn't support images.
 func (l *Launcher) PruneImages(keep []string) (able bool, err error) {
 	if l.images == nil {
 		return false, nil

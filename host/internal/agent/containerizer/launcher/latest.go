@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// latestLink returns the path of the link runs/latest next to a sandbox, and a temporary name that is unique to this
-// sandbox. As in Mesos, the link points to an executor's newest sandbox. It's for log shippers: the agent never follows
-// it, and only the agent can write to its folder.
+// latestLink returns the path of the link runs/latest next to a sandbox, and a temporary name for that link, unique to
+// this sandbox. As in Mesos, the link points to an executor's newest sandbox, for use by log shippers. The agent never
+// follows the link, and only the agent can write to its folder.
 func latestLink(sandbox string) (link, draft string, ok bool) {
 	runs := filepath.Dir(sandbox)
 	return filepath.Join(runs, "latest"), filepath.Join(runs, "."+filepath.Base(sandbox)), filepath.Base(runs) == "runs" && !onWindows

@@ -48,7 +48,6 @@ func (h *heritage) path(inSandbox string) sharedPath {
 	return sharedPath{Source: filepath.Join(h.Sandbox, filepath.Clean("/"+inSandbox))}
 }
 
-// networkPaths are the files that configure a container's host name and name resolution.
 var networkPaths = []string{"/etc/resolv.conf", "/etc/hosts", "/etc/hostname"}
 
 // prepareNesting adds what a nested container gets from its parent.
@@ -93,8 +92,8 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	return h
 }
 
-// nestedPID returns the PID namespace that a nested container may use. Sharing is restricted for a container with an
-// image, because it could reach the machine's files through its parent's processes.
+// nestedPID returns the PID namespace that a nested container may use. A container with an image may share its parent's
+// namespace only if the site allows that, because it could reach the machine's files through the parent's processes.
 func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
 	case !m.parentPID && len(m.RootFS) == 0:

@@ -35,7 +35,7 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 }
 
 // offerPorts serves the socket in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports on each
-// connection. Nobody reads the message, so the file stays open as long as the other end of the connection does.
+// connection. The peer never reads that message, so the descriptor stays open until the peer closes the connection.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil

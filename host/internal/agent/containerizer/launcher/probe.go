@@ -26,7 +26,8 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
-// answerPatience is how long a runtime may take beyond a probe's timeout. If the runtime hangs, the container isn't to blame.
+// answerPatience is how long a runtime may take to answer after a probe's timeout. A runtime that hangs doesn't count
+// against the container.
 const answerPatience = 10 * time.Second
 
 // maxProbeOutput limits the bytes of a probe's output that go into a task's status.
@@ -61,7 +62,7 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 	return out
 }
 
-// attempt has a runtime run a probe. If the container's runtime can't, the built-in runtime connects to the container.
+// attempt has the container's runtime run a probe. If that runtime can't run network probes, the built-in runtime runs them instead.
 func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Probe) (none isolator.CheckResult, err error) {
 	i, r, ability := c.runBy(), c.recorded(), isolator.CanCheckCommands
 	if i == nil {
@@ -136,8 +137,8 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	return found[max(firstV4, 0)].Unmap(), true
 }
 
-// localAddress returns ip if the machine has that address. Otherwise, clients come through NAT, which often doesn't
-// work from the inside. So it returns the machine's source address for the route to ip.
+// localAddress returns ip if the machine has that address. If not, clients come through NAT, which often doesn't work
+// from the inside. In that case, localAddress returns the machine's source address for the route to ip.
 func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 	bound, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err == nil {
@@ -174,7 +175,6 @@ func (m *merged) joinedNetwork() string {
 
 func runsCommand(p containerizer.Probe) bool { return p.Kind == containerizer.ProbeCommand }
 
-// ptrace is the bit of CAP_SYS_PTRACE.
 const ptrace = 1 << 19
 
 // traces reports whether the container could use ptrace to take over processes with more rights than its own.
@@ -217,9 +217,9 @@ func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, trac
 	return nil, err
 }
 
-// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. Such a
-// container may be a virtual machine, whose process is in the agent's network even though the task isn't. Its checks
-// must not be able to reach other services in the agent's network.
+// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. The risk
+// is that such a container may be a virtual machine, whose host process is in the agent's network. The task could then
+// use its checks to reach other services in that network.
 func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
 	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil

@@ -88,7 +88,7 @@ func (p *process) kill() {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
 			}
-			// The runtime keeps killing whatever blocks the container's exit, but stops if it's restarted. So repeat the signal.
+			// The runtime keeps killing whatever blocks the container's exit, but a restart of the runtime ends that effort. So repeat the signal.
 			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
 				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}

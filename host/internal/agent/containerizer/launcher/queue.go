@@ -7,30 +7,31 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues holds the launcher's work queues. Each queue has a separate line per principal, so no principal can delay the
-// others, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid deadlock,
+// queues holds the launcher's work queues. Each queue has a separate line per principal, so one principal can't delay
+// another, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid deadlock,
 // never wait for a turn while holding a turn that doesn't expire.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
-	// blocked isn't for fairness. It caps the threads that a principal can block in file system calls, because Go kills
-	// a program that has too many threads; see look.
+	// blocked caps the threads that a principal can block in file system calls; see look. Unlike the other queues, it
+	// isn't about fairness: Go kills a program that has too many threads.
 	blocked turn.Lines
 }
 
 const (
-	// launchesAtOnce is how many containers of one principal are launched at a time. Far fewer already saturate two
-	// cores. More would only slow each other down: the runtime then has thousands of files open, and every process that
-	// it starts has to close them.
+	// launchesAtOnce is how many containers of one principal are launched at a time. A higher limit wouldn't help, since
+	// far fewer launches saturate two cores. It would even slow them down: the runtime would have thousands of files open,
+	// which each process that it starts has to close.
 	launchesAtOnce = 16
-	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
+	// launchTurn is the longest that a launch keeps its turn. A slower launch is only waiting for a download or a plugin,
+	// so the next can begin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes one principal can run using its containers' requested memory.
-	// One additional process can borrow the agent's memory.
+	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time, within the memory that its
+	// containers requested. The principal can run one more process on memory that it borrows from the agent.
 	downloadsAtOnce = 4
-	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Other principals' launches contend
-	// with that work, in the plugins and for kernel locks. If the limit were lower than launchesAtOnce, short tasks would pile up.
+	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. The limit exists because that work competes
+	// with other principals' launches for plugins and kernel locks. Keep it at least as high as launchesAtOnce, or short tasks pile up.
 	endsAtOnce = 16
-	// endTurn is how long a signal or a cleanup keeps its turn. Even if an isolator hangs, 160 containers can then end per second.
+	// endTurn is the longest that a signal or a cleanup keeps its turn. So 160 containers can end per second, even if an isolator hangs.
 	endTurn = 100 * time.Millisecond
 	// blockedAtOnce is how many threads one principal can block.
 	blockedAtOnce = 16

@@ -97,7 +97,7 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 }
 
 // recoverRuntime returns the states of the built-in runtime's containers, and destroys any that have no checkpoint. If
-// the runtime is down, it returns no states, and the runtime is recovered when it's back.
+// the runtime is down, recoverRuntime returns no states, and that recovery happens once the runtime is back.
 func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
 	i, known := l.builtIn, l.known(l.builtIn)
 	ctx, stop := l.withTimeout(ctx)
@@ -137,7 +137,8 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	return states, nil
 }
 
-// recordedState returns the state of a container whose runtime hasn't reported one. If the command may be running, it counts as running.
+// recordedState derives a container's state from its record, for when the runtime hasn't reported a state. In doubt, it
+// assumes that the command is running.
 func (l *Launcher) recordedState(c *container) *isolator.State {
 	r := &c.record
 	switch {

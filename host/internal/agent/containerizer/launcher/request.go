@@ -59,7 +59,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	} else {
 		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
 	}
-	// For these volumes, the steps after Launch need the mounts to exist; see release.
+	// Don't overlap if the task has these kinds of volumes, because the steps after Launch need their mounts; see release.
 	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
 	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
 		return r, err
@@ -68,7 +68,8 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	return r, err
 }
 
-// onlyVariables strips an image (which may be nil) down to its environment variables. The runtime trusts them less than the task's.
+// onlyVariables strips an image, which may be nil, down to its environment variables. They're passed separately because
+// the runtime trusts them less than the task's variables.
 func onlyVariables(image *isolator.Image) *isolator.Image {
 	if image == nil {
 		return nil
@@ -118,7 +119,6 @@ func (m *merged) taskMounts(s *containerizer.Spec) (all []isolator.TaskMount) {
 	return all
 }
 
-// confinement decides what a container may do.
 func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merged) (out isolator.Confinement, err error) {
 	site := l.config.Privileges
 	out = isolator.Confinement{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), SandboxAt: m.sandbox(s.Sandbox)} //nolint:gosec // ids

@@ -66,8 +66,8 @@ func (i *isolatorState) await(ctx context.Context) error {
 	return nil
 }
 
-// explain returns a runtime's error as the task sees it. Users don't choose the built-in runtime, so the error names it
-// only if it's down.
+// explain words a runtime's error for the task. It leaves out the built-in runtime's name unless that runtime is down,
+// because users don't choose it.
 func (i *isolatorState) explain(ctx context.Context, what string, err error) error {
 	switch down := i.down(); {
 	case !i.builtIn:

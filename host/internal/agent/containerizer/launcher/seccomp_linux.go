@@ -26,9 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that select a seccomp profile's rules, normally the bounding set. A non-root user who
-// only inherits that set from the agent gets a smaller set. The agent's set includes CAP_SYS_ADMIN, so Docker's profile would allow
-// user namespaces, and a user doesn't need the capability to create one.
+// profileCapabilities returns the capabilities that select a seccomp profile's rules. That's normally the bounding set. But if
+// a non-root user only inherits that set from the agent, the result is smaller. The reason is that the agent's set includes
+// CAP_SYS_ADMIN, for which Docker's profile allows user namespaces. Even a user without the capability could then create one.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0

@@ -76,8 +76,8 @@ func (l *Launcher) enter(c *container) (err error) {
 	return nil
 }
 
-// runSession has the runtime run a command. Once the command has started, it hands the streams to the container, and
-// sends nil on started.
+// runSession has the runtime run a command. Once the command has started, runSession hands the streams to the
+// container, and sends nil on the channel started.
 func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
 	var streams [3]*stream
 	var last string

@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// newStream makes a named pipe for one of a session's streams, and copies between that and a pipe of our own.
+// newStream makes a named pipe for one of a session's streams, and copies between the named pipe and an anonymous pipe for the agent.
 func (*Launcher) newStream(input bool) (*stream, error) {
 	from, to, err := os.Pipe()
 	if err != nil {
@@ -74,7 +74,7 @@ func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator
 	if !ok {
 		return result, errors.New("the container's runtime can't make the check")
 	}
-	// The isolator gets pipes, because the task can replace stderr with a link. If stderr can't be opened, the output is dropped.
+	// Give the isolator pipes rather than a path, because the task can replace stderr with a link. Drop the output if stderr can't be opened.
 	stderr, _ := openRegular(filepath.Join(r.Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
 	keep := func(pipe *os.File) { _, _ = io.Copy(stderr, pipe) }
 	var output sync.WaitGroup

@@ -29,7 +29,7 @@ func (l *Launcher) removeTemporary(c *container) error {
 	return trash.Remove(l.config.temporaryFolders(), filepath.Join(l.config.temporaryFolders(), c.id))
 }
 
-// addTemporary tells the runtime about the container's /tmp. All teams share the user nobody, so a common /tmp would leak their files.
+// addTemporary tells the runtime about the container's own /tmp. A shared /tmp would leak files, because all teams share the user "nobody".
 func (l *Launcher) addTemporary(c *isolator.Confinement, s *containerizer.Spec, m *merged) {
 	if m.temporary == "" {
 		return

@@ -17,8 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// tokenRequestsAtOnce is how many token requests one principal can have in flight. The link to the master allows only a
-// few in total.
+// tokenRequestsAtOnce is how many token requests one principal can have in flight. It's low because the link to the
+// master allows only a few requests in total.
 const tokenRequestsAtOnce = 2
 
 // tokenFile is a secret volume with an identity token. It's part of the container's record, so it never contains the token.

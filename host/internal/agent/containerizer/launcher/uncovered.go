@@ -16,8 +16,8 @@ const maxUncovered = 8 << 10
 
 var errUncovered = errors.New("the image declares VOLUME paths for which the task has no volumes")
 
-// findUncovered records the image's VOLUME paths at which the task has no mount, if the task has ImageVolumesLabel. It
-// fails the launch if the label demands volumes at those paths. It runs before any volume is created.
+// findUncovered records the image's VOLUME paths at which the task has no mount. It does so only for a task with
+// ImageVolumesLabel, and fails the launch if that label demands volumes at those paths. Call it before any volume is created.
 func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) error {
 	wish, asked := c.spec.Labels[jobproto.ImageVolumesLabel]
 	if !asked || onWindows {

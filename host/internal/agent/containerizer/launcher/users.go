@@ -20,7 +20,7 @@ const usersLabel = "user_namespace"
 const onlyInNamespace = "policy lets the task have its user only in a user namespace"
 
 // ownUsers reports whether a container gets a user namespace. It returns an error if the container should get one but
-// can't. able says that its runtime supports user namespaces.
+// can't. The argument able says whether the container's runtime supports user namespaces.
 func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (bool, error) {
 	value, asked := s.Labels[usersLabel]
 	who := "the task asks for a user namespace"
@@ -66,7 +66,6 @@ func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *contai
 	return nil
 }
 
-// setFileCaps is the bit of CAP_SETFCAP.
 const setFileCaps = 1 << 31
 
 // withRemedy adds advice on avoiding a user namespace to a launch error. It has to match on text, since runtime errors have no types.
@@ -82,10 +81,11 @@ func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != cont
 
 // confineVolumes keeps an InNamespace container from gaining rights through its volumes.
 //
-// On an ID-mapped mount, the container's root acts as the machine's root, and could leave setuid programs behind. So a volume
-// is mapped only if it belongs to the task and is under a folder that only root can enter. Containers mount such volumes with
-// nosuid. In all other volumes, files get the container's host IDs, which belong to no account. But anyone who ran a setuid
-// program with those IDs could act as the team, so the container must not be able to create setuid programs there either.
+// On an ID-mapped mount, the container's root acts as the machine's root, and could leave setuid programs behind. So a volume is
+// mapped only if it belongs to the task and is under a folder that only root can enter. Containers mount such volumes with nosuid.
+//
+// In an unmapped volume, files get the container's host IDs, which belong to no account. The container must not be able
+// to create setuid programs there either, because anyone who ran such a program could act as the team.
 func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	if m.trust != containerizer.InNamespace {
 		return nil
@@ -147,8 +147,8 @@ func (a attachment) checkClosed() error {
 	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
 }
 
-// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves
-// those ports, the task must have NET_BIND_SERVICE, which by itself has no effect in a user namespace.
+// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves those ports, lowPorts
+// requires that the task has NET_BIND_SERVICE. The capability alone wouldn't open the ports, because it has no effect in a user namespace.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
@@ -160,7 +160,8 @@ func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	return err == nil && c != nil && slices.Contains(kernel.CapabilityNames(c.Effective), "CAP_NET_BIND_SERVICE")
 }
 
-// mapsIDs reports whether a folder can have an ID-mapped mount. No isolator has claimed the container yet, so it asks the built-in runtime.
+// mapsIDs reports whether a folder can have an ID-mapped mount. It asks the built-in runtime, since no isolator has
+// claimed the container yet.
 func (l *Launcher) mapsIDs(ctx context.Context, path string, first uint32) (bool, error) {
 	if err := l.builtIn.await(ctx); err != nil {
 		return false, err

@@ -117,8 +117,8 @@ func (v *volumes) awaitSnapshots(ctx context.Context, c *container) error {
 	return nil
 }
 
-// wasPaused reports whether a snapshot may have blocked a container after since. That includes snapshots for other
-// tasks in its group, because they wait for each other and end together.
+// wasPaused reports whether a snapshot may have blocked a container after the given time. Snapshots of other tasks in
+// the container's group count too, because a group's tasks wait for each other and end together.
 func (l *Launcher) wasPaused(c *container, since time.Time) bool {
 	return slices.ContainsFunc(l.volumes.pausedSince(since), func(id string) bool {
 		user := l.find(id)

@@ -34,7 +34,7 @@ func (p *volumePlugin) list(ctx context.Context) (found []volume.Info, err error
 	return found, err
 }
 
-// idOf is the inverse of volumeID.key. If the key is a hash, it serves as the name.
+// idOf is the inverse of volumeID.key. A key that is a hash can't be inverted, so idOf uses the hash as the volume's name.
 func idOf(plugin, key string) volumeID {
 	name, driver, other := strings.Cut(key, "@")
 	id := volumeID{Plugin: plugin, Driver: plugin}

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// New returns a containerizer for a configuration that has its Runtime. It needs root, because of the namespaces.
+// New returns a containerizer. c.Runtime must be set. New needs root, because containers use namespaces.
 func New(c launcher.Config) (*launcher.Launcher, error) {
 	if runtime.GOOS != "linux" {
 		return nil, errors.New(`launcher = "linux" needs Linux: remove it, or use "posix"`)
