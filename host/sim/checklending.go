@@ -76,7 +76,7 @@ func (c *loanCheck) decided(batch []allocator.Notice) {
 	}
 }
 
-// before records the notices that the leader is about to accept.
+// before is called before the leader handles an event. It records the notices that the leader is about to accept.
 func (c *loanCheck) before(ev master.Event) {
 	switch ev := ev.(type) {
 	case master.AllocatorReady:
@@ -159,8 +159,7 @@ func (w *world) borrowedResources(s *master.State) map[string]resource.Resources
 	return borrowed
 }
 
-// compareLoans checks that the master's loans and the allocator's both match the tasks that borrow. The allocator must
-// be up to date.
+// compareLoans checks that the master's loans and the allocator's loans both match the tasks that borrow. The allocator must be up to date.
 func (c *channel) compareLoans(s *master.State) {
 	var tasks, masters, allocators resource.Scalar
 	for _, r := range c.w.borrowedResources(s) {

@@ -76,7 +76,7 @@ func trueLabel(key string) *mesos.Labels {
 	return &mesos.Labels{Labels: []*mesos.Label{{Key: &key, Value: new("true")}}}
 }
 
-// changeDemand sometimes makes an owner want something else, and then tells the master what is missing.
+// changeDemand sometimes changes an owner's demand at random. It then tells the master what the owner is missing.
 func (s *client) changeDemand() {
 	switch n := s.w.rng.IntN(100); {
 	case s.w.now < time.Second: // borrowers go first

@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A contest tests resource requests in a cluster without guarantees. A rival launches a small service on every offer,
-// so the former owner only gets what the allocator saves for its request.
+// A contest tests resource requests in a cluster without guarantees. One scheduler, the rival, launches a small service on
+// every offer. So the requester, which was the owner earlier in the run, gets only what the allocator saves for its request.
 
-// contestTimeout is how long a request may starve, or hold room that it can't use.
+// contestTimeout is how long a request may starve, or keep others from resources that it can't use.
 const contestTimeout = 3 * time.Minute
 
 // contest lets the rival fill the cluster, and then checks one of the rules for requests.
@@ -37,8 +37,8 @@ func (w *world) contest() {
 	}
 }
 
-// checkNoStarving requests room for a task that's twice as large as the rival's tasks, but still within the fair share.
-// The rival's tasks end one at a time, so enough room never becomes free by chance.
+// checkNoStarving checks that a request is eventually served. The request is twice as large as the rival's tasks, but within
+// the fair share. The rival's tasks end one at a time, so the request can only fit if the allocator saves resources for it.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
 		return // reservations have taken the room
@@ -62,8 +62,9 @@ func (w *world) checkNoStarving(requester, rival *client) {
 	w.cover.hit("check", "request doesn't starve")
 }
 
-// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit, so the allocator
-// may save no more than the requester's fair share (at most half). After a while, the rival must get some of that share too.
+// checkNoHoarding checks that a request that can't fit doesn't hold resources forever. It requests everything that the
+// rival uses, and the rival ends all but one task. The allocator may save no more than the requester's fair share,
+// which is at most half the cluster. After a while, the rival must get some of that share too.
 func (w *world) checkNoHoarding(requester, rival *client) {
 	services := rival.services()
 	room := pieceCPUs * resource.Scalar(len(services))
@@ -85,7 +86,7 @@ func (w *world) checkNoHoarding(requester, rival *client) {
 	w.disturb()
 	w.await(contestTimeout, "the request still holds room", func() bool {
 		requester.announce()
-		// The rival may also get there first, while a new master doesn't know the request yet.
+		// This also passes if the rival takes the resources before a new master has learned of the request.
 		left := room - pieceCPUs*resource.Scalar(len(rival.services()))
 		return left.Float() < w.ownerShare().Fair["cpus"]
 	})

@@ -69,7 +69,7 @@ func (w *world) changeTerms() bool {
 	return true
 }
 
-// setTerms lends cpus with a random notice period. If marked is set, frameworks that are unaware of lending borrow too.
+// setTerms lends cpus with a random notice period. If marked is set, the terms let frameworks borrow even if they're unaware of lending.
 func (w *world) setTerms(cpus float64, marked bool) {
 	owner := lending.RoleTerms{Lend: map[string]float64{"cpus": cpus}, NoticeSeconds: new(float64(1+w.rng.IntN(5)) / 2)}
 	w.lending.terms.Roles = map[string]lending.RoleTerms{
@@ -127,7 +127,7 @@ func (c *channel) takeBack() {
 	}
 }
 
-// distrustSnapshot asks for another snapshot if this one may lack notices that were still in transit, as the SDK does.
+// distrustSnapshot asks for another snapshot if notices were in transit and may be missing from this one. The SDK does the same.
 func (c *channel) distrustSnapshot() {
 	c.distrusts, c.noticed = c.noticed, false
 	if c.distrusts {

@@ -51,7 +51,7 @@ func (w *world) runFor(d time.Duration) {
 	}
 }
 
-// resetRoles gives all roles the same weight, and leaves only a guarantee for the owner, all of which is lent.
+// resetRoles gives all roles the same weight, and removes all quotas except the owner's guarantee. The owner lends the whole guarantee.
 func (w *world) resetRoles(guarantee float64) {
 	set, weights := quota.Set{}, map[string]float64{}
 	for _, role := range quotaRoles {

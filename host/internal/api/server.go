@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
-// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep a request
-// open, and nobody is served meanwhile. The requests are canceled first, so they only have to send their answers.
+// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep a request open, and
+// the daemon serves nobody while it waits. The requests are canceled first, so their handlers only have to send a response.
 const answerTime = 200 * time.Millisecond
 
 func isLoopback(l net.Listener) bool {

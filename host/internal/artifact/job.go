@@ -31,7 +31,7 @@ type Job struct {
 	Registry            Registry
 	// Read is the file to write to standard output.
 	Read string
-	// Push is a folder whose files become the version, if Read is empty.
+	// Push is the folder whose files are uploaded as the version. It's ignored if Read is set.
 	Push string
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// The limits on what a registry can make a daemon keep in memory, and write to its disk.
+// These constants limit how much a registry can make a daemon keep in memory or write to disk.
 const (
 	maxStatement = 4 << 20
 	maxProgram   = 2 << 30

@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// PlatformOf returns the platform that a program's header names, or Any for a script. It reads the headers itself, because the packages
-// in debug would add their decompressors and DWARF to the daemons.
+// PlatformOf returns the platform in a program's header, or Any for a script. It parses the header itself, because
+// importing debug/elf and its siblings would link their decompressors and DWARF code into the daemons.
 func PlatformOf(program []byte) (string, error) {
 	const elfData, elfABI, elfMachine, machoCPU, peOffset, shortest = 5, 7, 18, 4, 60, 64
 	var system, arch string

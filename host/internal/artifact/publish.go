@@ -17,7 +17,7 @@ import (
 	"aead.dev/minisign"
 )
 
-// ErrExists means that a place has a version with other content.
+// ErrExists means that a place already has the version, with different content.
 var ErrExists = errors.New("this version exists with other content or another signature; publish a new version")
 
 // Publish adds the programs' checksums to st, signs st, and stores the version. programs is keyed by platform.
@@ -47,7 +47,7 @@ func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Stateme
 	}))
 }
 
-// Copy copies a version with all its platforms. It checks the programs against the statement, and leaves the signature to the daemons.
+// Copy copies a version with all its platforms. It checks the programs against the statement. Only the daemons verify the signature.
 func (p Place) Copy(ctx context.Context, version string, to Place) (*Statement, error) {
 	files, err := p.statement(ctx, version)
 	if err != nil {
@@ -62,7 +62,7 @@ func (p Place) Copy(ctx context.Context, version string, to Place) (*Statement, 
 	}))
 }
 
-// put stores a version, unless the place has it with other content.
+// put stores a version. It returns ErrExists if the place already has that version with different content.
 func (p Place) put(ctx context.Context, files signed, st *Statement, program func(platform string, w io.Writer) error) error {
 	platforms := slices.Sorted(maps.Keys(st.Platforms))
 	if p.folder {

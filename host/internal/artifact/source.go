@@ -21,7 +21,7 @@ type Source struct {
 	Kind, Name string
 	// Keys are the trusted public keys.
 	Keys []string
-	// Version is the block's version. Pins are its checksums in the lock file, by platform, or nil.
+	// Version is the block's version. Pins maps each platform to that version's checksum in the lock file. Pins may be nil.
 	Version string
 	Pins    map[string]string
 	// Caches are additional, read-only caches to look in.
@@ -31,8 +31,8 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns the verified statement of a version. A pinned version comes from Caches if possible: upgrading
-// Mezzo writes the lock file again, and that must work while the registry is down.
+// Statement returns the verified statement of a version. For a pinned version, it tries s.Caches first, because
+// upgrading Mezzo rewrites the lock file, and that must work while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
 	if version == s.Version && s.Pins != nil {
 		for _, dir := range s.Caches {
@@ -45,7 +45,7 @@ func (s *Source) Statement(ctx context.Context, version string) (*Statement, err
 	return st, s.about(version, err)
 }
 
-// Get returns the program of a version. It asks the source only if no cache has a copy that passes the same checks as a download.
+// Get returns the program of a version. It prefers a cached copy, which must pass the same checks as a download.
 func (s *Source) Get(ctx context.Context, cache, version string) (Program, error) {
 	for _, dir := range append([]string{cache}, s.Caches...) {
 		if program, err := s.cached(ctx, s.in(dir), version); err == nil {
@@ -99,7 +99,7 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	return files, st, nil
 }
 
-// Machine is the platform of this program.
+// Machine is the platform that this process runs on.
 const Machine = runtime.GOOS + "/" + runtime.GOARCH
 
 func (s *Source) cached(ctx context.Context, cache Place, version string) (Program, error) {

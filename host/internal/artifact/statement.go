@@ -26,7 +26,7 @@ const (
 // Any is the platform of scripts. Other platforms look like linux/amd64.
 const Any = "any"
 
-// Format marks a Statement, so that nothing else that a vendor has signed can be mistaken for a statement.
+// Format is the value of Statement.Format. It keeps other files that a vendor has signed from being mistaken for statements.
 const Format = "mezzo-plugin/1"
 
 // Statement is what a vendor signs. Readers ignore fields that they don't know.
@@ -44,7 +44,7 @@ type Statement struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
-// Callers check the lengths, because a counted repetition in a regexp costs a kilobyte of memory per character.
+// These patterns don't limit the length, because a counted repetition costs a kilobyte of memory per character. Callers check it.
 var (
 	versionPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.+-]*$`)
 	platformPattern = regexp.MustCompile(`^(any|[a-z0-9]+/[a-z0-9]+)$`)
@@ -82,7 +82,7 @@ func ProgramFile(platform string) string {
 	return strings.ReplaceAll(platform, "/", "-")
 }
 
-// ParseKey parses a public key: the content of minisign's file, or its second line.
+// ParseKey parses a public key. The text can be a whole minisign .pub file, or only its second line.
 func ParseKey(text string) (key minisign.PublicKey, err error) {
 	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // don't echo it: it may be the secret key
 		return key, errors.New(`a trusted key must be a public key of minisign: the line that begins with "RW" in the vendor's .pub file`)

@@ -15,7 +15,7 @@ import (
 // AskMaster accepts the credentials that the masters accept, so that an agent needs no logins of its own.
 type AskMaster struct{ checker *remoteauth.Checker }
 
-// NewAskMaster returns an authenticator that asks through a client without credentials.
+// NewAskMaster returns an authenticator that asks the masters. The masters client must have no credentials of its own.
 func NewAskMaster(masters *leader.Client, gate *admit.Gate) AskMaster {
 	everybody := func(remoteauth.Identity) bool { return true }
 	return AskMaster{remoteauth.New(remoteauth.Config{Masters: masters, Gate: gate, Remember: everybody, Unavailable: ErrCantAuthenticate})}

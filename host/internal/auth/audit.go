@@ -16,5 +16,5 @@ type (
 // NewAuditor returns an Auditor that writes to log.
 func NewAuditor(log *slog.Logger) *Auditor { return audit.NewAuditor(log) }
 
-// ID returns an ID for a record, in quotes if it could be read as several words.
+// ID formats an ID for an audit record. It adds quotes if the ID could be read as several words.
 func ID(id string) string { return audit.ID(id) }

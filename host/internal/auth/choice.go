@@ -14,9 +14,10 @@ import (
 // mostUsers limits how many users are tried, because each needs a policy decision on the whole task.
 const mostUsers = 32
 
-// Choices returns the roles and the users that a principal may use for a task and its framework. If the task's role is allowed, Choices
-// returns only that role, and likewise for the framework's user. Otherwise, it tries the constants in the authorizer's filters, and
-// confirms each with a decision. It returns users only if it finds exactly one role. The error is an *UnavailableError or ctx's.
+// Choices returns the roles and the users that a principal may use for a task and its framework. If the task's own role
+// is allowed, it's the only role returned. The same goes for the framework's user. Otherwise, Choices takes candidates
+// from the constants in the authorizer's filters, and asks the authorizer about each. It returns users only if it finds
+// exactly one role. The error is an *UnavailableError or ctx's.
 func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, users []string, err error) {
 	q := &chooser{control: c, who: who, task: t}
 	own := runas.Framework(t.Framework.User)
@@ -121,7 +122,7 @@ func (q *chooser) allowed(ctx context.Context, action authorizer.Action, names [
 	return all
 }
 
-// constants returns the strings that the policy for an action compares each field with, sorted.
+// constants maps each field to the sorted strings that the action's policy compares it with.
 func (q *chooser) constants(ctx context.Context, action authorizer.Action) map[string][]string {
 	if found, ok := q.known[action]; ok || q.err != nil || !q.control.Enabled() {
 		return found

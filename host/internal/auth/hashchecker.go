@@ -11,8 +11,8 @@ import (
 )
 
 // hashChecker compares secrets with their hashes, and keeps slow hashes from exhausting the master's CPUs. Once a user
-// has sent the correct secret, it caches a quick hash in memory, and checks all later secrets against that. Until then,
-// it computes one slow hash at a time, and none for a client that is throttled after wrong secrets.
+// has sent the correct secret, the checker caches a quick hash of it for all later comparisons. Slow hashes are
+// computed one at a time, and never for a client that is throttled for sending wrong secrets.
 type hashChecker struct {
 	guesses *guesses
 	lines   turn.Lines
@@ -31,7 +31,7 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 		return quick.Matches(secret), nil
 	}
 	admit.From(ctx).Pause()
-	// This order means that a client waits for at most one check from each other address, and one for each other name at its own address.
+	// With this order, a client waits for at most one check per other address, plus one check per other user name at its own address.
 	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
 		done, err := c.lines.Take(ctx, line, 1)
 		if err != nil {

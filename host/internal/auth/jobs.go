@@ -15,8 +15,8 @@ import (
 type Ruling struct {
 	Verdict
 
-	// Filter says which objects are allowed, if the question named no objects. It's nil if each object must be asked
-	// about separately.
+	// Filter says which objects are allowed. It's set only if the question named no objects. Even then, it's nil if the
+	// caller must ask about each object separately.
 	Filter *authorizer.Predicate
 	// Jobs says to what extent the deciding policies govern jobs.
 	Jobs authorizer.JobRules
@@ -91,9 +91,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns the reason that authorizer-opa 0.1.0 denies a principal all reads or all changes, if it does. That
-// version rejects actions that it doesn't know, so ban asks about two unrelated actions that it does know. A reason
-// that appears in both decisions must apply to the principal itself.
+// ban returns the reason why authorizer-opa 0.1.0 denies a principal all reads or all changes, or "" if there is no
+// such ban. That version rejects actions that it doesn't know, so ban asks about two unrelated actions that it does
+// know. A reason that appears in both decisions must apply to the principal itself.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask

@@ -8,8 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so the host caches their decisions but no other changes'. It caches only while
-// the authorizer is up and has listed the fields that a decision depends on. An authorizer that logs its decisions lists no fields.
+// Launches are the only changes that come by the thousand, so they're the only changes whose decisions the host caches.
+// The cache works only while the authorizer is up and lists the fields that a decision depends on. An authorizer that
+// logs its decisions lists no fields, so it sees every launch.
 
 // launchKey is a cache key: a hash of a launch's principal and of the fields that the decision depends on.
 type launchKey [sha256.Size]byte
@@ -60,7 +61,7 @@ func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
 	return v, true
 }
 
-// putLaunches caches the decisions in answer, which may cover only the first objects, if the authorizer allows caching.
+// putLaunches caches the decisions in answer, if the authorizer allows that. The answer may cover only the first few objects.
 func (c *cache) putLaunches(asked uint64, who Principal, objects []Object, answer authorizer.Answer) {
 	if len(answer.DependsOn) == 0 || len(objects) > many {
 		return

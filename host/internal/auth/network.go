@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// labelActions maps network labels to the extra actions that they need. Policies that don't know a label would allow it
-// with run_task.
+// labelActions maps each privileged network label to the extra action that it needs. The run_task action isn't enough,
+// because policies that don't know the label would allow it.
 var labelActions = map[string]authorizer.Action{"mezzo.expose": authorizer.ExposePort, "mezzo.front_door": authorizer.RunFrontDoor}
 
 // withLabelActions amends a run_task verdict: it denies each task whose network labels need an action that isn't allowed.

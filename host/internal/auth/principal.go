@@ -18,8 +18,8 @@ type Principal = server.Principal
 // Anonymous is the principal of requests that aren't authenticated.
 var Anonymous = Principal{}
 
-// GuestName is the principal of clients without credentials, where allow_anonymous lets them in. Unlike Anonymous, it counts
-// as authenticated, because older policies allow everything for unauthenticated requests. No credentials can have this name.
+// GuestName is the principal of clients that allow_anonymous lets in without credentials. Unlike Anonymous, it counts as
+// authenticated, because older policies allow everything for unauthenticated requests. No credentials can have this name.
 const GuestName = "mezzo:anonymous"
 
 // Limits on a principal, in bytes. The principal is copied into every question to the authorizer, and into a header of each request

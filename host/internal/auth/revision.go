@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// LoginRevisions returns the fields Logins and Secrets of replica.Revisions for an authenticator. Without a key, secrets is empty.
+// LoginRevisions returns an authenticator's values for Logins and Secrets in replica.Revisions. If key is empty, so is secrets.
 func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 	var allLogins, allSecrets []string
 	chain, _ := a.(Chain)

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Shadow reports where the authorizer's shadow policies decide differently, if it has any. The report includes all
-// principals' objects.
+// Shadow reports the decisions on which the authorizer's shadow policies, if any, disagree with its active policies.
+// The report isn't filtered: it includes the objects of all principals.
 func (c *Control) Shadow(ctx context.Context) (authorizer.ShadowReport, error) {
 	s, ok := c.auth.(authorizer.Shadower)
 	if !ok {

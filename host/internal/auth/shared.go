@@ -104,7 +104,7 @@ func (s *Shared) isDerived(name, given string) bool {
 	})
 }
 
-// isSchedulers reports whether job schedulers derive a secret for a name.
+// isSchedulers reports whether name is one of the logins whose secrets the job schedulers derive from their key.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams
 	_, isTeam := teams.Teams[name]

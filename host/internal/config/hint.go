@@ -32,7 +32,7 @@ func hintAtConfig(block *hcl.Block, diags hcl.Diagnostics) hcl.Diagnostics {
 	return diags
 }
 
-// resourceWarnings returns a warning for each custom resource that was probably meant to be a known one.
+// resourceWarnings returns a warning for each custom resource whose name looks like a mistake for a known resource, such as cpus.
 func resourceWarnings(resources string, at hcl.Range) (warnings []string) {
 	names := resourceNames(resources)
 	for _, name := range names {
@@ -71,7 +71,7 @@ func resourceNames(resources string) (names []string) {
 // synonyms are other words for known resources.
 var synonyms = map[string]string{"core": "cpus", "cores": "cpus", "vcpu": "cpus", "vcpus": "cpus", "memory": "mem", "ram": "mem", "mem_mb": "mem", "memory_mb": "mem"}
 
-// nearMiss returns the known resource that a name is a synonym or a typo of, or "". Names such as tpus and disk2 are neither.
+// nearMiss returns the known resource for which name is a synonym or a typo, or "". Names such as tpus and disk2 don't count as typos.
 func nearMiss(name string, all []string) string {
 	lower := strings.ToLower(name)
 	if known := synonyms[lower]; known != "" && !slices.Contains(all, known) {

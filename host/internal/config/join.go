@@ -64,7 +64,7 @@ func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
 	return nil
 }
 
-// setJoinTLS sets the tls block of an agent that is enrolled or has a join token, so that it names the files stored on joining.
+// setJoinTLS gives a tls block to an agent that is enrolled or has a join token. The block names the files that joining stores.
 func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) hcl.Diagnostics {
 	at, file := content.Attributes["join_token"], content.Attributes["join_token_file"]
 	if at == nil {

@@ -75,7 +75,7 @@ func overrideAll(body *hclsyntax.Body) {
 	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // package hclfile merges locals
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
 	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
-		// A scheme can have several authentication blocks, and then it's unclear which of them a later block overrides.
+		// If one file has several authentication blocks for a scheme, treat them as a list: it's unclear which block a later file overrides.
 		return group[0].Type == "authentication" && len(merge(group)) > 1
 	})...)
 	for _, b := range body.Blocks {

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// defaultCertsDir returns the default certs_dir. It isn't Docker's folder, whose client certificates would give every
-// task access to their registries. Windows has no default, because any user can create folders in ProgramData.
+// defaultCertsDir returns the default certs_dir. It isn't Docker's folder, because the client certificates there would give
+// every task access to Docker's registries. Windows has no default, because any user can create folders in ProgramData.
 func defaultCertsDir() string {
 	if runtime.GOOS == "windows" {
 		return ""
@@ -20,7 +20,6 @@ func defaultCertsDir() string {
 	return "/etc/mezzo/certs.d"
 }
 
-// checkInsecure accepts hosts and CIDR ranges.
 func (i *Images) checkInsecure() error {
 	for _, entry := range i.InsecureRegistries {
 		if _, err := netip.ParsePrefix(entry); err == nil {

@@ -58,8 +58,8 @@ func (e Effective) Origin() string {
 }
 
 // Effective lists all settings. pluginDir is the default of plugin_dir, and schemas maps each LockKey to a plugin's
-// schema. Without a plugin's schema, any value in its config block could be a secret, so all are hidden. The error
-// describes the first invalid config block.
+// schema. If a plugin has no schema, all values in its config block are hidden, because any of them could be a secret.
+// The error describes the first invalid config block.
 func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Block) ([]Effective, error) {
 	l := &listing{scope: s.scope}
 	if s.Master != nil {
@@ -244,7 +244,7 @@ func (l *listing) config(name string, body *hclsyntax.Body, schema *pluginv1.Blo
 	}
 }
 
-// plain converts a value from the JSON that plugins get to what an operator would write, without secrets. It changes lists and maps in place.
+// plain converts a value from a plugin's JSON to the form that an operator would write, and hides secrets. It modifies value in place.
 func plain(t *pluginv1.Type, secret bool, value any) any {
 	if secret && value != nil {
 		return hidden

@@ -41,8 +41,8 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Local: local, Welcome: w})
 }
 
-// likelyIP predicts, from the routing table, the address that the agent will advertise in place of a loopback address.
-// Recovered tasks' checks need it before a master answers. Connecting a UDP socket sends nothing.
+// likelyIP uses the routing table to predict which address the agent will advertise in place of a loopback address. The
+// checks of recovered tasks need that address before a master answers. The UDP socket that it connects sends no packets.
 func (a *agentDaemon) likelyIP(configured string) string {
 	if configured != "localhost" && !net.ParseIP(configured).IsLoopback() {
 		return configured
@@ -140,8 +140,8 @@ func (p processPort) Exit(e agent.Exit) {
 	}
 }
 
-// sendDecorated passes a message through the hooks, and sends it to the master. Pongs skip the hooks so that they never
-// wait, and so do executors' messages, which could pile up.
+// sendDecorated passes a message through the hooks, and sends it to the master. Two kinds of message skip the hooks:
+// pongs, which must never wait, and executors' messages, which could pile up.
 func (a *agentDaemon) sendDecorated(conn string, msg *linkv1.ToMaster) {
 	if len(a.hooks) == 0 || msg.GetPong() != nil || msg.GetMessage() != nil {
 		a.client.Send(conn, msg)

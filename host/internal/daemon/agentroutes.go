@@ -69,8 +69,8 @@ func (a *agentDaemon) recovering() []string {
 	return nil
 }
 
-// masterGrace is how long an agent without a master still counts as healthy: right after a restart, and while another
-// master takes over. Restarting the agent wouldn't help then.
+// masterGrace is how long an agent without a master still counts as healthy. It covers the time right after a restart
+// and during a failover, when restarting the agent wouldn't help.
 const masterGrace = 30 * time.Second
 
 // masterless returns a problem if the agent has never had a master, or has had none for too long.

@@ -37,7 +37,7 @@ type authSources struct {
 }
 
 // authentication builds the sign-in configuration from the authentication blocks. It reads their files, but opens no
-// connections. It skips blocks that need a nil field of from.
+// connections. It skips "plugin" blocks if from.plugins is nil, and "master" blocks if from.askMaster is nil.
 func authentication(blocks []*config.Authentication, from authSources, log *slog.Logger) (signin.Config, error) {
 	ways := signin.Config{Authenticator: auth.NoAuthentication{}}
 	var chain auth.Chain
@@ -88,8 +88,8 @@ func authenticator(c *config.Authentication, from authSources, log *slog.Logger)
 	return basic, c.At("credentials_file", err)
 }
 
-// schedulerKeys returns a function for the current keys from which job schedulers derive their secrets. Without a path,
-// there are no keys.
+// schedulerKeys returns a function that returns the current keys in a file. Job schedulers derive their secrets from
+// these keys. If path is empty, there are no keys.
 func schedulerKeys(path string, log *slog.Logger) (func() []string, error) {
 	if path == "" {
 		return func() []string { return nil }, nil
@@ -136,7 +136,7 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 	return p, c.At("issuer", err)
 }
 
-// checkAuthentication returns an error if the files in the blocks can't be read. Warnings are logged when a file is used.
+// checkAuthentication returns an error if the blocks' files can't be read. It discards warnings, which the daemon logs when it uses a file.
 func checkAuthentication(blocks []*config.Authentication) error {
 	_, err := authentication(blocks, authSources{}, slog.New(slog.DiscardHandler))
 	return err

@@ -62,8 +62,8 @@ func (m *masterDaemon) runEnrollment(ctx context.Context) {
 	}
 }
 
-// dropRevoked disconnects all agents that registered with a now revoked certificate, and marks them as gone. They can
-// never return, and as unreachable agents they would keep their tasks and their place on the network.
+// dropRevoked disconnects each agent whose certificate has been revoked, and marks it as gone. Such an agent can never
+// return. If it were only marked unreachable, it would keep its tasks and its place on the network.
 func (m *masterDaemon) dropRevoked() {
 	e := m.epoch.Load()
 	if e == nil || m.documents.Get(join.RevokedKey).Version == 0 {
@@ -84,8 +84,8 @@ func (m *masterDaemon) dropRevoked() {
 	}
 }
 
-// publishMasters tells the agents where the masters are. Older releases can't open a registry that has documents, so a
-// cluster that doesn't enroll machines gets no document.
+// publishMasters writes the masters' addresses to a shared document for the agents. It does nothing in a cluster that
+// doesn't enroll machines, because older releases can't open a registry that has documents.
 func (m *masterDaemon) publishMasters(ctx context.Context) {
 	if m.State() == nil || m.documents.Get(join.CAKey).Version+m.documents.Get(join.TokensKey).Version == 0 {
 		return

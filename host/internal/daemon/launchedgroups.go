@@ -23,7 +23,7 @@ const (
 	frontDoorLabel = "mezzo.front_door"
 	// A group's name is one of these prefixes, followed by a principal.
 	containersOf, frontDoorsOf = "/", "front_door/"
-	// The leader forgets an agent's group after mostMisses checks in a row without a task.
+	// The leader forgets an agent's group once mostMisses checks in a row have found no task of that group.
 	checkInterval, mostMisses = 10 * time.Second, 4
 )
 
@@ -74,7 +74,7 @@ func (e *epoch) vouchForAll(miss int) bool {
 	return len(changes) > 0
 }
 
-// vouch returns the change of launched/AGENT-ID, if one is needed. It adds miss to the miss count of each group that isn't in found.
+// vouch returns the change that updates launched/AGENT-ID, if any. For each group that isn't in found, it adds miss to the miss count.
 func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.Change {
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)
@@ -104,7 +104,8 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 // groupSets maps each agent ID to a set of groups.
 type groupSets map[string]map[string]bool
 
-// groupsOnNetwork returns the groups that have a task or an executor on the network. If only is set, it looks at that agent alone.
+// groupsOnNetwork returns each agent's groups that have a task or an executor on the network. If the only argument isn't empty,
+// it's the ID of the single agent to look at.
 func groupsOnNetwork(s *master.State, only string) groupSets {
 	found, now := groupSets{}, time.Now()
 	for f := range s.Frameworks() {

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// subscribe connects the agent's copy of the documents to its link, and keeps the subscription in line with what the
-// plugins read, until ctx ends. Call it before the link's client runs.
+// subscribe connects the agent's copy of the documents to its link. Until ctx ends, it updates the subscription
+// whenever the plugins need different documents. Call it before the link's client runs.
 func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	if a.besideMaster {
 		s := a.client.Subscribe(nil)

@@ -23,8 +23,8 @@ func (m *masterDaemon) decorator() scheduler.Decorator {
 	return m.hooks.DecorateTask
 }
 
-// announceLoss tells the hooks in the background if a committed change has taken an agent out of the cluster. Call it before the
-// state machine hears of the commit and forgets the agent.
+// announceLoss tells the hooks, in the background, when a committed change has removed an agent from the cluster. Call
+// it before posting the commit to the state machine, which then forgets the agent.
 func (e *epoch) announceLoss(op registry.Op) {
 	var r hook.AgentLostRequest
 	switch op := op.(type) {

@@ -25,7 +25,7 @@ func usesLinux(launcher string) bool {
 // loadsRuntime reports whether an agent with this launcher setting loads a runtime plugin.
 func loadsRuntime(launcher string) bool { return usesLinux(launcher) || runtime.GOOS == "windows" }
 
-// runtimeProgram returns the path of the runtime's plugin: in the folder of mezzod, or else in plugin_dir.
+// runtimeProgram returns the path of the runtime plugin. It looks in folder, which holds mezzod, and then in plugin_dir.
 func runtimeProgram(folder string, conf *config.Agent) string {
 	const name = "isolator-" + runtime.GOOS
 	if _, err := os.Stat(config.Program(folder, name)); err != nil && conf.PluginDir != "" {
@@ -34,8 +34,8 @@ func runtimeProgram(folder string, conf *config.Agent) string {
 	return config.Program(folder, name)
 }
 
-// CheckRuntime returns an error if a program that the agent needs to run tasks is missing, for this user and machine.
-// It returns nil if the configuration has no agent, or names another operating system's launcher.
+// CheckRuntime returns an error if a program that the agent needs to run tasks is missing. The needed programs depend on the
+// current user and machine. It returns nil if the configuration has no agent, or names another operating system's launcher.
 func CheckRuntime(s *config.Settings) error {
 	if s.Agent == nil || !slices.Contains([]string{"", "posix", runtime.GOOS}, s.Agent.Launcher) {
 		return nil

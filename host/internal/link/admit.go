@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// shortMessage is the size limit for messages that are read before admission. Longer messages wait in the kernel
-	// and in the agent.
+	// shortMessage is the size of the longest message that is read before the gate admits it. Longer messages wait in the
+	// kernel and in the agent.
 	shortMessage = 8 << 10
 	// slowMessage is how long a message may take to arrive before it gives up its seats at the gate.
 	slowMessage = time.Second
 )
 
-// take is like receiver.take, but waits until the gate admits the bytes. Unless there's an error, the caller must end the ticket once it no
-// longer needs the decoded message.
+// take is like receiver.take, but waits until the gate admits the bytes. On success, the caller must call ticket.Done
+// once it no longer needs the decoded message.
 func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticket *admit.Ticket, err error) {
 	if n <= shortMessage {
 		if data, err = r.take(n); err != nil {
@@ -36,8 +36,8 @@ func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticke
 	return data, ticket, nil
 }
 
-// watchSlow lets other messages go ahead of a message that arrives slowly. If the gate needs the message's memory, or
-// the message takes too long, watchSlow closes the connection, because nothing else can free that memory.
+// watchSlow lets other messages go ahead of one that arrives slowly. It closes the connection if the slow message takes
+// too long or the gate needs its memory, because there's no other way to free that memory.
 func watchSlow(ticket *admit.Ticket, r *receiver, arrived <-chan struct{}) {
 	ticket.Pause()
 	select {

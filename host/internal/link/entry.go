@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// An entry is a document that an agent writes. These limits keep a compromised agent from filling the registry, and from keeping the disks
-// of the masters and the other agents busy.
+// An entry is a document that an agent writes. These limits stop a compromised agent from filling the registry, or from
+// keeping other machines' disks busy.
 const (
 	// maxEntry is the maximum size of an entry in bytes, and maxEntries is how many an agent can have.
 	maxEntry, maxEntries = 8 << 10, 8
@@ -113,8 +113,8 @@ func checkCount(source *replica.Replica, changes []document.Change) error {
 
 const deleteAtOnce = 100
 
-// DeleteEntries deletes the entries of the agents that aren't in the cluster. members returns a function that reports whether an agent
-// is in the cluster. DeleteEntries calls it only after it has read the entries, so that an agent that has just joined keeps its entry.
+// DeleteEntries deletes the entries of the agents that aren't in the cluster. The members function returns a test for
+// membership. It's called only after the entries have been read, so that an agent that has just joined keeps its entry.
 func DeleteEntries(ctx context.Context, documents *replica.Replica, members func() (func(agent string) bool, error)) error {
 	prefix := document.AgentEntry("")
 	entries, _, _ := documents.Since(0, func(key document.Key) bool {

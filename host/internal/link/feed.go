@@ -14,7 +14,7 @@ import (
 const maxOwners, maxRevisions = 4 << 10, 4 << 10
 
 // feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and
-// fetches the next only after that one is sent. So a slow agent skips versions.
+// fetches the next update only after it has sent the current one. A slow agent therefore skips versions.
 type feed struct {
 	// wake tells the connection's sender that there are pieces.
 	wake func()
@@ -22,7 +22,7 @@ type feed struct {
 	mu sync.Mutex
 	// agent is the ID under which the master has accepted the agent. While it's empty, the agent gets nothing.
 	agent string
-	// at is the position that the agent will reach once it has received pieces. It's zero without a subscription.
+	// at is the position that the agent will reach once it has received everything in the pieces field. It's zero without a subscription.
 	at     position
 	pieces []*linkv1.ToAgent
 	// revisions is the agent's last report, or nil.

@@ -15,8 +15,7 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible holds the documents that agents may read. copied is the source's mark at the last copy, and latest is
-	// visible's own mark.
+	// visible holds the documents that agents may read. copied is the source's mark when they were last copied. latest is visible's mark.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
@@ -43,8 +42,8 @@ func (at position) match() func(document.Key) bool {
 func anyDocument(document.Key) bool { return true }
 func noDocument(document.Key) bool  { return false }
 
-// Publish makes the server send documents to the agents that subscribe, until Stop. It also passes their writes on to source. Call it
-// before Serve.
+// Publish makes the server send source's documents to subscribed agents, and pass the agents' writes on to source,
+// until Stop is called. Call Publish before Serve.
 func (s *Server) Publish(source *replica.Replica) {
 	visible, _ := replica.Open("") // it reads no files
 	s.documents = &publisher{source: source, visible: visible, revisions: map[document.Key]string{}}
@@ -90,7 +89,7 @@ func (p *publisher) refresh() <-chan struct{} {
 	return changed
 }
 
-// answer returns a subscription's first update, with whatever differs from the agent's copy, and the position after that update.
+// answer returns a subscription's first update, which has whatever differs from the agent's copy, and the agent's position after it.
 func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position) {
 	p.refresh() // an agent must not go back to versions that the source has already replaced
 	known := make(map[document.Key]*linkv1.KnownDocument, len(r.GetKnown()))
@@ -130,8 +129,8 @@ func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 }
 
 const (
-	// documentPiece limits the data in one DocumentPart, and roughly the size of a DocumentUpdate before its last part.
-	// So each piece fits into the sender's buffer, and no connection needs a copy of a large document.
+	// documentPiece limits the data in one DocumentPart. It's also roughly the size at which a DocumentUpdate stops taking
+	// more parts. That way, each piece fits into the sender's buffer, and no connection needs a copy of a large document.
 	documentPiece = 12 << 10
 	// partOverhead is about the size of a part without its key and its data.
 	partOverhead = 24

@@ -24,7 +24,7 @@ const maxKnown = 30_000
 type Subscriber struct {
 	documents *replica.Replica
 	log       *slog.Logger
-	// due wakes run, which does all the work that waits for the disk. So the disk never delays the connection's other messages.
+	// due wakes the run goroutine. That goroutine does all disk work, so that a slow disk never delays the connection's other messages.
 	due chan struct{}
 	// writing is a semaphore that is held from the start of a write until its answer arrives.
 	writing chan struct{}
@@ -34,8 +34,8 @@ type Subscriber struct {
 	revisions *linkv1.Revisions
 	// conn is the connection on which the agent is registered, if that master supports documents. Otherwise, it's nil.
 	conn *connection
-	// wanted, sent and answered are subscription numbers: the latest subscription, the last one that was sent, and the
-	// last one that the master has begun to answer.
+	// These are subscription numbers. wanted is the latest subscription, sent is the last one sent to the master, and
+	// answered is the last one that the master has begun to answer.
 	wanted, sent, answered uint64
 	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update
@@ -60,8 +60,8 @@ func merge(older, newer document.Update) document.Update {
 	return older
 }
 
-// Subscribe makes the client fill a copy of the documents. If documents is nil, the Subscriber only reports revisions. Call Subscribe, and
-// then the result's Read, before Run.
+// Subscribe makes the client keep a copy of the shared documents up to date. If documents is nil, the Subscriber only reports
+// revisions. Before calling Run, call Subscribe and then Subscriber.Read.
 func (c *Client) Subscribe(documents *replica.Replica) *Subscriber {
 	c.subscriber = &Subscriber{documents: documents, log: c.log, due: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	return c.subscriber
@@ -94,8 +94,8 @@ func (s *Subscriber) report() {
 	}
 }
 
-// resubscribe starts a new subscription. Pieces are dropped until the master answers it, so that the copy still matches
-// the subscription. The caller must hold s.mu.
+// resubscribe starts a new subscription. Until the master answers it, arriving pieces are dropped, so that the copy
+// stays as the new subscription describes it. The caller must hold s.mu.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}
@@ -182,7 +182,8 @@ func describe(all []document.Document) (known []*linkv1.KnownDocument) {
 	return known
 }
 
-// Write implements document.Writer for the agent's own entries. After replica.ErrNoLeader or the end of ctx, the changes may still have been made.
+// Write implements document.Writer for the agent's own entries. If it returns replica.ErrNoLeader or ctx's error, the
+// master may still have made the changes.
 func (s *Subscriber) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
 	request, err := writeRequest(changes)
 	if err != nil {

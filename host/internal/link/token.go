@@ -40,7 +40,7 @@ type TokenRequest struct {
 type Token struct {
 	// JWT is a secret. Never log or checkpoint it.
 	JWT string
-	// Renew is when to ask for the next token, so that the task still has a valid one after a long time without a master.
+	// Renew is when to ask for the next token. It's well before Expires, so that the task keeps a valid token through a long outage.
 	Renew, Expires time.Time
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks such a task with a label, so that agents
-// store the mark and a new leader learns it. Only marked tasks are ever preempted. If an executor ignores a kill, its agent shuts
-// down all of its tasks, so executors are marked too, and never mix borrowing and ordinary tasks.
+// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks such a task with a label, so that
+// agents store the mark and a new leader learns it. Only marked tasks are ever preempted. Executors are marked too, and never
+// run both borrowing and ordinary tasks, because an agent shuts down all of an executor's tasks if the executor ignores a kill.
 
 func labelValue(labels *mesos.Labels, key string) (value string, found bool) {
 	for _, l := range labels.GetLabels() {
@@ -70,8 +70,8 @@ func (x *acceptance) fitsOrdinary(r resource.Resources) bool {
 	return x.borrowedLeft.IsEmpty() || x.left.Minus(x.borrowedLeft).Covers(r)
 }
 
-// borrowIfNeeded marks valid tasks and their executor e as borrowing if they need to, or returns why they can't borrow.
-// e may be nil. total is the resources that they need, including l.executor's.
+// borrowIfNeeded marks valid tasks and their executor e as borrowing, if they need borrowed resources. It returns an error if
+// they need to borrow but can't. e may be nil. The total argument is all the resources that they need, including l.executor's.
 func (x *acceptance) borrowIfNeeded(l *launching, e *mesos.ExecutorInfo, total resource.Resources, tasks ...*mesos.TaskInfo) error {
 	id := e.GetExecutorId().GetValue()
 	var running *Executor

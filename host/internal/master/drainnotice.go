@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
-// AnnounceDrain is an operator's request to deactivate an agent, and to ask frameworks to leave it before a drain. It replaces an earlier
-// notice. Nothing is killed at the deadline: the notice holds until the agent is drained or reactivated, or until it's withdrawn.
+// AnnounceDrain is an operator's request to deactivate an agent, and to give frameworks notice to leave it before a drain. It replaces
+// any earlier notice. Nothing is killed at the deadline. The notice lasts until it's withdrawn, or the agent is drained or reactivated.
 type AnnounceDrain struct {
 	Agent   string
 	Timeout time.Duration

@@ -27,8 +27,8 @@ func (m *Master) agentAdded(a *Agent) {
 	}
 }
 
-// reportUses tells the allocator about the uses that have changed in this step. It isn't limited by the step's budget,
-// which may be used up, because each change has already been counted against it.
+// reportUses tells the allocator about the uses that have changed in this step. It runs even if the step's budget is
+// used up, because each change was already counted against the budget.
 func (m *Master) reportUses() {
 	for _, ref := range m.changedUses {
 		a := m.agents.tree.get(ref.agent)
@@ -56,8 +56,8 @@ func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
 	return updates
 }
 
-// shortened returns used unchanged if it's small, and otherwise only its total amounts per role. A tenant's volumes can
-// take megabytes, which would be sent again whenever one of its tasks starts or ends.
+// shortened returns the resources unchanged if they're small. Otherwise, it returns only their total amounts per role, because
+// a tenant's volume descriptions can take megabytes, which would be sent again whenever one of its tasks starts or ends.
 func shortened(used resource.Resources) resource.Resources {
 	if used.Size() <= largeUse {
 		return used

@@ -18,8 +18,8 @@ func (a *Agent) Reconciled() bool { return a.ready }
 // Joining reports whether the master may not know all of the agent's tasks yet.
 func (a *Agent) Joining() bool { return a.joining }
 
-// Entitles reports whether the task gives its agent rights, such as identity tokens. Only a task that a master launched does; see proof.go.
-// An agent could pretend that a task is still running, so a killed task stops counting even if the agent never confirms the kill.
+// Entitles reports whether the task gives its agent rights, such as getting identity tokens. Only a live task that a master launched does;
+// see proof.go. A killed task stops counting at t.killDue even if the agent never confirms the kill, because the agent could be lying.
 func (t *Task) Entitles(now time.Time) bool {
 	return isLive(t.State) && isLive(t.UpdateState) && (t.proven || !t.reported) && (t.killDue == 0 || now.Unix() <= t.killDue)
 }
@@ -28,17 +28,16 @@ func isLive(s mesos.TaskState) bool {
 	return !Terminal(s) && s != mesos.TaskState_TASK_UNREACHABLE && s != mesos.TaskState_TASK_UNKNOWN
 }
 
-// Entitles reports whether the executor gives its agent rights without a task. Only a custom executor does; others end with their tasks.
+// Entitles reports whether the executor gives its agent rights even without a task. Only custom executors do: others end with their tasks.
 func (e *Executor) Entitles() bool {
 	const commandField = 7 // only a custom executor has a command
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil
 }
 
-// isLaunched reports whether a master has launched the executor. An executor that was only reported by an agent is
-// charged to that agent.
+// isLaunched reports whether a master has launched the executor. If only an agent has reported it, its account is that agent's.
 func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAgent }
 
-// graceOf returns the longer grace period of the task's own kill policy and other, which may be nil.
+// graceOf returns the task's own grace period or the grace period in other, whichever is longer. other may be nil.
 func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	const policyField = 12
 	own := &mesos.KillPolicy{}
@@ -46,8 +45,8 @@ func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	return time.Duration(max(0, own.GetGracePeriod().GetNanoseconds(), other.GetGracePeriod().GetNanoseconds()))
 }
 
-// Launched finds a task that gives an agent rights; see Entitles. If task is empty, it finds the executor, and describes it as a
-// task without an ID. It returns the description's size and a function that decodes it. The function is nil if nothing is found.
+// Launched looks up a task that gives an agent rights; see Entitles. If task is empty, it looks up the executor instead, and describes
+// it as a task without an ID. It returns the description's size and a function that decodes it. decode is nil if nothing is found.
 func (s *State) Launched(agent, framework, task, executor string, now time.Time) (size int, decode func() *mesos.TaskInfo) {
 	if task != "" {
 		t := s.Task(framework, task)

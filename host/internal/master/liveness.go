@@ -13,7 +13,7 @@ type pings struct {
 	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
 	latest uint64
 	missed int
-	// successor is a connection from another address that was refused because the current connection was still open. It may have ended.
+	// successor is a connection from another address that was refused because the current one was still open. successor may be closed by now.
 	successor ConnID
 }
 
@@ -97,14 +97,14 @@ func (m *Master) pingTimeLeft(id string) time.Duration {
 	return max(0, untilNext+time.Duration(m.cfg.MaxMissedPings-p.missed-1)*m.cfg.PingInterval)
 }
 
-// isOutage reports whether so many agents are missing that they get the whole ReregisterTimeout. Their tasks are probably fine, and
-// the other agents wouldn't have room for the replacements.
+// isOutage reports whether so many agents are missing that the network has probably failed. The missing agents then get the
+// whole ReregisterTimeout, because their tasks are probably fine, and the remaining agents wouldn't have room for replacements.
 func (m *Master) isOutage() bool {
 	return m.cfg.PingsWhileDisconnected && len(m.missingSince) >= leastOutage && 2*len(m.missingSince) > m.agents.len()
 }
 
-// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over. An extension for an outage
-// stays in effect after the outage ends, because agents don't all return at once.
+// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over. During an outage, it extends
+// that time instead. The extension stays in effect after the outage ends, because agents don't all return at once.
 func (m *Master) reregisterTimer(id string) {
 	m.inTurn(id, func() {
 		if !m.isDue(TimerID{TimerReregister, id}) {

@@ -98,7 +98,7 @@ func (m *Master) storeLoan(l loan) {
 	}
 }
 
-// adoptBorrowingTask adds a task that an agent has reported to its loan, if the task has the mark.
+// adoptBorrowingTask handles a task that an agent has reported. If the task is marked as borrowing, it's added to its loan.
 func (m *Master) adoptBorrowingTask(t *Task) {
 	const labelsField = 10
 	if !hasMark(t.Encoded, labelsField) {

@@ -19,7 +19,7 @@ type notice struct {
 	// resources is what the framework should give back. It's empty if the framework should leave the agent.
 	resources resource.Resources
 
-	// loans maps the name of each loan to take back at the deadline to its number. owner is the role that needs the resources.
+	// loans has the loans to take back at the deadline: it maps their names to their numbers. owner is the role that needs the resources.
 	loans map[string]uint64
 	owner string
 
@@ -32,8 +32,8 @@ func noticeKey(agent string, cause lending.Cause, framework string) string {
 
 func (n *notice) key() string { return noticeKey(n.agent, n.cause, n.framework) }
 
-// giveNotice sends the inverse offers for a notice, and repeats them until it's withdrawn or its agent is removed. It replaces the notice
-// with the same key.
+// giveNotice sends a notice's inverse offers, and repeats them until the notice is withdrawn or its agent is removed.
+// It replaces any notice with the same key.
 func (m *Master) giveNotice(n *notice) {
 	n.due = m.now.Mono + min(max(n.deadline.Sub(m.now.Wall), 0), maxRefusal)
 	m.notices.put(n)

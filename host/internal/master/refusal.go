@@ -18,8 +18,8 @@ func (a *Agent) Refusal() string {
 	return a.refusal
 }
 
-// refusalChanged stops or resumes an agent's offers. Operators can still apply operations to it, such as DESTROY to
-// free disk space. The registry doesn't need the reason, because the agent repeats the reason when it reregisters.
+// refusalChanged stops or resumes offering an agent's resources. Operators can still apply operations to the agent, such as
+// DESTROY to free disk space. The reason isn't stored in the registry, because the agent repeats it when it reregisters.
 func (m *Master) refusalChanged(a *Agent, msg *linkv1.RefusalChanged) {
 	a = m.editAgent(a.ID)
 	a.refusal = display.Excerpt(msg.GetReason(), maxRefusalText)

@@ -19,8 +19,8 @@ const (
 	maxQuotedName = 100
 )
 
-// Rejection describes a framework's most recent task that this master rejected with TASK_ERROR. Such a task is never in
-// the master's state, and many frameworks don't show why it failed. A Rejection is immutable.
+// Rejection describes the last task of a framework that this master rejected with TASK_ERROR. The master keeps it because
+// a rejected task never enters the state, and many frameworks don't show why it failed. A Rejection is immutable.
 type Rejection struct {
 	// Count is how many tasks the master has rejected, including this one.
 	Count   int
@@ -31,8 +31,8 @@ type Rejection struct {
 	description []byte
 }
 
-// Info returns the task's ID, name, labels and user, which policies need to decide who may see the task. It's nil if
-// they were too large to keep.
+// Info returns the task's ID, name, labels and user, which policies need to decide who may see the task. It returns nil
+// if those fields were too large to keep.
 func (r *Rejection) Info() *mesos.TaskInfo {
 	if r.description == nil {
 		return nil

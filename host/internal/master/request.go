@@ -95,7 +95,7 @@ func requestedRole(f *Framework, roles []string) (string, error) {
 	return roles[0], nil
 }
 
-// requestsOf groups pieces by role. A request that the framework only repeats keeps its age.
+// requestsOf groups pieces into one request per role. If a role's request hasn't changed, it keeps its original Since time.
 func (m *Master) requestsOf(f *Framework, pieces map[pieceKey]allocator.Piece) (requests []allocator.Request) {
 	for _, key := range slices.SortedFunc(maps.Keys(pieces), pieceKey.compare) {
 		if len(requests) == 0 || requests[len(requests)-1].Role != key.role {

@@ -6,7 +6,7 @@ import (
 )
 
 // rows is a collection of objects, sorted by key. The tree stores only slot numbers, so it changes only when an object is added or
-// removed. Most changes replace an object. After a snapshot, that copies just three small blocks instead of a path in the tree.
+// removed. Most changes just replace an object, which after a snapshot copies three small blocks instead of a path in the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]
@@ -55,7 +55,7 @@ type editedRows[T any] struct {
 
 	slotOf map[string]uint32 // slot 0 stands for none
 	free   []uint32
-	// generation grows with each snapshot. snapshot is the latest, or nil if the rows have changed since.
+	// generation grows with each snapshot. The snapshot field caches the latest snapshot, and is nil if the rows have changed since.
 	generation uint64
 	snapshot   *rows[T]
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Notices are the allocator's requests to take back borrowed resources. The master ignores tasks that don't borrow, and
-// batches whose generation differs from the latest AllocatorReady's.
+// Notices are the allocator's requests to take back borrowed resources. The master ignores any listed task that doesn't
+// borrow. It ignores the whole batch if Generation differs from that of the latest AllocatorReady.
 type Notices struct {
 	Generation uint64
 	Batch      []allocator.Notice
@@ -101,7 +101,7 @@ func (m *Master) takeBackTimer(key string) {
 		}
 	})
 	m.eachBorrower(n, func(t *Task) {
-		// If the framework is already killing enough other tasks, spare the notice's tasks, unless those kills take too long.
+		// Spare the task if the kills that are already in progress will free the notice's resources. Wait at most DrainGrace for those kills.
 		spared := t.kill == nil && !n.resources.IsEmpty() && ending.Covers(n.resources) && m.now.Mono-n.due < m.cfg.DrainGrace
 		if !spared && t.kill.GetKilledBy() != lender {
 			m.killIfOverdue(t)
@@ -114,7 +114,7 @@ func (m *Master) takeBackTimer(key string) {
 	})
 }
 
-// eachBorrower calls do for each borrowing task of a notice's framework and agent that hasn't ended. It may continue in later steps.
+// eachBorrower calls do for each unfinished borrowing task of a notice's framework on the notice's agent. It may continue in later steps.
 func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	m.tasksOn.each(n.agent, func(t *Task) {
 		if t.Framework == n.framework && t.borrowing != notBorrowing && !t.freed {
@@ -123,11 +123,11 @@ func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	})
 }
 
-// lender is the killer's name for tasks that the master takes back. Agents put this text into a task's last status.
+// lender is the KilledBy value for tasks that the master takes back. Agents put this text into a task's last status.
 const lender = "the master, to take back borrowed resources"
 
-// killIfOverdue kills a borrowing task if its deadline has passed. The task gets its grace period, but no more than in a drain.
-// Otherwise, a borrower could keep the owner waiting for as long as it likes.
+// killIfOverdue kills a borrowing task if its deadline has passed. The task's grace period is capped at DrainGrace, so
+// that a borrower can't keep the owner waiting for as long as it likes.
 func (m *Master) killIfOverdue(t *Task) {
 	const killPolicyField = 12
 	m.budget.Weigh(len(t.Encoded))

@@ -68,7 +68,7 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents filters out the documents that must stay on the masters. They're only present if the agent shares its copy with a master.
+// forAgents filters out the documents that must stay on the masters. An agent has such documents only if it shares its copy with a master.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {

@@ -27,8 +27,9 @@ func (k *keptProgram) release() {
 	}
 }
 
-// outdated reports whether starting s would use a different program or configuration. The configuration can depend on files. A removed
-// program counts as outdated only after a refused reload, because operators disable a plugin by removing its program and killing it.
+// outdated reports whether starting s would use a different program or configuration than g. The configuration can
+// change because it can depend on files. Operators disable a plugin by removing its program and killing it, so a
+// missing program counts as outdated only after a refused reload.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -42,8 +43,8 @@ func (g *lastGood) outdated(s Spec, refused bool) bool {
 	return err != nil
 }
 
-// start starts the first or the next process. If what is on disk has changed and doesn't work, it starts the last good program. The
-// lifecycle must be in state Starting. After an error the caller must call ended, unless the host is stopping.
+// start starts a plugin process. If the program or configuration on disk has changed and doesn't work, it falls back to the last
+// good ones. The lifecycle must be in state Starting. After an error, the caller must call ended, unless the host is stopping.
 func (p *Plugin) start(ctx context.Context) error {
 	p.mu.Lock()
 	spec, good, refused := p.spec, p.good, p.refused != nil
@@ -67,7 +68,7 @@ func (p *Plugin) start(ctx context.Context) error {
 	return nil
 }
 
-// setRefused records why the program or the configuration on disk isn't in use. nil means that they are.
+// setRefused records why the program or the configuration on disk isn't in use. A nil error means that both are in use.
 func (p *Plugin) setRefused(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

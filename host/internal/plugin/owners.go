@@ -11,7 +11,7 @@ import (
 const documentService = "mezzo.document.v1.DocumentService"
 
 // DocumentOwners returns the sorted owners of the documents that the plugins read, and a channel that is closed when
-// they may have changed. In the result, document.Host means only the document.Teams document.
+// that list may have changed. In the list, document.Host stands only for the document.Teams document.
 func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 	changed = h.options.sharing.next()
 	for _, p := range h.all() {

@@ -50,7 +50,7 @@ func (s *sharing) change(edit func(*document.Rights)) {
 // announce wakes the goroutines that wait on next, because a plugin has a new process.
 func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
 
-// rightsOf returns the rights of a kind of plugin. They differ between kinds if a master and an agent share the host.
+// rightsOf returns the rights of a kind of plugin. If a master and an agent share the host, their plugins have different rights.
 func (s *sharing) rightsOf(k kind.Kind) (r document.Rights) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 // Cache returns the folder in dataDir (Options.DataDir) that caches the programs downloaded from plugins' sources.
 func Cache(dataDir string) string { return filepath.Join(dataDir, ".programs") }
 
-// fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program
-// unless it's cached. A spec that has a Binary comes back unchanged. Starting a plugin also calls fetch.
+// fetch returns s with Binary and SHA256 set to the verified program for s.Version. It downloads the program unless
+// it's cached. If s already has a Binary, fetch returns it unchanged. Starting a plugin also calls fetch.
 func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	switch {
 	case s.Source == nil || s.Binary != "":

@@ -18,7 +18,7 @@ type Reason string
 const (
 	// Rollout records the current version as the previous one.
 	Rollout Reason = "rollout"
-	// Rollback also records the abandoned version, so that a second rollback finishes the first instead of going further back.
+	// Rollback also records the abandoned version, so that repeating a rollback completes it instead of going back another version.
 	Rollback Reason = "rollback"
 	// Undo takes back the last change as if it had never happened.
 	Undo Reason = "undo"
@@ -63,7 +63,7 @@ func (h history) then(version string, why Reason, now time.Time) history {
 	return history{h.Configured, slices.Concat([]Choice{next}, h.Choices[:min(len(h.Choices), maxChoices-1)])}
 }
 
-// release returns nil for a local program.
+// release describes the current version. It returns nil for a local program, which has no versions.
 func (h history) release() *Release {
 	if len(h.Choices) == 0 {
 		return nil
@@ -82,7 +82,7 @@ func (o Options) histories() checkpoint.Store[history] {
 	return checkpoint.Store[history]{Dir: o.DataDir}
 }
 
-// rolledOut returns s, a spec from the configuration, with its version replaced by the one that rollouts have chosen.
+// rolledOut takes a spec from the configuration, and replaces its version with the version that the latest rollout chose, if any.
 func (o Options) rolledOut(s Spec) (Spec, error) {
 	if s.Source == nil || o.DataDir == "" {
 		return s, nil
@@ -139,7 +139,7 @@ func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) err
 	if err := p.change(ctx, next); err != nil {
 		return err
 	}
-	// Store the history last: a host that dies before this must not restart with a version that has never started.
+	// Store the history last, so that a host that crashes earlier doesn't restart with a version that has never started successfully.
 	if err := p.options.histories().Save(historyDir, old.processName(), next.history); err != nil {
 		return errors.Join(err, p.change(context.WithoutCancel(ctx), old))
 	}

@@ -81,7 +81,7 @@ type Diff struct {
 	paths    []string
 	report   Report
 	err      error
-	// entries are queued for the next call to the authorizer. The callbacks in waiting get the results.
+	// entries are queued for the next call to the authorizer. The waiting field holds the callbacks that get their results.
 	entries [][]byte
 	size    int
 	waiting []func([]authorizer.Difference)
@@ -98,7 +98,7 @@ func New(ctx context.Context, r authorizer.Replayer, paths []string) (*Diff, err
 	return d, d.err
 }
 
-// ask queues entries, and later calls then with one Difference per entry. Callbacks run in order.
+// ask queues entries for the authorizer. The callback later gets one Difference per entry. Callbacks run in the order of the calls to ask.
 func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entries ...[]byte) {
 	first := len(d.entries)
 	d.waiting = append(d.waiting, func(all []authorizer.Difference) { then(all[first : first+len(entries)]) })
@@ -194,8 +194,8 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides a launch, and its index. It takes the worst difference at each of the task's trust
-// levels, and then the best level. In a tie, the shortest reason wins, because it names the least that must be fixed.
+// verdict returns the difference that decides a launch, and its index. It finds the worst difference at each of the task's
+// trust levels, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {

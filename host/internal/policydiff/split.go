@@ -11,7 +11,7 @@ import (
 // maxEntry limits the size of an entry. Real entries are far smaller, even if they're indented.
 const maxEntry = 4 << 20
 
-// splitter finds the entries of a log: JSON objects, on their own or in arrays. A JSON decoder would give up at the first broken one.
+// splitter finds a log's entries: JSON objects, on their own or in arrays. Unlike a JSON decoder, it continues after a broken entry.
 type splitter struct {
 	// found is called with each entry, which may be invalid, or with the reason why a line has no entry.
 	found func(line int, entry []byte, problem string)

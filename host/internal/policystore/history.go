@@ -60,8 +60,8 @@ type State struct {
 	versions map[document.Key]uint64
 }
 
-// Changes returns the document changes that activate files, record the push, and drop the oldest pushes from the
-// history. They conflict with any push made after s was loaded. Changes fills in the push's number and revision.
+// Changes returns the document changes that make files the active policies, record the push, and drop the oldest pushes from the history.
+// Writing the changes fails with a conflict if somebody has pushed since s was loaded. Changes fills in p's number and revision.
 func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
 	data, err := files.Encode()
 	if err != nil {

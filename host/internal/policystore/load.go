@@ -16,7 +16,7 @@ import (
 // ErrNoPush means that a cluster has no shared policies yet.
 var ErrNoPush = errors.New("no policies have been pushed to this cluster; `mezzo policy push FOLDER` does that")
 
-// Load reads the policies in force and their history. If a push happens meanwhile, the State's changes conflict with it.
+// Load reads the active policies and their history. If somebody pushes during the call, writing the result's Changes fails with a conflict.
 func Load(ctx context.Context, c replica.Client, a Authorizer) (State, error) {
 	s := State{Authorizer: a, versions: map[document.Key]uint64{}}
 	all, err := c.List(ctx)

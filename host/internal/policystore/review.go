@@ -39,7 +39,7 @@ func Compare(before, after policyset.Set) []FileChange {
 	return changes
 }
 
-// listsInYAML finds the keys that name people, unless they're plainly empty.
+// listsInYAML matches the top-level keys admins, admin_groups and teams, unless their value is [] or {}.
 var listsInYAML = regexp.MustCompile(`(?m)^(admins|admin_groups|teams):[ \t]*(\r?$|[^\[{ \t]|\[\s*[^\]\s]|\{\s*[^}\s])`)
 
 // Grants returns a warning for each data file that names administrators or teams. `mezzo team` can't show or remove

@@ -76,8 +76,9 @@ func connect(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// reachPeer needs only replies from the peer's kernel, so the peer's machine can run any release. It requires both a ping and a
-// refused connection, because some firewalls let only pings through, and others refuse connections just as the peer does.
+// reachPeer checks that the peer answers a ping and that a TCP connection gets through, even if it's refused. Both
+// checks are needed: some firewalls let only pings through, and others refuse connections just as the peer does. The
+// peer's kernel sends both replies, so the peer's machine can run any release.
 func reachPeer(ctx context.Context, address string) error {
 	if err := ping(ctx, address); err != nil {
 		return fmt.Errorf("ping %s: %w", address, err)

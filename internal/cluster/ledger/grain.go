@@ -2,7 +2,7 @@ package ledger
 
 import "time"
 
-// Usage is kept per hour for today and the previous hourlyDays days, and per day for this month and the previous dailyMonths months.
+// Usage is kept by the hour for today and the hourlyDays days before, and by the day for this month and the dailyMonths months before.
 const hourlyDays, dailyMonths = 2, 3
 
 const day = 24 * time.Hour

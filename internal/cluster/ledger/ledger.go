@@ -18,8 +18,8 @@ type Key[K any] interface {
 	Overflow() K
 }
 
-// Ledger is a list of non-overlapping periods, oldest first. It can be stored as JSON, and nil is an empty Ledger. Its
-// methods never modify it, but their results share memory with it.
+// Ledger is a list of non-overlapping periods, oldest first. It can be stored as JSON, and nil is an empty Ledger.
+// Methods never modify their receiver, but their results share memory with it.
 type Ledger[K Key[K]] []Period[K]
 
 // Period has what was used from Start until just before End.
@@ -43,8 +43,8 @@ type Use[K Key[K]] struct {
 	Amounts  map[string]float64
 }
 
-// Add returns a new ledger with the uses added, and with old periods merged according to their age. A use that doesn't
-// end after its start is ignored. Each call copies the rows of the periods that it changes, so pass many uses at once.
+// Add returns a new ledger with the uses added, and with old periods merged according to their age. It ignores a use
+// unless To is after From. Each call copies the rows of the periods that it changes, so pass many uses at once.
 func (l Ledger[K]) Add(now time.Time, uses ...Use[K]) Ledger[K] {
 	grains := grainsAt(now)
 	d := l.compact(grains)
@@ -81,7 +81,7 @@ func (l Ledger[K]) compact(g grains) *draft[K] {
 	return d
 }
 
-// periodAt returns the period that contains a time, and makes it if there is none. Callers may modify it until the next call.
+// periodAt returns the period that contains t, and creates it if necessary. The caller may modify the period until the next call.
 func (d *draft[K]) periodAt(t time.Time, g grains) *Period[K] {
 	at, found := slices.BinarySearchFunc(d.periods, t, func(p Period[K], t time.Time) int {
 		if !t.Before(p.End) {

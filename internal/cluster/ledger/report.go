@@ -8,7 +8,7 @@ import (
 // Query asks for the periods that overlap the time from Since to Until.
 type Query struct {
 	Now time.Time
-	// Since is zero for all that was recorded. Until is zero for Now.
+	// A zero Since means the start of the ledger. A zero Until means Now.
 	Since, Until time.Time
 	// Step merges shorter periods into periods of this length, aligned to its multiples in UTC. 0 merges all periods into one.
 	Step time.Duration
@@ -81,7 +81,7 @@ func merge[K Key[K]](a, b []Row[K]) []Row[K] {
 	return append(append(sum, a...), b...)
 }
 
-// Filter returns a ledger with only some keys, and without the periods that have none of them.
+// Filter returns a ledger with only the rows for which keep returns true. It leaves out periods that become empty.
 func (l Ledger[K]) Filter(keep func(K) bool) (kept Ledger[K]) {
 	for _, p := range l {
 		p.Rows = slices.DeleteFunc(slices.Clone(p.Rows), func(r Row[K]) bool { return !keep(r.Key) })

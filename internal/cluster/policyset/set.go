@@ -1,5 +1,5 @@
-// Package policyset represents a folder of policies in memory, in the form that the masters share. `mezzo policy push` writes such a
-// set to a document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same revision everywhere.
+// Package policyset represents a folder of policies in memory, in the form that the masters share. `mezzo policy push` writes such
+// a set to a document, and authorizer-opa reads it. Both compute revisions with this package, so they agree on a folder's revision.
 //
 // It imports only the standard library.
 package policyset

@@ -66,8 +66,8 @@ func (l *Listener) Close() error {
 // maxGreeting is the maximum size of a greeting and of its answer, in bytes.
 const maxGreeting = 1 << 20
 
-// WriteGreeting sends JSON without a trailing newline, which Raft would otherwise read as its own data. Nothing else is
-// sent until the other end has answered, so ReadGreeting can't read past the greeting.
+// WriteGreeting sends v as JSON. It adds no trailing newline, because Raft would read that as its own data. The sender
+// writes nothing more until the other end has answered, so ReadGreeting can't read past the greeting.
 func WriteGreeting(conn net.Conn, v any) error {
 	data, err := json.Marshal(v)
 	if err == nil {

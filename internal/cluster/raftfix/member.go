@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Address returns a member's address in Raft's configuration, ID@HOST:PORT. The ID keeps a new member at a reused
-// address from being mistaken for the old member, whose votes and log entries it lacks.
+// Address returns a member's address in Raft's configuration, ID@HOST:PORT. It includes the ID so that Raft doesn't mistake
+// a new member at a reused address for the old member. The new member lacks the old member's votes and log entries.
 func Address(id, hostPort string) raft.ServerAddress {
 	return raft.ServerAddress(id + "@" + hostPort)
 }
@@ -36,8 +36,7 @@ func Find(members []raft.Server, id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// Config returns Raft's default settings for a member that keeps running when it's removed. level is Raft's minimum log
-// level, such as "WARN".
+// Config returns Raft's default settings, except that a removed member keeps running. level is the minimum log level, such as "WARN".
 func Config(id string, log *slog.Logger, level string) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(id)
@@ -46,7 +45,7 @@ func Config(id string, log *slog.Logger, level string) *raft.Config {
 	return c
 }
 
-// Await waits for a future, or until ctx ends. Raft never completes the futures that are queued when it stops.
+// Await waits for a future, or until ctx ends. It needs ctx because Raft never completes futures that are still queued when Raft stops.
 func Await(ctx context.Context, f raft.Future) error {
 	result := make(chan error, 1)
 	go func() { result <- f.Error() }()
@@ -58,8 +57,8 @@ func Await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// Compact takes a snapshot whenever one is due, until ctx ends. That shortens the log. Raft itself only counts entries, and its timer can
-// take minutes.
+// Compact shortens the log by taking a snapshot whenever the due channel fires, until ctx ends. Raft's own snapshots
+// aren't enough: Raft only counts entries, and its timer can take minutes.
 func Compact(ctx context.Context, r *raft.Raft, due <-chan struct{}) {
 	for ctx.Err() == nil {
 		select {

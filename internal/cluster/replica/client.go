@@ -16,7 +16,7 @@ import (
 // Path is the masters' endpoint for documents. A GET lists them, a GET of Path/OWNER/NAME returns one, and a POST changes some.
 const Path = "/documents"
 
-// PoliciesHeader is the response header, for a GET of Path, with the revision of the policies that the leader uses.
+// PoliciesHeader is a header in the response to a GET of Path. It has the revision of the policies that the leader uses.
 const PoliciesHeader = "Mezzo-Policies"
 
 // WriteRequest is the body of a POST to Path.

@@ -1,5 +1,5 @@
-// Package replica is a daemon's copy of the shared documents. The copy is on disk too, so a daemon starts with the last version while no
-// master answers. A master fills its copy from the registry, an agent from its link, and a job scheduler from the masters' API.
+// Package replica is a daemon's copy of the shared documents. The copy is also on disk, so a daemon can start with the last version even
+// if no master answers. A master fills its copy from the registry, an agent from its link, and a job scheduler from the masters' API.
 //
 // It imports the SDK, and nothing of the host.
 package replica
@@ -22,7 +22,7 @@ var (
 	Logins = document.Key{Owner: document.Host, Name: "logins"}
 	// Teams has the administrators and the teams, for the masters, the job schedulers and all authorizers.
 	Teams = document.Key{Owner: document.Host, Name: "teams"}
-	// Schedulers has the addresses of the job schedulers, which form their Raft group from it.
+	// Schedulers has the addresses of the job schedulers. The schedulers use it to form their Raft group.
 	Schedulers = document.Key{Owner: document.Host, Name: "schedulers"}
 )
 
@@ -52,7 +52,7 @@ type Replica struct {
 // Mark identifies a state of a Replica. A reader that has nothing yet passes the zero Mark.
 type Mark uint64
 
-// Open reads the copy in a folder, which is created with the first document. If dir is empty, the copy is only in memory.
+// Open reads the copy in dir. The folder is created when the first document is stored. If dir is empty, the copy is only in memory.
 func Open(dir string) (*Replica, error) {
 	documents, err := folder(dir).read()
 	return &Replica{folder: folder(dir), documents: documents, mark: 1, changed: make(chan struct{})}, err
@@ -109,8 +109,8 @@ func compareKeys(a, b document.Key) int {
 	return strings.Compare(a.String(), b.String())
 }
 
-// Watch calls the each function with all matching documents, and then with their changes, until ctx ends or the
-// function fails. A slow reader skips versions, so nothing piles up for it.
+// Watch calls the callback with all matching documents, and then with every change to them, until ctx ends or the
+// callback fails. A slow callback skips versions, so updates never pile up.
 func (r *Replica) Watch(ctx context.Context, match func(document.Key) bool, each func(document.Update) error) error {
 	for mark := Mark(0); ; {
 		u, next, changed := r.Since(mark, match)
@@ -128,8 +128,8 @@ func (r *Replica) Watch(ctx context.Context, match func(document.Key) bool, each
 	}
 }
 
-// Apply takes an update from the masters. It accepts any version, because versions go back when a backup is restored. If the disk
-// fails, Apply returns the error, and readers still get the update.
+// Apply stores an update from the masters. It accepts older versions too, because restoring a backup makes versions go
+// back. If the disk write fails, Apply returns the error, but readers still get the update.
 func (r *Replica) Apply(u document.Update) error {
 	r.storing.Lock()
 	defer r.storing.Unlock()

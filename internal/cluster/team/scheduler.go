@@ -12,8 +12,8 @@ const Scheduler = "mezzo-jobs"
 // SchedulerClaim is the claim that tells policies that a job scheduler has signed in as a team. Its value is "true".
 const SchedulerClaim = "mezzo.scheduler"
 
-// Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key is one of those that
-// listener.ReadSharedKeys finds in the cluster's key file: schedulers use the first, and masters accept all.
+// Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key comes from the
+// cluster's key file; see listener.ReadSharedKeys. Schedulers use the file's first key, and masters accept all of its keys.
 func Secret(key []byte, principal string) string {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte("mezzo scheduler login v1\x00" + principal))
@@ -33,6 +33,6 @@ type Address struct {
 	API string `json:"api"`
 }
 
-// FounderFile is an empty file that `mezzo cluster init` leaves in the first scheduler's data_dir. That scheduler founds the Raft
-// group, and deletes the file. All others only join, so a scheduler that has lost its disk never founds a second group.
+// FounderFile is an empty file that `mezzo cluster init` leaves in the first scheduler's data_dir. That scheduler founds the Raft group,
+// and deletes the file. Schedulers without the file can only join, so a scheduler that has lost its disk never founds a second group.
 const FounderFile = "found-group"

@@ -1,5 +1,5 @@
-// Package team describes the two shared documents that the job schedulers follow: the teams, and the schedulers themselves. It also
-// derives the secrets with which a scheduler signs in as a team, so that none has to be stored.
+// Package team describes the two shared documents that the job schedulers follow: the teams, and the schedulers themselves.
+// It also derives the secrets with which a scheduler signs in as a team, so that those secrets needn't be stored.
 //
 // It imports only the standard library.
 package team
@@ -114,8 +114,8 @@ func First(admin string) Document {
 	return Document{Admins: []string{admin}, Teams: map[string]Team{Default: New(Default, admin)}}
 }
 
-// New returns a team with a new ID and the default rights. Team names can't contain underscores, so one team's volume
-// prefix can never be a prefix of another team's.
+// New returns a team with a new ID and the default rights. The team's volume prefix ends with an underscore, which team
+// names can't contain, so one team's prefix never matches another team's volumes.
 func New(name string, members ...string) Team {
 	return Team{
 		ID: rand.Text(), Members: members, Role: name, DNS: true,

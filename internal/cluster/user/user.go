@@ -24,7 +24,7 @@ type User struct {
 	Groups []string `json:"groups,omitempty"`
 }
 
-// First returns the logins of a new cluster, which has one user, and that user's secret.
+// First returns the logins of a new cluster, which has one user. It also returns that user's secret.
 func First(name string) (_ Logins, secret string) {
 	secret, hash := NewSecret()
 	return Logins{Users: map[string]User{name: {Hash: hash}}}, secret

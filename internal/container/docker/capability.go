@@ -15,8 +15,8 @@ var DefaultCapabilities = []string{
 	"CAP_SETPCAP", "CAP_SETUID", "CAP_SYS_CHROOT",
 }
 
-// DroppedLabel is a task label that drops capabilities that an agent adds to DefaultCapabilities, such as "CAP_MKNOD
-// CAP_NET_RAW". A bounding set could drop them too, but policies would read the set as a request for all the other capabilities.
+// DroppedLabel is a task label that lists capabilities to drop, such as "CAP_MKNOD CAP_NET_RAW". It applies to those that an agent adds
+// to DefaultCapabilities. A bounding set could drop them too, but policies would see that set as a request for every capability in it.
 const DroppedLabel = "dropped_capabilities"
 
 // Capability returns the whole name of a capability such as NET_RAW or CAP_NET_RAW.

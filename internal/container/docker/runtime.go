@@ -20,7 +20,8 @@ func (o *Options) runtime(value string) error {
 	return nil
 }
 
-// runtime sets RuntimeLabel. The parameter stays, too: an agent without the runtime would ignore the label, but must refuse the task.
+// runtime sets RuntimeLabel. The Docker parameter is kept, because an agent without the runtime must refuse the task,
+// and would ignore the label alone.
 func (t *translation) runtime(value string) {
 	var o Options
 	if o.runtime(value) == nil && o.Runtime != "" && !t.labels[RuntimeLabel] {

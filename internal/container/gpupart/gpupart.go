@@ -5,7 +5,7 @@
 package gpupart
 
 const (
-	// Attribute has the value "true" on agents that can share their GPUs. Other agents ignore the labels, or refuse the holder.
+	// Attribute is "true" on agents that can share their GPUs. Agents without it ignore the labels below, or refuse the holder.
 	Attribute = "gpu_parts"
 
 	// LabelPrefix is the prefix of the labels below.

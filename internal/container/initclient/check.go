@@ -84,7 +84,7 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
-	// A decoded note can take a megabyte, so limit each tenant's concurrent checks, as Look does, until their plans are written.
+	// A decoded note can take a megabyte, so limit each tenant's concurrent checks, as Look does. A check counts until its plan is written.
 	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
 	if err != nil {
 		return result, err

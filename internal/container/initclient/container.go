@@ -204,8 +204,8 @@ func (c *Container) settle(ctx context.Context) bool {
 	return c.released(ctx)
 }
 
-// released reports whether the command was released, according to the status file. If a runtime dies before the release, mezzo-init
-// exits almost at once. So if the status file is gone and mezzo-init keeps running, the command must have been released.
+// released reports whether the command was released, according to the status file. If that file is gone, released reports whether
+// mezzo-init is still running when ctx ends. That works because mezzo-init exits almost at once if its runtime dies before the release.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
@@ -227,8 +227,8 @@ func (c *Container) released(ctx context.Context) bool {
 // exit returns how a container has ended.
 func (c *Container) exit() isolator.ExitStatus {
 	s, _ := ReadStatus(c.Status)
-	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command
-	// died with mezzo-init, so don't kill that PID. On other systems the command keeps running, so we take the risk.
+	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command died
+	// with mezzo-init, so don't kill that PID. On other systems the command keeps running, so kill the PID despite the risk.
 	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that
@@ -263,8 +263,8 @@ func (c *Container) close() {
 	}
 }
 
-// removeFiles removes everything that the runtime folder has about a container. The status file goes last, because it's what the
-// next runtime looks for if this one is killed here.
+// removeFiles removes a container's files from the runtime folder. It removes the status file last: if this runtime is
+// killed partway through, the next runtime finds the container by that file.
 func (c *Container) removeFiles() error {
 	if err := os.Remove(filepath.Join(c.ControlFolder(), ShortName(c.ID))); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the control socket: %w", err)

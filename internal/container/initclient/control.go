@@ -66,7 +66,7 @@ func ReadReply(r io.Reader) (initproto.Message, error) {
 // container's processes are stopped.
 const controlPatience = 10 * time.Second
 
-// listen makes the socket that mezzo-init accepts connections on. It makes the folder of the sockets if that is missing.
+// listen creates mezzo-init's control socket, and the sockets' folder if it's missing.
 func (c *Container) listen() (socket *os.File, err error) {
 	const backlog = 32
 	listen := func(path string) (err error) {
@@ -91,7 +91,7 @@ func (c *Container) withControl(f func(path string) error) error {
 	return f(path)
 }
 
-// converseNow calls f with a connection to the container's mezzo-init, which fails once ctx ends.
+// converseNow calls f with a connection to the container's mezzo-init. Reads and writes on the connection fail once ctx ends.
 func (c *Container) converseNow(ctx context.Context, f func(*Conversation) error) error {
 	conn := &Conversation{}
 	err := c.withControl(func(path string) (err error) {

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Enter runs another command in a container; see isolator.Enterer. It starts a new mezzo-init, invisible to the container, that joins
-// the container's namespaces. So no process inside has to stay privileged. That mezzo-init kills the command if the runtime exits.
+// Enter runs another command in a container; see isolator.Enterer. It starts a new mezzo-init that joins the container's namespaces but is
+// invisible inside them, so no process in the container has to stay privileged. The new mezzo-init kills the command if the runtime exits.
 func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (_ isolator.ExitStatus, err error) {
 	v := visit{request: request}
 	defer v.closeFiles()
@@ -82,8 +82,8 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// Use a name that removeOrphan doesn't look for. Killing this mezzo-init would leave its command running, and
-	// during a reload the old runtime may still be serving it. The session ends when this process does.
+	// Use a name that removeOrphan doesn't look for. Killing this mezzo-init would leave its command running, and during a
+	// reload the old runtime may still be serving the session. The session ends anyway when this runtime exits.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
@@ -119,7 +119,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	return s.exit(), ctx.Err()
 }
 
-// removeSession removes a session's files at once, and the rest when its mezzo-init has ended.
+// removeSession removes a session's files at once, and frees its other resources when its mezzo-init has ended.
 func (r *Runtime) removeSession(s *Container) {
 	r.mu.Lock()
 	delete(r.containers, s.ID)
@@ -195,7 +195,7 @@ func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) 
 }
 
 // Describe is like Inspect, and also reports whether the container has its own root filesystem. If an agent wrote the
-// note itself, the memo is that note without its secrets.
+// container's Note itself, the Note has no memo, so Describe uses the Note without its secrets as the memo.
 func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
 	c, err := r.Find(id)
 	if err != nil {

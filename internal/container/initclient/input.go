@@ -23,8 +23,8 @@ import (
 // input is a duplicate of the file descriptor for the command's input: a socket, or the master side of a terminal.
 // mezzo-init holds the original, so the command doesn't notice when a client or the runtime goes away.
 //
-// It isn't an os.File, because Go would poll that together with all of the runtime's connections. Polling a terminal
-// can wait for a lock that the task takes with tcflush, so one starved thread could stop them all.
+// It isn't an os.File, because Go would poll that together with all of the runtime's connections. Polling a terminal can
+// block on a lock that the task takes with tcflush, so one starved thread of the task could stall all of those connections.
 type input struct {
 	terminal bool
 

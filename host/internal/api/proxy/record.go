@@ -24,8 +24,8 @@ import (
 const (
 	// reportsHeader is set in the responses of agents that report their audit records. Agents of release 0.1.0 don't.
 	reportsHeader = "Mezzo-Reports"
-	// reportTime is the timeout for a report. The master waits this long after a client disconnects, so that
-	// disconnecting can't hide a record.
+	// reportTime is how long an agent may take to report an audit record. The master keeps waiting that long after a
+	// client disconnects, so that the client can't avoid the record by disconnecting.
 	reportTime = 5 * time.Second
 	// maxReport is the length of the longest report, in bytes.
 	maxReport = 64 << 10
@@ -98,7 +98,7 @@ func (p *Proxy) keepReport(pending *pendingRecord, encoded []byte) error {
 	return nil
 }
 
-// settle writes the master's own record of a change or a refusal that the agent hasn't reported. resp is nil without a response.
+// settle writes the master's own audit record if the agent changed or refused something without reporting it. resp may be nil.
 func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	e, changes, ok := p.take(pending)
 	switch {
@@ -117,7 +117,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	}
 }
 
-// note updates the record from an agent's question. The first change names the action, and any denial marks the request as denied.
+// note updates the record from a question that the agent asked. The first question about a change sets the record's
+// action. If any change is denied, the record shows the request as denied.
 func (pending *pendingRecord) note(q auth.Question, o auth.Opinion) {
 	if !isChange(q) {
 		return

@@ -12,7 +12,7 @@ import (
 type detachedBody struct {
 	from   io.Reader
 	buffer []byte // an abandoned read must not write to the caller's buffer
-	// reading is a semaphore that is held during each underlying read. interrupt takes it for good.
+	// reading is a semaphore that is held during each underlying read. The interrupt method acquires it and never releases it.
 	reading chan struct{}
 	closed  chan struct{}
 	close   func()

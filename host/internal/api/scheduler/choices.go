@@ -15,11 +15,12 @@ import (
 // ChoicesPath is the path of Choices.
 const ChoicesPath = "/auth/choices"
 
-// largestIntent limits the decoded request of Choices, in bytes, because the authorizer gets the task once for each user.
+// largestIntent limits the size of a decoded Choices request, in bytes. It's small because the task is sent to the
+// authorizer once per user.
 const largestIntent = 256 << 10
 
-// Choices says which roles and users the caller may use; see auth.Control.Choices. The body is a call with the framework in `subscribe`, and
-// optionally a task in a LAUNCH of `accept`. Nothing is subscribed or launched.
+// Choices responds with the roles and users that the caller may use; see auth.Control.Choices. The body is a scheduler call whose
+// `subscribe` field holds the framework. Its `accept` field may hold a LAUNCH with a task. Nothing is subscribed or launched.
 func (e *Endpoint) Choices(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	call := &scheduler.Call{}
 	size, done, err := e.Calls.ReadSized(r, who, call)

@@ -142,7 +142,7 @@ func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
 	return nil
 }
 
-// intended returns what a question's tasks would launch on some Linux agent, in the first role of their framework.
+// intended returns the launches that a question describes, as if on a Linux agent. The default role is the framework's first role.
 func intended(who auth.Principal, q *remoteauth.EncodedQuestion) (launchParts, error) {
 	info := &mesos.FrameworkInfo{}
 	if err := endpoint.DecodeJSON(q.Framework, info); err != nil {

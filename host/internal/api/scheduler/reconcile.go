@@ -44,7 +44,7 @@ func isLarge(state *master.State, framework string, call *scheduler.Call_Reconci
 	return n > pageSize
 }
 
-// reconcile is like send, for a large RECONCILE. The state machine gets the call without tasks, and the reconciler sends the tasks.
+// reconcile is like send, for a large RECONCILE. It sends the call without its tasks, and the reconciler then sends those in pages.
 func (e *Endpoint) reconcile(r *http.Request, c caller, id master.StreamID, call *scheduler.Call_Reconcile) error {
 	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_RECONCILE)
 	defer queued.done()

@@ -12,7 +12,6 @@ import (
 // Streams holds the open event streams of all frameworks. The state machine's events reach the frameworks through it.
 // All methods are safe for concurrent use, and none of them blocks.
 type Streams struct {
-	// counts counts the calls and events of each framework.
 	counts *counter
 	seed   maphash.Seed
 
@@ -36,7 +35,7 @@ func NewStreams() *Streams {
 	return &Streams{counts: newCounter(), seed: maphash.MakeSeed(), open: map[master.StreamID]*subscription{}}
 }
 
-// begin adds a stream until end is called, or the state machine closes it.
+// begin adds a stream. The stream stays open until the caller calls end or the state machine closes it.
 func (s *Streams) begin(id master.StreamID, events *stream.Stream, pages *reconciler) *subscription {
 	sub := &subscription{events: events, pages: pages, answered: make(chan struct{})}
 	sub.answer = sync.OnceFunc(func() { close(sub.answered) })
@@ -67,8 +66,8 @@ func (s *Streams) end(id master.StreamID) (framework string) {
 	return sub.framework
 }
 
-// Send queues an event for a framework's stream. It drops the event if the stream is no longer open: the state machine
-// knows this already, or will soon. If mayLose is set, see stream.Stream.SendLosable.
+// Send queues an event for a framework's stream. If the stream is no longer open, Send drops the event: the state machine already
+// knows about the closed stream, or soon will. If mayLose is set, the event may also be dropped as in stream.Stream.SendLosable.
 func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Event, mayLose bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,8 +82,8 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 	}
 }
 
-// queue adds an event to a stream. A single agent could send any number of events, so events from agents may be dropped. That covers
-// executors' messages and failures, and status updates, which the agent repeats until they're acknowledged.
+// queue adds an event to a stream. Events from agents may be dropped, because a single agent could send any number of them. These
+// events are executors' messages, executors' failures and status updates. The agent repeats an update until it's acknowledged.
 func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool) bool {
 	switch status := e.GetUpdate().GetStatus(); {
 	case len(status.GetUuid()) > 0:

@@ -65,7 +65,8 @@ func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
 	return auth.Principal{Name: recoveryName}, nil
 }
 
-// authorize asks the policies about a path, unless the request has the recovery token. A name isn't proof: a login can have any name.
+// authorize checks a path against the policies, unless the request has the recovery token. It checks the token itself
+// rather than the principal's name, because a login can have any name.
 func (a *API) authorize(r *http.Request, who auth.Principal, method, path string) (revision string, err error) {
 	if _, err := a.recoverer(r); err == nil {
 		return "", nil
@@ -124,8 +125,8 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	return respond(w, r, d)
 }
 
-// read returns a document if the caller may have it. Policies usually let everybody GET, so a read is authorized as a
-// POST. The exception is the list of schedulers, which all of the schedulers' clients need.
+// read returns a document if the caller may read it. Policies usually allow every GET, so a read is authorized as if it
+// were a POST. The exception is the list of job schedulers, because all of their clients need it.
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
 	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):

@@ -37,7 +37,8 @@ func (a *API) withShared(next endpoint.Handler) endpoint.Handler {
 	}
 }
 
-// leaderIfAsked lets job schedulers and agents insist on the leader, whose shared logins are up to date.
+// leaderIfAsked wraps next so that only the leader serves requests that have checker.LeaderParameter. Job schedulers and
+// agents set that parameter because a follower's shared logins may be outdated.
 func (a *API) leaderIfAsked(next endpoint.Handler) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		if a.config.Shared != nil && r.URL.Query().Has(checker.LeaderParameter) {
@@ -47,7 +48,7 @@ func (a *API) leaderIfAsked(next endpoint.Handler) endpoint.Handler {
 	}
 }
 
-// loginsRevision changes with the shared logins. It's empty if the master doesn't use them.
+// loginsRevision returns the version of the shared logins, or "" if the master doesn't use them.
 func (a *API) loginsRevision() string {
 	if a.config.Shared == nil {
 		return ""
@@ -71,7 +72,7 @@ func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	return nil
 }
 
-// changeSecret lets users change their own secret. The client computes the hash, which takes time.
+// changeSecret lets users change their own secret. Hashing the secret is slow, so the client does that and sends the hash.
 func (a *API) changeSecret(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	var change user.SecretChange
 	if err := readJSON(r, &change); err != nil {

@@ -11,7 +11,7 @@ import (
 // maxStall is how long a client may take to read pieceSize bytes.
 const maxStall = 5 * time.Minute
 
-// Watch returns a response whose writes fail if the client makes no progress, or after ctx has ended. Call stop before the handler returns.
+// Watch wraps w so that writes fail if the client stops reading or ctx ends. Call stop before the handler returns.
 func Watch(ctx context.Context, w http.ResponseWriter) (_ http.ResponseWriter, stop func()) {
 	control := http.NewResponseController(w)
 	leave := server.InterruptWrites(ctx, control)

@@ -62,8 +62,8 @@ func Open(ctx context.Context) *Stream {
 // which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
-// SendLosable is like Send, for events that may be dropped. While the client is behind, such events may fill only half
-// of the ledger. Beyond that, they're dropped, so that a flood of them can't get the stream shed.
+// SendLosable is like Send, for events that may be dropped. While the client is behind, it drops events that would fill
+// more than half of the ledger. That way, a flood of such events can't make the gate shed the stream.
 func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
 // SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while
@@ -146,9 +146,9 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 	return s.Drain(ctx, w, media)
 }
 
-// Drain gives up the request's seats, and writes the events. Some clients assume that an HTTP chunk is a record, so
-// each event gets its own chunk. Drain returns nil when the stream has been closed and all events are sent. It returns
-// an error if the request is shed, if the client disconnects or stalls, or if ctx is done.
+// Drain gives up the request's seats at the gate, and writes the events. Some clients assume that an HTTP chunk is a
+// record, so each event gets its own chunk. Drain returns nil when the stream has been closed and all events are sent.
+// It returns an error if the request is shed, if the client disconnects or stalls, or if ctx is done.
 func (s *Stream) Drain(ctx context.Context, w http.ResponseWriter, media endpoint.Media) error {
 	s.ticket.Pause()
 	out, stop := Watch(ctx, w)

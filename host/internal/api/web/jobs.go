@@ -18,7 +18,7 @@ import (
 const schedulerTime = 15 * time.Second
 
 // jobs proxies /ui/jobs/v1/PATH to a job scheduler, with the viewer's credentials. That keeps the job pages at the master's origin,
-// so people sign in once. It uses only the listed schedulers, because tenants choose their frameworks' URLs.
+// so people sign in once. It contacts only the schedulers in u.Schedulers, and never a framework's URL, which a tenant can choose.
 func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	listed, _ := u.Schedulers.Get() // an invalid list is empty
 	path, found := strings.CutPrefix(r.URL.RequestURI(), "/ui/jobs/v1/")

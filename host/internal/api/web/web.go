@@ -50,7 +50,7 @@ type Config struct {
 	Cluster string
 	// Problems returns the reasons why the master is unhealthy.
 	Problems func() []string
-	// Masters returns the HTTP addresses of all masters. A page looks for another master if its own is gone.
+	// Masters returns the HTTP addresses of all masters, so that a page can switch to another master if the one that served it is down.
 	Masters func() []string
 	// Agent sends a request to the agent with the given ID, on behalf of who.
 	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)

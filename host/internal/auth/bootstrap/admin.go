@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	// MaxUses is the highest limit on a token's uses. The masters rewrite the list of a token's users for each use.
+	// MaxUses is the most uses that a limited token can have. It's low because each use rewrites the token's whole list of machines.
 	MaxUses = 1000
 	// longestLifetime is the highest join_certificate_lifetime, plus a day for clock skew.
 	longestLifetime = 366 * 24 * time.Hour
-	// keepExpired is how long the masters remember a token that has expired, so that they can say so.
+	// keepExpired is how long the masters remember an expired token, so that they can report it as expired rather than unknown.
 	keepExpired = 7 * 24 * time.Hour
 )
 
@@ -45,7 +45,7 @@ func DefaultTokenOptions() TokenOptions {
 	return TokenOptions{Role: join.AgentRole, Uses: 100, TTL: 24 * time.Hour}
 }
 
-// Validate returns an error if no token can have the options.
+// Validate returns an error if the options are invalid.
 func (o TokenOptions) Validate() error {
 	switch {
 	case o.Role != join.AgentRole && o.Role != join.MasterRole:
@@ -180,8 +180,8 @@ var (
 	nameFormat = regexp.MustCompile(`^agent-[0-9a-f]{32}$`)
 )
 
-// RevokeToken keeps more machines from joining with a token, and returns its ID. Machines that have joined stay. text
-// is the ID, or the whole token.
+// RevokeToken stops more machines from joining with a token, and returns the token's ID. Machines that have already
+// joined aren't affected. The text argument can be the ID or the whole token.
 func RevokeToken(ctx context.Context, c replica.Client, text string) (id string, err error) {
 	if t, err := ParseToken(text); err == nil {
 		text = t.ID

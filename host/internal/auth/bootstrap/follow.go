@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 )
 
-// Recognize returns a master's cluster, if the master accepts the certificate of the agent in workDir. It needs no
-// token, and changes nothing.
+// Recognize asks a master to describe its cluster. It fails unless the master accepts the certificate of the agent in
+// workDir. It needs no token, and changes nothing.
 func Recognize(ctx context.Context, workDir, master string) (Joined, error) {
 	cas, err := tlsconfig.ReadCAs(AgentCAFile(workDir))
 	if err != nil {
@@ -50,8 +50,8 @@ func greet(ctx context.Context, master string, cas []*x509.Certificate) error {
 	return conn.Close()
 }
 
-// Serves reports whether master is trusted by the agent in workDir, and whether that master or its leader answers a GET
-// of path with 200.
+// Serves reports whether a GET of path returns status 200 from master or from its leader. It returns false if the agent
+// in workDir doesn't trust that master.
 func Serves(ctx context.Context, workDir, master, path string) bool {
 	cas, _ := tlsconfig.ReadCAs(AgentCAFile(workDir)) // without them, no master is trusted
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+master+path, nil)

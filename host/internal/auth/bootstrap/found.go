@@ -20,7 +20,7 @@ import (
 const (
 	// caYears is how long a cluster's CA is valid. Every login and agent depends on it, so it must outlast the cluster.
 	caYears = 100
-	// firstLifetime is the lifetime of the first certificates. The daemons renew them with the lifetime in the master's configuration.
+	// firstLifetime is the lifetime of a new cluster's first certificates. Renewed certificates get the master's configured lifetime.
 	firstLifetime = 30 * 24 * time.Hour
 	// firstToken is the token ID in the audit log for the first agent, which joins without a token.
 	firstToken = "init"
@@ -37,8 +37,8 @@ type Cluster struct {
 	CA document.Change
 }
 
-// Found creates a CA, and the certificates for the master and the agent on a cluster's first machine. It creates the cluster key unless
-// the file exists. Each call makes a new CA, so call it again only if the previous CA hasn't reached the registry.
+// Found creates a CA, and the certificates for the master and the agent on a cluster's first machine. It also creates the
+// cluster key if m.KeyFile doesn't exist. Each call makes a new CA, so don't call Found again once the CA is in the registry.
 func Found(m Machine) (Cluster, error) {
 	if err := certificate.Machine(m.Hosts).Check(); err != nil {
 		return Cluster{}, err

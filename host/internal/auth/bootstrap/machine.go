@@ -46,7 +46,7 @@ func AgentCAFile(workDir string) string { return store(workDir).CAFile }
 // HasCertificate reports whether the agent in a work_dir is enrolled.
 func HasCertificate(workDir string) bool { return store(workDir).Exists() }
 
-// Name returns the name in the certificate of an enrolled agent. The error is fs.ErrNotExist if it has no key.
+// Name returns the name in an enrolled agent's certificate. The error is fs.ErrNotExist if the agent has no key.
 func Name(workDir string) (string, error) {
 	key, err := Machine{WorkDir: workDir}.readAgentKey()
 	if err != nil {
@@ -116,7 +116,7 @@ func (m Machine) saveAgent(key *ecdsa.PrivateKey, cert, cas []byte) error {
 	return os.RemoveAll(m.pendingKey())
 }
 
-// saveMaster stores a master's files. It replaces an existing cluster key only if the new key shares a line with it, as in a rotation.
+// saveMaster stores a master's files. If a cluster key file exists, it must share a key with the new file, as it does in a rotation.
 func (m Machine) saveMaster(e join.Enrollment, cas []byte) error {
 	old, err := os.ReadFile(m.KeyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -42,9 +42,9 @@ func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Durat
 	return append(Encode(der), Encode(ca.Certificate)...), nil
 }
 
-// Renew issues a master's certificate again if half of its lifetime is over, or if the certificate lacks one of the
-// hosts. The new certificate keeps the old one's hosts. Renew also creates files that are missing. It keeps the key, so
-// readers never see files that don't match.
+// Renew reissues a master's certificate if half of its lifetime has passed, or if it lacks one of the hosts. The new
+// certificate keeps the old certificate's hosts. Renew also creates missing files. It reuses the private key, so that
+// readers never see a certificate and a key that don't match.
 func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration) (renewed bool, err error) {
 	if err := ca.addTo(f.CA); err != nil {
 		return false, err
@@ -67,7 +67,8 @@ func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration
 	return true, Save(f.Cert, chain)
 }
 
-// fresh reports whether a certificate is in the first half of its lifetime. A shortened lifetime or a clock set back makes it stale.
+// fresh reports whether a certificate has between half a lifetime and a whole lifetime left. It can have more than that
+// if the lifetime was shortened or the clock was set back.
 func fresh(c *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	left := c.NotAfter.Sub(now)
 	return left > lifetime/2 && left <= lifetime
@@ -81,7 +82,7 @@ func hostsIn(c *x509.Certificate) Machine {
 	return hosts
 }
 
-// addTo adds the CA's certificate to a file, unless it's there.
+// addTo adds the CA's certificate to a file, unless the file already has it.
 func (ca CA) addTo(path string) error {
 	others, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -110,7 +111,7 @@ func OpenKey(path string) (*ecdsa.PrivateKey, error) {
 	return key, Save(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 }
 
-// ReadKey reads the ECDSA key in a file, which can have certificates too.
+// ReadKey reads the ECDSA key in a PEM file. It skips any certificates in the file.
 func ReadKey(path string) (*ecdsa.PrivateKey, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

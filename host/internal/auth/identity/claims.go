@@ -55,8 +55,8 @@ func (c *claims) subject() string {
 	return whole[:maxSubject-len(hash)] + hash
 }
 
-// jobOf returns the team and the job that a task's labels name, if any. It returns an error unless that team's scheduler has
-// set the labels. It can't rely on the framework's description, because after a failover any agent can supply that.
+// jobOf returns the team and the job in a task's labels, if any. It returns an error unless that team's scheduler set the
+// labels. The framework's description is no proof of that, because after a failover any agent can supply the description.
 func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job string, err error) {
 	teamName, job = label(info, team.TeamLabel), label(info, team.JobLabel)
 	if teamName == "" && job == "" {

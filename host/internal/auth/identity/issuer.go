@@ -62,11 +62,12 @@ func New(c Config) *Issuer {
 	return &Issuer{Config: c, keys: replica.Decode[keyring](c.Documents, DocumentKey), teams: replica.Decode[team.Document](c.Documents, replica.Teams)}
 }
 
-// name returns the "iss" claim. It's empty if there are no keys and Issuer isn't set.
+// name returns the "iss" claim. It's empty if there are no keys and Settings.Issuer isn't set.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
-// Maintain creates and rotates the keys until ctx ends. Call it while this master is the leader. Older releases can't open a
-// registry that has documents, so in a cluster without documents, keys are only created for the first token, or by a command.
+// Maintain creates and rotates the keys until ctx ends. Call it while this master is the leader. It does nothing while
+// the cluster has no documents, because older releases can't open a registry that has any. In such a cluster, the first
+// token request or an operator's command creates the keys.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
 		if shares = shares || len(i.Documents.All()) > 0; !shares {

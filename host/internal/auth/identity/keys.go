@@ -65,7 +65,7 @@ func newKey(now time.Time) key {
 	return k
 }
 
-// expires returns when the last token of a Retired key has expired on all clocks.
+// expires returns when a Retired key's last token expires, with a margin for clock skew.
 func (k key) expires() time.Time {
 	return k.Since.Add(k.TokenLifetime + min(clockSkew, k.TokenLifetime))
 }
@@ -97,7 +97,7 @@ func (r *keyring) drop(ids []string) error {
 
 // maintain rotates the keys if that's due, removes keys whose tokens have expired, and adds missing keys.
 func (r *keyring) maintain(s Settings, now time.Time) {
-	// Rotate based on the Next key's age. If it replaced a dropped key, it must still be published for a whole lifetime before it signs.
+	// Rotate by the Next key's age, so that even a key that replaced a dropped key is published for a whole lifetime before it signs.
 	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {
 		r.retire(now)
 	}

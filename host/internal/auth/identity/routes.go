@@ -67,8 +67,8 @@ func (i *Issuer) Routes() []endpoint.Route {
 	}
 }
 
-// discovery answers with the metadata of OpenID Connect Discovery. The default issuer is one master's URL, and that
-// master may be down. So the answer points to the keys on this master.
+// discovery responds with the OpenID Connect Discovery metadata. Unless an issuer is configured, the response points to
+// the keys on this master, because the default issuer is the URL of one master that may be down.
 func (i *Issuer) discovery(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	keys, _ := i.keys.Get() // an invalid document has no keys
 	if i.name(keys) == "" {
@@ -158,7 +158,7 @@ func (c Change) apply(r *keyring, now time.Time) error {
 	return nil
 }
 
-// respond tells caches to revalidate the response, so that they don't serve a key that has been dropped.
+// respond writes v as JSON. It tells caches to revalidate the response, so that they don't serve a key that has been dropped.
 func respond(w http.ResponseWriter, r *http.Request, v any) error {
 	w.Header().Set("Cache-Control", "no-cache")
 	return endpoint.Respond(w, r, endpoint.TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })

@@ -22,8 +22,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Token signs a token for a task or an executor on an agent, as link.TokenHandler describes it. Only refusals go to the audit log: each
-// task renews its tokens several times an hour.
+// Token signs a token for a task or an executor on an agent; see link.TokenHandler. It records only refusals in the
+// audit log, because each task renews its tokens several times an hour.
 func (i *Issuer) Token(ctx context.Context, s *master.State, agent string, r link.TokenRequest) (link.Token, error) {
 	a := s.Agent(agent)
 	if a == nil || !a.Reconciled() {
@@ -61,7 +61,7 @@ func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r
 	case r.Audience == "":
 		return nil, refuse("the audience is empty")
 	}
-	// A short request can be about a large task.
+	// Charge for the task's size: the request is short, but decoding the task can take a lot of memory.
 	ticket, err := i.Gate.Await(ctx, admit.Agents, a.Principal+" (tokens)", int64(size))
 	if err != nil {
 		return nil, err

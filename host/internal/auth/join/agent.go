@@ -24,15 +24,15 @@ import (
 const (
 	// patience is the timeout for one master's answer.
 	patience = 30 * time.Second
-	// renewal is the longest time between renewals. An agent can thus be off for nearly the whole lifetime of its certificate, and a new join key
-	// reaches all agents in a day.
+	// renewal is the longest time between renewals. It's short so that an agent can be off for nearly its certificate's
+	// whole lifetime, and so that a new join key reaches all agents within a day.
 	renewal = 24 * time.Hour
 )
 
 // Agent gets and renews an agent's certificate.
 type Agent struct {
 	Store Store
-	// Token is the token's text, unless TokenFile is set. The file is read for each request, so another program can replace it.
+	// Token is the token's text. If TokenFile is set, that file is read instead, for each request, so another program can replace it.
 	Token, TokenFile string
 	// Masters are the host:port addresses of the masters' HTTP APIs.
 	Masters []string
@@ -92,8 +92,9 @@ func (a *Agent) Try(ctx context.Context, master string) (time.Time, error) {
 	return a.ask(ctx, master, id.cas, req, &response{})
 }
 
-// Start joins, unless the agent has done so before, and then renews the certificate in the background until ctx ends. Joining waits for masters
-// that are down, and fails if all refuse. An agent that has joined never waits, because it may have tasks to supervise.
+// Start joins the cluster if necessary, and then renews the certificate in the background until ctx ends. While
+// joining, it waits for masters that are down, and fails if all masters refuse. If the agent has joined before, Start
+// doesn't wait, because there may be tasks to supervise.
 func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
 	if a.Store.Exists() {
 		if _, err := a.Store.load(); err != nil {
@@ -164,8 +165,8 @@ func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	return nil, err
 }
 
-// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its
-// certificate is no longer accepted. But it doesn't trust the CAs in an expired token, which may have been retired.
+// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its certificate
+// is no longer accepted. If that token has expired, the agent doesn't trust the CAs in it, because they may have been retired.
 func (a *Agent) prepare() (id identity, req request, err error) {
 	if id, err = a.Store.load(); err != nil {
 		return id, req, err

@@ -38,7 +38,7 @@ type Config struct {
 	Lifetime time.Duration
 	// RevokedTokens are the IDs of tokens that no agent can join with.
 	RevokedTokens []string
-	// RevokedAgents has agents' names and tokens' IDs. An ID revokes all agents that joined with that token.
+	// RevokedAgents lists agent names and token IDs. A token ID revokes all agents that joined with that token.
 	RevokedAgents []string
 }
 
@@ -104,7 +104,7 @@ func derive(secret string) (key, error) {
 	return k, err
 }
 
-// CAs returns the CAs of the agents that have joined. Only the listener for agents may trust them.
+// CAs returns the CAs that sign the certificates of joined agents. Only the listener for agents may trust these CAs.
 func (a *Authority) CAs() (cas []*x509.Certificate) {
 	for _, k := range a.keys {
 		cas = append(cas, k.ca)

@@ -25,7 +25,7 @@ var (
 	RevokedKey = document.Key{Owner: document.Host, Name: "revoked"}
 )
 
-// Role says what a machine becomes with a token.
+// Role says whether a token adds an agent or a master.
 type Role string
 
 const (
@@ -35,7 +35,7 @@ const (
 	MasterRole Role = "master"
 )
 
-// Unlimited is the number of uses of a token that any number of machines can use.
+// Unlimited is the value of Grant.Uses that lets any number of machines use a token.
 const Unlimited = 0
 
 // Tokens has the tokens from `mezzo cluster token`.
@@ -93,7 +93,7 @@ type Revocations struct {
 	Agents map[string]time.Time `json:"agents"`
 }
 
-// Add revokes a name whose last certificate expires at expires. It also forgets the names that no longer matter.
+// Add revokes a name. expires is when the name's last certificate expires. Add also removes names that are too old to be renewed.
 func (r *Revocations) Add(name string, expires time.Time) {
 	if r.Agents == nil {
 		r.Agents = map[string]time.Time{}
@@ -102,7 +102,7 @@ func (r *Revocations) Add(name string, expires time.Time) {
 	r.Agents[name] = expires.Add(renewalGrace).UTC().Truncate(time.Second)
 }
 
-// edit changes a document of the masters by compare-and-swap. It writes nothing if the value stays the same.
+// edit updates a shared document by compare-and-swap, and retries after a conflict. It writes nothing if the value stays the same.
 func edit[T any](ctx context.Context, documents *replica.Replica, key document.Key, change func(*T) error) error {
 	for {
 		_, _, changed := documents.Since(0, func(document.Key) bool { return false })

@@ -11,7 +11,7 @@ import (
 const (
 	// enrolledUnit marks the certificates of enrolled agents, as their organizational unit.
 	enrolledUnit = "enrolled"
-	// renewalGrace is how long an enrolled agent can renew a certificate that has expired. It has no token to fall back on.
+	// renewalGrace is how long after expiry an enrolled agent can still renew its certificate. Such an agent has no token to fall back on.
 	renewalGrace = 90 * 24 * time.Hour
 	// joinAgain is the remedy for an enrolled agent whose certificate is of no use anymore.
 	joinAgain = "on that machine, run `mezzo cluster leave`, and then `mezzo cluster join` with a new token"

@@ -78,7 +78,7 @@ func (a *Authority) units(req request, csr *x509.CertificateRequest) []string {
 	return nil
 }
 
-// parseCSR accepts only one type of key, because a stranger could choose one whose signatures take long to check.
+// parseCSR parses and verifies a certificate request. It accepts only P-256 keys, so that a stranger can't send one that's slow to verify.
 func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	csr, err := x509.ParseCertificateRequest(der)
 	if err != nil {
@@ -90,8 +90,8 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	return csr, csr.CheckSignature()
 }
 
-// decide returns an error if a request must be refused. token is the ID of the token that the agent joins or has joined
-// with. It's empty unless the request has proved which token that is.
+// decide returns an error if a request must be refused. The token result is the ID of the token that the agent is
+// joining with, or originally joined with. It's empty unless the request has an authentic token or certificate.
 func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, token string, err error) {
 	const joining, renewing = "JOIN_AGENT", "RENEW_AGENT_CERTIFICATE"
 	old, oldErr := a.previous(req.Certificate, csr)
@@ -119,7 +119,7 @@ func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token st
 	return cert.Subject.SerialNumber, a.CheckRevoked(cert)
 }
 
-// authentic parses a certificate, if the authority has issued it for the key in the request.
+// authentic parses a certificate. It returns an error unless the authority issued that certificate for the key in csr.
 func (a *Authority) authentic(der []byte, csr *x509.CertificateRequest) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil || !bytes.Equal(cert.RawSubjectPublicKeyInfo, csr.RawSubjectPublicKeyInfo) ||

@@ -74,7 +74,7 @@ type Registrar struct {
 	Audit     *auth.Auditor
 	// Masters returns the addresses of the masters' HTTP APIs.
 	Masters func() []string
-	// ClusterKeyFile has the key that new masters get. It's empty if the masters have several keys for different purposes.
+	// ClusterKeyFile is the file with the key that new masters get. It's empty if join_key_file and raft_key_file are different files.
 	ClusterKeyFile string
 
 	// counting serializes updates of tokens' use counts, so that concurrent joins don't conflict.
@@ -119,7 +119,7 @@ func (g *Registrar) Enroll(w http.ResponseWriter, r *http.Request, _ auth.Princi
 	return nil
 }
 
-// enroll counts the token's use last, so that a failed application doesn't use up the token.
+// enroll issues a machine's certificates. It counts the token's use last, so that a failed application doesn't use up the token.
 func (g *Registrar) enroll(ctx context.Context, app Application, grant Grant) (name string, e Enrollment, err error) {
 	csr, err := parseCSR(app.CSR)
 	if err != nil {

@@ -37,8 +37,8 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	return conf, nil
 }
 
-// Mutual returns the TLS settings for connections between masters and agents, and the CAs in the tls block, or nil if c
-// is nil. Both sides need a certificate from one of those CAs.
+// Mutual returns the TLS settings for connections between masters and agents, and the CAs in the tls block. Both sides
+// need a certificate from one of those CAs. If c is nil, all results are nil.
 func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	conf, err := serverTLS(c)
 	if conf == nil || err != nil {
@@ -52,9 +52,9 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	return conf, cas, nil
 }
 
-// ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs failures. With the
-// masters' key, which may be nil, agents can resume sessions that they began with other masters. If joined isn't nil, the handshake
-// also accepts the agents that have joined with a token. It reloads the files when they change.
+// ForAgents returns the TLS handshake for agents' connections, or nil without a tls block. The handshake uses Mutual's
+// settings, logs failures, and reloads the files when they change. If key isn't nil, agents can resume sessions that
+// they began with other masters. If joined isn't nil, agents that joined with a token are accepted, too.
 func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
 	if c == nil {
 		return nil, nil
@@ -99,8 +99,8 @@ func forAgents(c *config.TLS, key *peer.Key, joined *join.Authority) (*listener.
 	return &listener.TLS{Config: conf}, nil
 }
 
-// ForHTTP returns the HTTP listener's TLS settings, or nil without a tls block. It requests client certificates only if
-// it can use them, because that makes browsers prompt the user. It reloads the files when they change.
+// ForHTTP returns the HTTP listener's TLS settings, or nil without a tls block. The files are reloaded when they change.
+// Requesting a client certificate makes browsers prompt the user, so the listener requests one only if it can use it.
 func ForHTTP(c *config.TLS, auth []*config.Authentication, log *slog.Logger) (*listener.TLS, error) {
 	if c == nil {
 		return nil, nil

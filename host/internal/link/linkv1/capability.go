@@ -17,12 +17,12 @@ const ClusterImages = "cluster-images"
 const OmittedDescriptions = "omitted-descriptions"
 
 // Credits is a master capability, sent in Welcome: the master answers CreditRequest, which only older agents send. The
-// immediate answer tells the agent that the master has read its earlier messages. Without this capability, such an
+// immediate answer tells the agent that the master has read its earlier messages. Without this capability, an older
 // agent would drop executors' messages instead of slowing the executors down.
 const Credits = "credits"
 
-// NewAddresses is a master capability, sent in Welcome: an agent may reconnect with a new address. Other masters make
-// it end its tasks.
+// NewAddresses is a master capability, sent in Welcome: an agent may reconnect with a new address. A master without
+// this capability makes such an agent end its tasks.
 const NewAddresses = "new-addresses"
 
 // Documents is a master capability, sent in Welcome: the master accepts ReadDocuments, WriteDocuments and Revisions.

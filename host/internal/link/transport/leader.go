@@ -12,8 +12,8 @@ func LeaderOnly(l net.Listener, leads func() bool, heard func() time.Time, patie
 	return &leaderListener{Listener: l, leads: leads, heard: heard, patience: patience}
 }
 
-// leaderListener closes the connections of agents unless this master is the leader. So an agent that tries all masters pays for only
-// one TLS handshake. During an election, the listener holds connections, so that agents don't have to keep retrying.
+// leaderListener closes agents' connections unless this master is the leader, so an agent that tries all masters does only one
+// TLS handshake. During an election, the listener keeps the connections waiting, so that agents don't have to keep retrying.
 type leaderListener struct {
 	net.Listener
 
@@ -40,8 +40,8 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitElection waits until it's clear whether this master is the leader, and reports whether it is. Agents notice a dead leader
-// before the other masters do, so this master trusts another leader only if it has heard from that leader since the call began.
+// awaitElection waits for any election to end, and reports whether this master is the leader. It believes that another master
+// leads only after hearing from that master during the call, because agents notice a dead leader before the masters do.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

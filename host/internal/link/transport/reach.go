@@ -18,9 +18,9 @@ func Joiner(c *config.Agent, masters []string) *join.Agent {
 	}
 }
 
-// ReachMaster connects to the leader through a master as an agent does, and disconnects before it would register. skew is how far this
-// machine's clock is ahead of that master's, or 0 if it didn't answer. For an agent that has yet to join, it only asks whether the master
-// accepts the token.
+// ReachMaster tests an agent's connection: it finds the leader through master, connects, and disconnects without
+// registering. If the agent hasn't joined yet, it only asks whether the master accepts the token. The skew result is
+// how far the local clock is ahead of that master's clock, or 0 if the master didn't answer.
 func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time.Duration, err error) {
 	if c.TLS.Joined() && !tlsconfig.JoinStore(c.TLS).Exists() {
 		date, err := Joiner(c, nil).Try(ctx, master)

@@ -47,8 +47,8 @@ func (d Documents) Written(id string) uint64 {
 	return d.Version - uint64(len(d.Writes)-1-i) //nolint:gosec // not negative
 }
 
-// SkipVersions is for a registry that has lost its latest changes. It raises the counter to the time in milliseconds, so that no
-// later write reuses one of the lost versions.
+// SkipVersions raises the version counter to at least the time in milliseconds. Call it if the registry has lost its
+// latest changes, so that no later write reuses one of the lost versions.
 func (d *Documents) SkipVersions(now time.Time) {
 	const unseenWrites = 1 << 24 // in case the clock is behind
 	if d.Version > 0 {
@@ -67,7 +67,7 @@ type WriteDocuments struct {
 	Limit int `json:"limit,omitempty"`
 }
 
-// Validate returns an error if the write is invalid whatever the registry contains.
+// Validate returns an error if the write is malformed. Unlike Check, it doesn't depend on the registry's contents.
 func (o WriteDocuments) Validate() error {
 	if len(o.Changes) == 0 {
 		return errors.New("a write needs at least one change")

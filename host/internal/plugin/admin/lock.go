@@ -39,8 +39,8 @@ func ValidateOffline(s *config.Settings) (checked int, err error) {
 	return len(specs), errors.Join(errs...)
 }
 
-// Lock returns the descriptions of a configuration's plugins for the lock file. For a plugin with a source, that is what its vendor has
-// signed. Other plugins are started. If a plugin block has a checksum, the program must match it.
+// Lock returns the descriptions of a configuration's plugins for the lock file. A plugin with a source is described by its vendor's
+// signed statement. A local plugin is started and asked to describe itself. If a plugin block has a checksum, the program must match it.
 func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
 	specs, err := AllSpecs(s)
 	if err != nil {

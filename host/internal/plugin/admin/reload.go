@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 )
 
-// ReloadAll reads the configuration at path and restarts the plugins of some kinds with it. It logs what happens to each.
+// ReloadAll reads the configuration at path, and restarts the plugins of the given kinds with it. It logs each plugin's result.
 func ReloadAll(ctx context.Context, h *plugin.Host, path, dir string, kinds []string, log *slog.Logger) {
 	settings, err := config.Load(path)
 	if err != nil {

@@ -13,8 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
-// Specs returns the plugins of some kinds for the plugin host. dir is the folder with the plugins; if it is
-// empty, it is the folder of this program.
+// Specs returns the specs of the configured plugins of the given kinds. dir is the plugins' folder, and defaults to this program's folder.
 func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, error) {
 	if dir == "" {
 		self, err := os.Executable()
@@ -39,7 +38,8 @@ func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, erro
 	return specs, nil
 }
 
-// setSource gives a spec its plugin's source, if there is one. Commands such as `mezzo config validate` can use what the daemon has cached.
+// setSource sets a spec's source, if the plugin has one. It adds the daemons' caches, so that commands such as `mezzo
+// config validate` can use programs that a daemon has already downloaded.
 func setSource(spec *plugin.Spec, s *config.Settings, p config.Plugin) (err error) {
 	if spec.Source, err = s.SourceOf(p); spec.Source == nil {
 		return err

@@ -26,8 +26,8 @@ func (c endCounts) expire(now time.Time) {
 	maps.DeleteFunc(c, func(end int64, _ int) bool { return end <= now.UnixMilli() })
 }
 
-// add counts a filter. It rounds the expiry up by at most a sixteenth of the duration. That limits the entries to a few
-// hundred, whatever the durations are.
+// add counts a filter. It rounds the expiry time up by at most a sixteenth of the filter's duration, so that the map
+// never has more than a few hundred entries.
 func (c endCounts) add(now time.Time, refuse time.Duration) {
 	step := int64(1) << bits.Len64(uint64(refuse.Milliseconds())/32) //nolint:gosec // not negative
 	end := (now.Add(refuse).UnixMilli()/step + 1) * step

@@ -75,7 +75,7 @@ func (i *Isolator) PruneImages(ctx context.Context, r contract.PruneImagesReques
 	return i.wrapImages("PruneImages", err)
 }
 
-// wrapImages leaves the plugin's name out of errors that are about an image or its registry.
+// wrapImages is like wrapStream, but leaves the plugin's name out of errors that are about an image or its registry.
 func (i *Isolator) wrapImages(method string, err error) error {
 	if s, ok := status.FromError(err); ok && s.Code() == codes.FailedPrecondition {
 		return &sdk.Error{Code: sdk.FailedPrecondition, Err: errors.New(s.Message())}

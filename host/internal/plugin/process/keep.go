@@ -27,7 +27,7 @@ func (k *Kept) Open() (*Binary, error) {
 	return b, err
 }
 
-// CheckOriginal returns OpenBinary's error if the original path no longer has this program.
+// CheckOriginal returns an error from OpenBinary if the file at the original path is missing or is no longer this program.
 func (k *Kept) CheckOriginal() error {
 	b, err := OpenBinary(k.Path, k.SHA256)
 	if err == nil {

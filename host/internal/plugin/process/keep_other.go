@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// keep copies the file, because these systems execute only paths.
+// keep copies the file, because these systems can execute a program only by its path, not by a file descriptor.
 func (b *Binary) keep(dir string) (path string, release func(), err error) {
 	f, err := os.CreateTemp(dir, "*-"+filepath.Base(b.Path))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // Copies reports whether the plugin has CopyService. It's false for a plugin that has never been up.
 func (d *Driver) Copies() bool { return d.serves(volumev1.CopyService_ServiceDesc.ServiceName) }
 
-// copier returns a client whose calls fail at once while the plugin is down, because they have no deadline.
+// copier returns a client for CopyService. Its calls have no deadline, so they fail at once instead of waiting for a plugin that is down.
 func (d *Driver) copier() (client volumev1.CopyServiceClient, instance string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -40,8 +40,8 @@ func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	return s &^ (1 << t)
 }
 
-// Best returns the trust level to run a task at. AsRoot always wins. A task that names a user prefers AsUser to
-// InNamespace. Other tasks prefer InNamespace, because most images don't work as the framework's user.
+// Best returns the trust level to run a task at. AsRoot always wins. Otherwise, a task that names a user prefers
+// AsUser, and a task that doesn't prefers InNamespace, because most images don't work as the framework's user.
 func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	switch {
 	case s.Has(containerizer.AsRoot):
@@ -52,8 +52,8 @@ func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	return containerizer.AsUser
 }
 
-// Possible returns the trust levels at which a task could run. A group's task must include the group's executor. For
-// agent, see Task.
+// Possible returns the trust levels at which a task could run. For a task in a group, info must include the group's
+// executor. The agent parameter is the same as for Task.
 func Possible(info *mesos.TaskInfo, agent string) Trusts {
 	c := info.GetContainer()
 	if e := info.GetExecutor(); e.GetCommand() != nil {
@@ -107,7 +107,7 @@ func Choose(t containerizer.Trust, info *mesos.TaskInfo) Choice {
 	return Choice{Trust: t, ImageUser: t != containerizer.AsUser && Named(info) == ""}
 }
 
-// User returns the user that policies see in the container, given the result of Task. An image can choose any user, so it counts as root.
+// User returns the container's user for policies, given the result of Task. If the image decides, it's root: an image can choose any user.
 func (c Choice) User(task string) string {
 	if c.ImageUser {
 		return Root

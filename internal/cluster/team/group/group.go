@@ -113,8 +113,8 @@ func apisOf(listed team.Schedulers) (apis []string) {
 	return apis
 }
 
-// Members asks some schedulers for the members. It returns the first answer that names a leader, or else any answer. A
-// frozen scheduler doesn't delay it.
+// Members asks the schedulers at apis for the group's members. It returns the first answer that names a leader, or else
+// any answer. It asks the schedulers concurrently, so it needn't wait for one that hangs.
 func (c Client) Members(ctx context.Context, apis ...string) (members []Member, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -184,8 +184,8 @@ func hasLeader(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.Role == Leader })
 }
 
-// AwaitJoined waits until the scheduler with a Raft address has a vote, the teams and the uploads, and the group has a leader.
-// If ctx ends first, the error says what was missing.
+// AwaitJoined waits until the group has a leader, and the scheduler at the Raft address raft has a vote, the teams and
+// the uploads. If ctx ends first, the error says what was missing.
 func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft string) error {
 	return c.await(ctx, all, raft, func(m *Member) error {
 		switch {
@@ -202,8 +202,8 @@ func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft strin
 	})
 }
 
-// AwaitLeft waits until the remaining schedulers have dropped the member with a Raft address, and have a leader. That
-// member can then be stopped.
+// AwaitLeft waits until the remaining schedulers have a leader and have dropped the member at the Raft address raft.
+// That member can then be stopped.
 func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft string) error {
 	return c.await(ctx, remaining, raft, func(m *Member) error {
 		if m != nil {
@@ -213,7 +213,7 @@ func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft s
 	})
 }
 
-// await polls until the group has a leader, and check accepts the member with a Raft address. check gets nil if there is no such member.
+// await polls until the group has a leader and check accepts the member at the address raft. If there is no such member, check gets nil.
 func (c Client) await(ctx context.Context, ask team.Schedulers, raft string, check func(*Member) error) error {
 	for last := error(nil); ; {
 		members, err := c.Members(ctx, apisOf(ask)...)

@@ -29,8 +29,8 @@ const (
 	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
 	// keep an operator from changing logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey is the key, next to the Raft log, of the document version that the registry must reach before it updates
-	// the replica. It keeps the replica from going back in time while a master replays its own log or copies the leader's.
+	// leastVersionKey is a key in Raft's database. Its value is the document version that the registry must reach before it updates
+	// the replica. That keeps the replica from going back in time while a master replays its own log or copies the leader's.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
@@ -39,14 +39,14 @@ const (
 // ErrOldMembers means that the first document can't be written yet.
 var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
 
-// errEntryFirst keeps an agent from changing the registry's format, after which the masters can't go back to release 0.1.0.
+// errEntryFirst keeps an agent's write from changing the registry's format. Release 0.1.0 can't read the new format.
 var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
 	"try again when an administrator or a master's plugin has stored one")
 
 // sharing tracks what the store has copied from the registry to the replica.
 type sharing struct {
 	mu sync.Mutex
-	// generation is the fsm's generation that the replica has.
+	// generation is the fsm's generation when its documents were last copied to the replica.
 	generation uint64
 	token      atomic.Value // a string
 }
@@ -65,8 +65,8 @@ func (s *Store) Write(ctx context.Context, changes ...document.Change) (uint64, 
 	return s.WriteOnce(ctx, "", changes...)
 }
 
-// WriteOnce is like Write. If a recent write had the same ID, it changes nothing and returns that write's version. It returns once this
-// master's replica has the changes.
+// WriteOnce is like Write, but idempotent: if a recent write had the same ID, it changes nothing and returns that
+// write's version. It blocks until this master's replica has the changes.
 func (s *Store) WriteOnce(ctx context.Context, id string, changes ...document.Change) (uint64, error) {
 	op := registry.WriteDocuments{ID: cmp.Or(id, rand.Text()), Changes: changes, Limit: maxDocuments}
 	if op.OnlyAgentEntries() {
@@ -138,8 +138,8 @@ func (s *Store) keepSharing() {
 	}
 }
 
-// share brings the replica and the recovery token up to date, unless the registry is still behind the replica. If the disk fails, it
-// stops the master, which would otherwise start with outdated logins next time.
+// share brings the replica and the recovery token up to date, unless the registry is still behind the replica. A disk
+// error stops the master, because otherwise the master's next start would use outdated logins.
 func (s *Store) share() error {
 	s.sharing.mu.Lock()
 	defer s.sharing.mu.Unlock()
