@@ -1,12 +1,12 @@
-// Package evacuate has what `mezzo agent drain` and the job scheduler tell each other, so that services leave an agent before it kills
-// its tasks. Both talk only to the master. It imports only the SDK's types.
+// Package evacuate defines the messages between `mezzo agent drain` and the job scheduler, which let services leave an
+// agent before the agent kills its tasks. Both sides talk only to the master. The package imports only the SDK's types.
 //
-// The command announces the drain. The master then deactivates the agent, and sends its frameworks a notice: an inverse offer whose cause
-// is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has anything left,
-// the command sends DRAIN_AGENT. The web UI takes the same steps, and gets the reports from the master's /drain/status.
+// The command announces the drain. The master then deactivates the agent, and sends its frameworks a notice: an inverse offer whose
+// cause is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has
+// tasks left, the command sends DRAIN_AGENT. The web UI takes the same steps, and gets the reports from the master's /drain/status.
 //
-// Release 0.1.0 has no notices. If the master or a framework is that old, the command puts the agent's machine into the maintenance
-// schedule with a Window, and deactivates the agent. Both steps are needed, because a machine can have several agents.
+// Release 0.1.0 has no notices. If the master or a framework is that old, the command puts the agent's machine into the
+// maintenance schedule with a Window, and deactivates the agent. Both steps are needed, because a machine can have several agents.
 package evacuate
 
 import (
@@ -55,7 +55,7 @@ func UnderstandsNotices(info *mesos.FrameworkInfo) bool {
 	return slices.ContainsFunc(info.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == NoticeLabel && l.GetValue() == "true" })
 }
 
-// Reports returns a framework's reports by agent, and whether it takes part.
+// Reports returns a framework's reports by agent ID, and whether the framework supports evacuation.
 func Reports(info *mesos.FrameworkInfo) (reports map[string]Report, takesPart bool) {
 	for _, l := range info.GetLabels().GetLabels() {
 		if l.GetKey() == Label {
@@ -66,8 +66,8 @@ func Reports(info *mesos.FrameworkInfo) (reports map[string]Report, takesPart bo
 	return nil, false
 }
 
-// Progress returns a framework's report about an agent, if the report is about the drain that began at start, in Unix
-// nanoseconds. A drain waits until the framework has such a report with nothing left.
+// Progress returns a framework's report on one drain of an agent. The drain is identified by its start time, in Unix
+// nanoseconds. A drain waits until this report exists and has no tasks left.
 func Progress(info *mesos.FrameworkInfo, agent string, start int64) (_ Report, found bool) {
 	reports, _ := Reports(info)
 	if r, reported := reports[agent]; reported && r.Start.UnixNano() == start {

@@ -141,12 +141,12 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 	return m
 }
 
-// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long
-// for mount(2); see plugins/internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the
-// options. Otherwise, a truncated path could become a layer.
+// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. The options may be
+// too long for mount(2); see plugins/internal/overlay. The workdir option comes last, so that the mount fails if the
+// kernel truncates the options. Otherwise, a truncated path could become a layer.
 //
-// With volatile, Linux ignores fsync. Without volatile, the unmount waits until all tasks' files have reached the disk.
-// Nothing is lost: fsync only matters if the machine crashes, and no container's files survive a reboot.
+// The volatile option makes Linux ignore fsync. Without it, the unmount would wait until all tasks' files have reached
+// the disk. The option is safe: fsync only matters if the machine crashes, and no container's files survive a reboot.
 func (s *Store) overlayOptions(layers []string, own string) []string {
 	down := slices.Clone(layers)
 	slices.Reverse(down)

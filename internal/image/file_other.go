@@ -4,5 +4,5 @@ package image
 
 import "errors"
 
-// ReadFile needs Linux, where layers are unpacked.
+// ReadFile always fails, because layers are unpacked only on Linux.
 func (*Store) ReadFile(*Image, string, int64) ([]byte, error) { return nil, errors.ErrUnsupported }

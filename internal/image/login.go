@@ -27,8 +27,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch, which reads a task's
-// credentials, never runs a helper for an image. It also lacks the environment and the memory that helpers need.
+// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch never runs
+// a helper for an image: it reads a task's credentials, and it lacks the environment and the memory that helpers need.
 
 // Login is a credential helper's answer for one registry.
 type Login struct {
@@ -128,7 +128,7 @@ func (c helperConfig) helperFor(registry string, s Sources) (name string, skippe
 	return "", c.Store != ""
 }
 
-// Logins asks the credential helpers in job.Sources, for a job without a store.
+// Logins asks the credential helpers in job.Sources for the job's logins. It's for callers that have no Store.
 func Logins(ctx context.Context, job Job, log *slog.Logger) map[string]Login {
 	return (&Store{config: Config{Log: log}}).logins(ctx, job)
 }
@@ -174,7 +174,7 @@ type helper struct {
 	failure        error // of the process
 }
 
-// get asks for a registry's credentials, which are empty if the helper has none. An error reads as a phrase after the helper's name.
+// get asks for a registry's credentials, which are empty if the helper has none. Errors are worded to follow the helper's name.
 func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	if registry == endpoint.DockerHub {
 		registry = "https://index.docker.io/v1/" // the name under which docker login stores them
@@ -248,7 +248,7 @@ func (h *helper) Output() ([]byte, error) {
 	return h.stdout.text.Bytes(), h.failure
 }
 
-// complaint returns a failed helper's error output. It omits stdout if the helper exited successfully, because that may be a secret.
+// complaint returns a failed helper's output for the log. If the helper exited with 0, stdout may hold a secret, so it's left out.
 func (h *helper) complaint() string {
 	text := h.stderr.text.String()
 	if h.failure != nil && !h.stdout.full {

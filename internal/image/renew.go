@@ -9,7 +9,7 @@ const descriptionVersion = 1
 func (i *Image) outdated() bool { return i.Version < descriptionVersion }
 
 // Renewal returns a request that refreshes a cached image's description, and whether a refresh is needed. The request
-// neither downloads layers, nor follows a tag to another image.
+// downloads no layers, and keeps the cached digest even if the tag has moved.
 func (s *Store) Renewal(r Request, cached *Image) (Request, bool) {
 	if r.Brief || r.Appc != nil || !cached.outdated() {
 		return r, false

@@ -177,7 +177,7 @@ func (s *Service) PrepareImage(ctx context.Context, r isolator.PrepareImageReque
 	return p, err
 }
 
-// ReleaseImages implements isolator.ImageStore. If the store can't be opened, the views are removed once it can.
+// ReleaseImages implements isolator.ImageStore. If the store can't be opened, it returns nil: the next successful open removes the views.
 func (s *Service) ReleaseImages(ctx context.Context, r isolator.ReleaseImagesRequest) error {
 	err := s.call(ctx, r.Container, func(_ context.Context, open *session) error { return open.Remove(r.Container) })
 	if errors.As(err, &brokenError{}) {

@@ -18,7 +18,7 @@ func (l Login) Anonymous() (*leader.Client, error) {
 	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
 }
 
-// Client returns a client with the login's credentials, whatever the flags and variables say. For announced, see leader.Config.
+// Client returns a client that uses the login's credentials and ignores flags and variables. For announced, see leader.Config.
 func (l Login) Client(announced func([]*url.URL)) (*leader.Client, error) {
 	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Announced: announced}
 	if err := l.addCredentials(&c); err != nil {
@@ -63,7 +63,7 @@ func (l Login) addCredentials(c *leader.Config) error {
 }
 
 // checkAddress returns an error if the login's credentials must not go to an address, such as one from --scheduler. If the cluster
-// has its own CA, the TLS handshake tells whether a server belongs to it. Otherwise, only the login's known hosts are trusted.
+// has its own CA, any host is allowed, since the TLS handshake verifies it. Otherwise, only the hosts saved in the login are allowed.
 func (l Login) checkAddress(u *url.URL) error {
 	sameHost := func(known *url.URL) bool { return strings.EqualFold(known.Hostname(), u.Hostname()) }
 	if u.Scheme == l.scheme() && (l.CA != "" || slices.ContainsFunc(l.parse(slices.Concat(l.Masters, l.Schedulers)), sameHost)) {
@@ -124,7 +124,7 @@ func (l Login) reload() (Login, bool) {
 	return saved, err == nil && saved.CA == l.CA && saved.Address == l.Address && saved.Principal == l.Principal
 }
 
-// update changes a part of the saved login, and keeps what other commands have changed.
+// update applies a change to the saved login. It rereads the file first, so that other commands' changes are kept.
 func (l Login) update(change func(*Login)) {
 	if saved, ok := l.reload(); ok {
 		change(&saved)

@@ -41,7 +41,7 @@ func (f *Flags) MastersGiven() bool {
 	return f.master.Changed || os.Getenv("MEZZO_MASTER") != "" || !slices.Equal(f.given.Masters, f.defaultMasters)
 }
 
-// Saved returns the saved login for the cluster that the command is for. found is false if there is none.
+// Saved returns the saved login for the command's cluster, and reports whether there is one.
 func (f *Flags) Saved() (_ Login, found bool, _ error) {
 	if f.ignoreSaved {
 		return Login{}, false, nil
@@ -130,7 +130,7 @@ func (f *Flags) Client() (*leader.Client, error) {
 	return leader.New(c)
 }
 
-// FreeName turns wish, such as a cluster's name or address, into a valid name that isn't taken by a login with another CA.
+// FreeName turns wish, such as a cluster's name or address, into a valid login name. It avoids the names of logins with another CA.
 func FreeName(wish, ca string) string {
 	base := strings.Trim(strings.Map(func(r rune) rune {
 		if !strings.ContainsRune(nameCharacters, r) {

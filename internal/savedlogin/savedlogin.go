@@ -71,7 +71,7 @@ func Folder() (string, error) {
 	return filepath.Join(dir, "mezzo", "logins"), nil
 }
 
-// Save stores a login in place of any with the same name, and makes it the current one.
+// Save stores a login, replacing any login with the same name, and makes it the current login.
 func Save(l Login) error {
 	if err := l.Store(); err != nil {
 		return err
@@ -163,7 +163,7 @@ func Use(name string) error {
 	return write(currentFile, []byte(name+"\n"))
 }
 
-// Remove deletes a login. If it was the current login, no other login replaces it, so that no command reaches a cluster by surprise.
+// Remove deletes a login. If it was the current login, none is current afterward, so that commands don't silently switch clusters.
 func Remove(name string) error {
 	if _, err := Load(name); errors.Is(err, ErrNotSaved) || CheckName(name) != nil {
 		return err

@@ -21,7 +21,7 @@ const (
 	renewTime, renewPause = 20 * time.Second, 10 * time.Second
 )
 
-// token is a login's ID token, which it renews if the provider allows that. It is safe for concurrent use.
+// token holds a login's ID token, and renews it if the provider allows that. It is safe for concurrent use.
 type token struct {
 	mu    sync.Mutex
 	login Login

@@ -69,10 +69,10 @@ func RefusalOr(ctx context.Context, err error) error {
 // HalfCloseGrace is how long a POST may run, counting from its start, if the client has half-closed the connection.
 const HalfCloseGrace = time.Second
 
-// AllowHalfClose lets a request continue after its client has half-closed the connection, as nc does. net/http would
-// treat that as a disconnect. A GET for which plain returns true (a read that isn't a stream) runs to completion, since
-// its writes fail if the client is really gone. A POST may turn out to be a stream, which must notice a disconnect
-// sooner, so it only gets HalfCloseGrace. Requests on keep-alive connections are still canceled at once.
+// AllowHalfClose lets a request continue after its client has half-closed the connection, as nc does. Normally,
+// net/http treats that as a disconnect. If plain reports that a GET isn't a stream, the GET runs to completion: its
+// writes fail if the client is really gone. A POST may turn out to be a stream, which must notice a disconnect sooner,
+// so a POST only gets HalfCloseGrace. Requests on keep-alive connections are still canceled at once.
 func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
 	if !r.Close {
 		return r

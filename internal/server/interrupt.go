@@ -13,8 +13,8 @@ import (
 // lastWords is how long a handler can still write after its request has ended.
 const lastWords = time.Second
 
-// InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. If the cause is listed in urgent, or
-// the request was shed, they fail at once. Call stop before the handler returns.
+// InterruptWrites makes writes fail one second after ctx ends, even if the client doesn't read. Writes fail at once if
+// the request was shed, or if the context's cause is one of the urgent errors. Call stop before the handler returns.
 func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
 	return Interrupt(ctx, func() { _ = control.SetWriteDeadline(LastWrite(ctx, urgent...)) })
 }

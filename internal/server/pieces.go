@@ -12,7 +12,7 @@ const (
 	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
-	// bookAfter is how long a write may block before its memory is charged. Charging at once would let one event get many streams shed.
+	// bookAfter is how long a write may block before its memory is charged. Without the delay, one event could get many streams shed.
 	bookAfter = 20 * time.Millisecond
 )
 

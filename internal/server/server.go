@@ -81,7 +81,7 @@ func (l serverLog) Handle(ctx context.Context, r slog.Record) error {
 // memory than its text.
 const MaxFields = 100
 
-// MaxHost has room for the longest host name and a port. Responses repeat the host in redirects and cookies, at several times its length.
+// MaxHost limits the Host header, which responses repeat several times in redirects and cookies. It fits any host name and port.
 const MaxHost = 300
 
 func measureHeader(r *http.Request) (fields, size int) {
@@ -93,7 +93,7 @@ func measureHeader(r *http.Request) (fields, size int) {
 	return fields, size + len(r.RequestURI)
 }
 
-// Limit returns a handler that enforces the limits before it calls next. refuse writes an error response, as http.Error does.
+// Limit returns a handler that enforces the limits before it calls next. It writes errors with refuse, which works like http.Error.
 func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, text string, status int)) http.Handler {
 	largeHeader := fmt.Sprintf("The request's header has more than %d fields or %d bytes", MaxFields, limits.Header)
 	manyParams := fmt.Sprintf("The request's query has more than %d parameters", MaxParams)

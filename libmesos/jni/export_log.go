@@ -57,7 +57,7 @@ func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (
 	return result, true, fmt.Errorf("ZooKeeper hasn't answered within %v", timeout)
 }
 
-// await calls do and throws TimeoutException if it times out. For any other error, it throws the exception class named by failure.
+// await calls do. After a timeout, it throws TimeoutException. After any other error, it throws the class named by failure.
 func await[T any](e env, timeout time.Duration, failure string, do func(context.Context) (T, error)) T {
 	result, timedOut, err := within(timeout, do)
 	if timedOut {

@@ -52,7 +52,7 @@ type Entry struct {
 	Data     []byte
 }
 
-// OpenLog connects in the background. It fails if Mesos has written a log to folder, which is where Mesos keeps its replica.
+// OpenLog connects in the background. The folder is where Mesos would keep its replica. OpenLog fails if Mesos wrote a log there.
 func OpenLog(c ZooKeeper, folder string, logger *slog.Logger) (*Log, error) {
 	r := replica(folder)
 	if err := r.open(); err != nil {
@@ -92,7 +92,7 @@ func (l *Log) bounds(ctx context.Context) (Bounds, *record, error) {
 	return Bounds{}, nil, l.refuseMesos(ctx)
 }
 
-// refuseMesos returns an error if any Mesos replicas are registered. They hold the real log, even if this machine has no copy.
+// refuseMesos returns an error if any Mesos replicas are registered. Those replicas hold the real log, even if this machine has no copy.
 func (l *Log) refuseMesos(ctx context.Context) error {
 	group := path.Dir(l.zk.Node)
 	return l.zk.retry(ctx, func() error {

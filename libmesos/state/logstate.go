@@ -21,7 +21,7 @@ const (
 type changes map[string][]byte
 
 // logStorage keeps all records in memory and writes their changes to a log. As in Mesos, it becomes the log's writer on its first
-// operation. If a change fails, it assumes that another writer has fenced it, and gets elected again on the next operation.
+// operation. If a change fails, logStorage assumes that another writer has taken over, and holds a new election on its next operation.
 type logStorage struct {
 	log *Log
 

@@ -87,7 +87,6 @@ func (r *Runtime) create(ctx context.Context, request *isolator.LaunchRequest) (
 	return l.Container, nil
 }
 
-// start starts the first process, and sends it the plan.
 func (l *Launch) start(ctx context.Context) (err error) {
 	r := l.runtime
 	for name, f := range map[string]**os.File{"stdout": &l.Stdout, "stderr": &l.Stderr} {
@@ -169,8 +168,8 @@ func (r *Runtime) OpenNull() (*os.File, error) {
 // about twice the plan's size in memory for as long as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so it's only done for large plans. Otherwise,
-// mezzo-init joins after reading the plan. With cgroup v2, this only applies to nested containers that share their parent's cgroup.
+// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so it's only done for large plans. With a small
+// plan, mezzo-init joins by itself after reading it. With cgroup v2, only nested containers that share their parent's cgroup are moved.
 func chargeMemory(pid int, joinFiles []string) {
 	for _, file := range joinFiles {
 		folder, name := filepath.Split(file)
@@ -180,13 +179,13 @@ func chargeMemory(pid int, joinFiles []string) {
 	}
 }
 
-// interrupt makes the start socket fail once ctx ends, until stop is called.
+// interrupt makes reads and writes on the start socket fail when ctx ends. Calling stop cancels that.
 func (c *Container) interrupt(ctx context.Context) (stop func() bool) {
 	socket := c.socket
 	return context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
 }
 
-// awaitReady returns when mezzo-init has set everything up, or the reason why it couldn't.
+// awaitReady waits until mezzo-init has set up the container. If the setup fails, awaitReady returns the reason.
 func (c *Container) awaitReady(ctx context.Context) error {
 	if c.ready || c.socket == nil {
 		return nil
@@ -246,8 +245,8 @@ func (r *Runtime) Start(ctx context.Context, request isolator.StartRequest) erro
 	return nil
 }
 
-// release tells mezzo-init, once it's ready, to start the command, and waits for the start. After sending initproto.Go,
-// release returns no error, because the command may be running even if no reply comes.
+// release waits until mezzo-init is ready, tells it to start the command, and waits for the start. Once initproto.Go
+// has been sent, release never returns an error, because the command may be running even if no reply comes.
 func (c *Container) release(ctx context.Context) (err error) {
 	if system := c.runtime.System; system != nil && c.charged {
 		err = system.Charge(c)

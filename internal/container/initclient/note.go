@@ -82,7 +82,7 @@ type Note struct {
 	Unconfined  bool     `json:",omitempty"`
 }
 
-// Probe is a check's program followed by its argument vector, and the variables that it adds.
+// Probe is a check's command: the program followed by its argument vector, and the check's extra environment variables.
 type Probe struct{ Command, Env Texts }
 
 // Probes encodes the commands of checks, unless they're too large.
@@ -113,7 +113,7 @@ func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 	return isolator.Command{Path: command[0], Args: command[1:], Env: all[index].Env.Strings()}, nil
 }
 
-// Encode adds env and checks to the note and encodes it. An oversized note is stored as TooLarge, or is an error if it has checks.
+// Encode adds env and checks to the note and encodes it. An oversized note is stored as TooLarge. If it has checks, Encode fails instead.
 func (n Note) Encode(env []string, checks []isolator.Command) (_ string, err error) {
 	room := maxNoted - len(n.Dir) - len(n.Memo) - 64*len(n.Rlimits)
 	n.Version, n.Env = noteVersion, newTexts(env, &room)

@@ -158,7 +158,7 @@ func textSize(list []string) (size int) {
 	return size
 }
 
-// withVariables returns env with the variables in more added. They override variables of the same name.
+// withVariables returns the variables of both lists. If a name is in both, the last list wins.
 func withVariables(env, more []string) []string {
 	all, places := make([]string, 0, len(env)+len(more)), map[string]int{}
 	for _, v := range slices.Concat(env, more) {
@@ -190,8 +190,8 @@ func (l *Launch) addNote() (err error) {
 	return err
 }
 
-// addHooks adds the isolators' hooks. If there are any, it creates the container's OCI bundle: a folder with the file config.json, in which
-// they look for the root filesystem.
+// addHooks adds the isolators' hooks to the plan. If there are any, it also creates the container's OCI bundle: a
+// folder with the file config.json, where hooks look up the path of the root filesystem.
 func (l *Launch) addHooks() error {
 	p := l.Plan
 	if len(l.Request.Plan.Hooks) == 0 {

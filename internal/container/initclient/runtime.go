@@ -53,9 +53,9 @@ type System interface {
 	Join(session *Container, p *initproto.Plan) error
 	// Charge prepares a container's first process to share its parent's memory cgroup.
 	Charge(c *Container) error
-	// Sweep keeps killing the other processes of a killed container until the first one ends.
+	// Sweep waits for the first process of a killed container to end. Meanwhile, it keeps killing the container's other processes.
 	Sweep(c *Container, first *proc.Process)
-	// MoveSocket replaces a new socket with a socket in the container's network namespace. c is nil if another launcher started it.
+	// MoveSocket replaces a new socket with one in the container's network namespace. c is nil for another launcher's container.
 	MoveSocket(socket syscall.RawConn, c *Container, at isolator.NetworkProcess) error
 }
 
@@ -68,7 +68,7 @@ var Abilities = []isolator.Ability{
 // Runtime is a launcher. Its methods are safe for concurrent use. Call Recover first.
 type Runtime struct {
 	Config
-	// Program is the copy of mezzo-init that InitPath leads to; nil if there is none.
+	// Program is the open copy of mezzo-init that InitPath refers to, or nil if no copy was made.
 	Program *os.File
 
 	boot    string
@@ -162,8 +162,8 @@ func (r *Runtime) add(c *Container) {
 	r.containers[c.ID] = c
 }
 
-// Look calls f, which may block on a file system that a container controls. It returns when ctx ends, even if a task keeps a folder
-// locked. Each waiting call takes a thread, and Go aborts a program with too many threads, so only a few calls per key can wait.
+// Look calls f, which may block on a file system that a container controls. Look returns when ctx ends, even if f is still blocked.
+// Each blocked call takes a thread, and Go aborts a program with too many threads, so only a few calls per key run at once.
 func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
 	return r.blocked.Await(ctx, key, looksAtOnce, f)
 }
@@ -192,8 +192,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: handleVersion, Data: data}
 }
 
-// settlePatience is how long half-launched containers get to notice that their runtime is gone before they're killed. It's
-// one short deadline for all of them, because it delays the agent's startup, and a task can make its own setup take minutes.
+// settlePatience is how long half-launched containers get to notice that their runtime is gone. After that, they're killed.
+// They share one short deadline, because the wait delays the agent's startup, and a task can make its own setup take minutes.
 const settlePatience = 500 * time.Millisecond
 
 // State reports how far each container's launch has progressed; see isolator.Stater.
@@ -257,8 +257,8 @@ func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) 
 	return Final(r.remove(ctx, c))
 }
 
-// remove ends a container and forgets it. A mezzo-init that is blocked on a dead file system may not exit until the
-// file system answers. If it hasn't started its command, it never will, so remove needn't wait for it.
+// remove kills a container and forgets it. A mezzo-init that is blocked on a dead file system may not exit until the file
+// system answers. If that mezzo-init hasn't started its command yet, it never will, so remove doesn't wait for the exit.
 func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	if c.First != nil && !c.gone.Load() {
 		c.Kill()
@@ -303,8 +303,8 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final marks an error that has no code as FailedPrecondition, so that the agent reports it. It also shortens the
-// error, which can quote the task.
+// Final gives the code FailedPrecondition to an error that has no code, so that the agent reports the error. It also
+// shortens the message, which may quote long input from the task.
 func Final(err error) error {
 	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// MakeStatus makes a status file and reserves space for everything that mezzo-init will write. It makes the runtime
-// folder again if somebody removed it: the folder is where systems clean up temporary files.
+// MakeStatus creates a status file and reserves space for everything that mezzo-init will write. It re-creates the
+// runtime folder if that is missing, because the system may have cleaned it up along with other temporary files.
 func MakeStatus(name string) (*os.File, error) {
 	const flags = os.O_WRONLY | os.O_CREATE | os.O_EXCL | os.O_APPEND
 	f, err := os.OpenFile(name, flags, 0o600)

@@ -58,8 +58,8 @@ func copyToMemfd(program []byte) (int, error) {
 	return fd, nil
 }
 
-// WriteProgram fills a file, and removes the permission to write to it. A program can't be run while it's open for writing, and seals
-// don't prevent opening it.
+// WriteProgram writes program to fd, and removes the file's write permission. Seals alone aren't enough: they don't
+// stop anyone from opening the file for writing, and a program can't be run while it's open that way.
 func WriteProgram(fd int, program []byte) error {
 	for len(program) > 0 {
 		n, err := unix.Write(fd, program)

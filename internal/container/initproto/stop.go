@@ -14,7 +14,7 @@ const (
 type Stopping struct {
 	Guest  string // empty for the container itself
 	Signal uint32
-	// Told says that the command was already told to stop. Only the processes that it leaves behind get the signal.
+	// Told means that the command was already told to stop. The signal then goes only to the processes that the command leaves behind.
 	Told bool
 }
 

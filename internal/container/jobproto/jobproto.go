@@ -1,10 +1,10 @@
-// Package jobproto is how the job scheduler asks an agent for service discovery. Mesos's API has no fields for that, so
-// a task's resolver travels in a variable, and new contents of its files in the command of a session. Policies see
-// both, and the daemons of 0.1.0 write and read them, so these forms never change.
+// Package jobproto defines how the job scheduler asks an agent for service discovery. Mesos's API has no fields for
+// that. So a task's resolver is sent in an environment variable, and new contents for its files are sent as the command
+// of a session. Policies see both forms, and the daemons of 0.1.0 write and read them, so the forms never change.
 //
-// The agent turns both into LaunchRequest.Resolver and a call of ReplaceFiles for a runtime with isolator.CanDiscover.
-// Other runtimes get them as they are, because the isolator-linux of 0.1.0 reads them itself. The current
-// isolator-linux still does so for an agent of 0.1.0.
+// If a runtime has isolator.CanDiscover, the agent turns the variable into LaunchRequest.Resolver, and the session into
+// a call of ReplaceFiles. Other runtimes get both unchanged, because the isolator-linux of 0.1.0 parses them itself.
+// The current isolator-linux still does so for an agent of 0.1.0.
 //
 // The package imports only initproto and the SDK's contracts.
 package jobproto
@@ -25,8 +25,8 @@ const (
 	ResolverVariable = "MEZZO_DNS"
 	// MaxServers is the maximum number of servers in a resolver.
 	MaxServers = 7
-	// MoveResolvers, as its first argument, makes isolator-linux switch running containers to other servers, and exit. The other
-	// arguments are the folder with the data of the agent's plugins, the port of the old servers, and the host:port of each new server.
+	// MoveResolvers is a subcommand of isolator-linux that switches running containers to other DNS servers. Its arguments
+	// are the data folder of the agent's plugins, the port of the old servers, and the host:port of each new server.
 	MoveResolvers = "move-resolvers"
 
 	// ReplaceFiles is the command of a session that replaces files. The first argument is a space-separated list of
@@ -47,8 +47,8 @@ func FormatResolver(domain, key string, servers []netip.AddrPort) string {
 	return strings.Join(fields, " ")
 }
 
-// TakeResolver removes ResolverVariable from an environment, and returns the resolver that it described, or nil. A value that the
-// image sets doesn't count: it isn't from a scheduler. image may be nil. masters and ownNetworkOnly are copied into the result.
+// TakeResolver removes ResolverVariable from env, and returns the resolver that it described, or nil. A value that the image
+// sets is ignored, since it isn't from a scheduler. The image may be nil. The last two arguments are copied into the resolver.
 func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
 	for _, v := range env {
 		text, found := strings.CutPrefix(v, ResolverVariable+"=")

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// OwnerLabel, followed by a container_path, is the key of a label that sets the owner (UID:GID) of a secret or of a volume's files.
+	// OwnerLabel plus a container_path is a label key. The label sets the owner (UID:GID) of the secret or the volume's files at that path.
 	OwnerLabel = "file_owner:"
 	// OwnerOption, followed by UID:GID, is the mount option that the agent uses to pass the owner to the runtime.
 	OwnerOption = "x-owner="

@@ -3,7 +3,7 @@ package jobproto
 import "slices"
 
 const (
-	// SyncLabel, followed by a container_path, is a label key. If the label is "true", an upload may update a volume that's already filled.
+	// SyncLabel plus a container_path is a label key. If the label is "true", an upload may update a volume that's already filled.
 	SyncLabel = "file_sync:"
 	// SyncOption is the mount option that the agent uses to pass SyncLabel to the runtime.
 	SyncOption = "x-sync"

@@ -7,10 +7,10 @@ const (
 	// VolumeExists is the value of VolumeLabel for a volume that must exist, whatever its ID is.
 	VolumeExists = "exists"
 
-	// ImageVolumesLabel is a task label that asks which of the image's VOLUME paths have no mount. If there are any,
-	// the TASK_RUNNING status has a label with the same key, whose value is a JSON list of the paths.
+	// ImageVolumesLabel is a task label that asks the agent to report the image's VOLUME paths that have no mount. If
+	// there are any, the TASK_RUNNING status has a label with the same key, whose value is a JSON list of the paths.
 	ImageVolumesLabel = "mezzo.image_volumes"
-	// RefuseImageVolumes is a value for ImageVolumesLabel. If the image has such paths and the agent has the "local"
-	// driver, the task fails instead of starting, and its last status lists the paths.
+	// RefuseImageVolumes is a value for ImageVolumesLabel. It makes the task fail instead of starting if a VOLUME path has
+	// no mount. The task's last status lists the paths. The value has this effect only on agents with the "local" driver.
 	RefuseImageVolumes = "refuse"
 )

@@ -1,5 +1,5 @@
-// Package sshmount is how mezzo-sshd gets into a container: a task asks for the program with a variable, and the runtime mounts the
-// agent's own copy. So the program fits the agent's architecture, whatever the image and the client are. The package imports only the SDK.
+// Package sshmount puts mezzo-sshd into a container: a task asks for the program with a variable, and the runtime mounts the agent's own
+// copy. That copy always matches the agent's architecture, regardless of the image and the client. The package imports only the SDK.
 package sshmount
 
 import (
@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// Variable asks for the program if it's "true". A label wouldn't do, because the agent sends none to its built-in runtime.
+	// Variable, if set to "true", asks for the program. It isn't a label, because the agent sends no labels to its built-in runtime.
 	Variable = "MEZZO_SSH_SERVER"
 	// File is the program's name in the task's sandbox.
 	File = ".mezzo-sshd"
 )
 
-// Add adds the program's mount to a request that asks for it. programs is the folder with Mezzo's programs. If mezzo-sshd isn't installed
-// there, the task runs without it.
+// Add adds a mount of mezzo-sshd to a request that asks for it. The programs argument is the folder where Mezzo's
+// programs are installed. If mezzo-sshd isn't there, the task runs without it.
 func Add(r *isolator.LaunchRequest, programs string) {
 	if r.Command == nil || !slices.Contains(r.Command.Env, Variable+"=true") {
 		return

@@ -24,9 +24,9 @@ const (
 	Watch
 )
 
-// RemoteTTL marks a record, in a reply to Asker, whose address belongs to a remote container on a network that may not
-// span machines. Only the resolver can tell whether its own machine uses that address for something else. Unlike an
-// EDNS option, the TTL takes no extra space, and survives truncation.
+// RemoteTTL is a TTL that marks a record in a reply to Asker. It means that the address belongs to a container on another
+// machine, on a network that may not span machines. The resolver must check whether its own machine uses that address for
+// something else. The mark is a TTL, not an EDNS option, because a TTL takes no extra space and survives truncation.
 const RemoteTTL = 0
 
 // Add adds the option to a message, if the message uses EDNS.

@@ -31,13 +31,13 @@ const (
 	MaxServers = jobproto.MaxServers
 )
 
-// Sign marks a message to be signed with a key when it's sent. It tolerates 18 hours of clock skew.
+// Sign marks a message to be signed with the named key when it's sent. The signature tolerates 18 hours of clock skew.
 func Sign(m *dns.Msg, keyName string) {
 	m.SetTsig(dns.Fqdn(keyName), dns.HmacSHA256, math.MaxUint16, time.Now().Unix())
 }
 
-// Signature returns a message's TSIG record, or nil unless there is exactly one, at the end. Package dns verifies the
-// first of several, but IsTsig returns the last, which can name any key.
+// Signature returns a message's TSIG record. It returns nil unless the message has exactly one, at the end. Several
+// would be unsafe: package dns verifies the first, but IsTsig returns the last, which can name any key.
 func Signature(m *dns.Msg) *dns.TSIG {
 	first := slices.IndexFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG })
 	if first != len(m.Extra)-1 {
@@ -46,7 +46,7 @@ func Signature(m *dns.Msg) *dns.TSIG {
 	return m.IsTsig()
 }
 
-// Keys returns the key with a name, or "". It implements dns.TsigProvider.
+// Keys looks up a key by name, and returns "" if there is none. It implements dns.TsigProvider.
 type Keys func(name string) string
 
 // Generate returns a message's signature.

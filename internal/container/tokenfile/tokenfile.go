@@ -35,8 +35,8 @@ func DefaultPath(audience string) string {
 	return "identity/" + name[:min(len(name), longest)] + ".jwt"
 }
 
-// Variable returns the value for a variable that names the token's file at a container_path. Only the agent knows where a container sees
-// its sandbox, so the agent replaces exactly this value with the absolute path.
+// Variable returns the value for an environment variable that points to the token file at containerPath. Only the agent
+// knows where a container sees its sandbox, so the agent later replaces this exact value with the absolute path.
 func Variable(containerPath string) string {
 	if path.IsAbs(containerPath) {
 		return containerPath

@@ -44,7 +44,7 @@ type download struct {
 	link      Link
 	transport http.RoundTripper
 
-	// next selects the scheduler for the next attempt. breaks counts the attempts that failed in mid-download.
+	// next selects the scheduler for the next attempt. The breaks field counts the attempts that failed in mid-download.
 	next, breaks   int
 	body           io.ReadCloser
 	size, received int64

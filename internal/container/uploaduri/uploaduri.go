@@ -1,5 +1,5 @@
-// Package uploaduri has the URI by which an agent fetches a job's upload from the job schedulers, and the client for that. The scheduler
-// and mezzo-fetch use it. It imports only the SDK.
+// Package uploaduri defines the URI that an agent uses to fetch a job's upload from the job schedulers, and a client
+// for such URIs. The scheduler and mezzo-fetch use the package. It imports only the SDK.
 package uploaduri
 
 import (
@@ -80,7 +80,7 @@ func Refusal(answer *http.Response) error {
 	return fmt.Errorf("status %d: %s", answer.StatusCode, strings.TrimSpace(string(text)))
 }
 
-// Open starts to download the upload from one scheduler, and returns its size. It doesn't verify the content.
+// Open starts downloading the upload from one scheduler, and returns the content and its size. It doesn't verify the content.
 func (l Link) Open(ctx context.Context, transport http.RoundTripper, scheduler string) (io.ReadCloser, int64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	body := &watchedBody{cancel: cancel, watch: time.AfterFunc(stallTime, func() { cancel(fmt.Errorf("silent for %v", stallTime)) })}

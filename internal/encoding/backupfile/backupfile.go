@@ -1,5 +1,5 @@
 // Package backupfile reads and writes the file of `mezzo cluster backup`. The file is a gzipped tar archive, so gzip's checksum reveals
-// any damage. The masters and the job scheduler have encrypted each part, so whoever makes or checks the file needs no key.
+// any damage. Each part arrives already encrypted by the masters or the job scheduler, so making or checking the file needs no key.
 //
 // The package imports only the standard library, so the commands of the host and of the job scheduler can use it.
 package backupfile
@@ -24,7 +24,7 @@ const (
 	Registry = "registry"
 	// Jobs is a backup of the job scheduler's store.
 	Jobs = "jobs.json"
-	// Uploads is the name prefix of each upload's part, followed by TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
+	// Uploads plus TEAM/DIGEST is the name of an upload's part. The part is empty if the schedulers had lost the upload.
 	Uploads = "uploads/"
 )
 
@@ -138,7 +138,7 @@ func EachInFile(path string, visit func(Part) error) error {
 	return Each(file, visit)
 }
 
-// ReadPart checks a whole file, and returns its Registry or its Jobs.
+// ReadPart verifies a whole backup file, and returns the named part, which is Registry or Jobs.
 func ReadPart(path, name string) (data []byte, _ error) {
 	err := EachInFile(path, func(p Part) (err error) {
 		_, _, isUpload := p.Upload()

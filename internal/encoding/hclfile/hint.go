@@ -54,7 +54,7 @@ func Parse(name string, source []byte) (*hclsyntax.Body, hcl.Diagnostics) {
 	return nil, hcl.Diagnostics{first}
 }
 
-// hintAtQuotes rewrites a syntax error that is at the unit of a duration or size.
+// hintAtQuotes rewrites the syntax error for an unquoted duration or size, so that it suggests quotes.
 func hintAtQuotes(d *hcl.Diagnostic, source []byte) {
 	at := *d.Subject
 	if at.End.Byte > len(source) {
@@ -67,7 +67,7 @@ func hintAtQuotes(d *hcl.Diagnostic, source []byte) {
 	}
 }
 
-// Explain returns an error's summary and detail. For a name that doesn't exist, they say what to write instead.
+// Explain returns an error's summary and detail. If the error is about an unknown name, the detail suggests what to write instead.
 func Explain(d *hcl.Diagnostic) (summary, detail string) {
 	expr, ok := d.Expression.(*hclsyntax.ScopeTraversalExpr)
 	if !ok || d.EvalContext == nil {

@@ -24,7 +24,7 @@ const (
 type Inputs struct {
 	// Values come from flags, by name.
 	Values map[string]string
-	// Files have lines of NAME = VALUE. The last one wins.
+	// Files lists files with lines of NAME = VALUE. Later files override earlier ones.
 	Files []string
 	// Environment lets MEZZO_VAR_NAME set the variable NAME.
 	Environment bool
@@ -57,7 +57,7 @@ func (in *Inputs) Set(text string) error {
 	return nil
 }
 
-// Export puts the inputs into this process's environment, so that each later [OfProcess] returns them, as in a reload.
+// Export stores the inputs in this process's environment, so that later calls of [OfProcess], such as during a reload, return them.
 func (in *Inputs) Export() error {
 	if len(in.Values)+len(in.Files) == 0 {
 		return nil

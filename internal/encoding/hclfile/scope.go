@@ -16,7 +16,7 @@ type Options struct {
 	Functions map[string]function.Function
 	// Flag is the flag that sets a variable, for messages.
 	Flag string
-	// Strings makes a variable without a type a string, even if its default is a number or a bool.
+	// Strings means that a variable without a declared type is a string, even if its default is a number or a bool.
 	Strings bool
 	// Check can reject the value of a variable or local before anything uses it. It can be nil.
 	Check func(cty.Value) error
@@ -41,7 +41,7 @@ func Blocks() []hcl.BlockHeaderSchema {
 	return []hcl.BlockHeaderSchema{{Type: "variable", LabelNames: []string{"name"}}, {Type: "locals"}}
 }
 
-// Evaluate reads the variable and locals blocks of a body, and returns the rest of it. The scope is only usable without errors.
+// Evaluate reads a body's variable and locals blocks, and returns the rest of the body. Don't use the scope if there are errors.
 func Evaluate(body hcl.Body, in Inputs, o Options) (*Scope, hcl.Body, hcl.Diagnostics) {
 	if o.Check == nil {
 		o.Check = func(cty.Value) error { return nil }
@@ -82,8 +82,8 @@ func (s *Scope) addLocals(block *hcl.Block) {
 	}
 }
 
-// local evaluates a local after the locals that it uses. waiting has the locals that depend on this one. After the
-// first error, local does nothing, because further errors would only follow from the first.
+// local evaluates a local, after evaluating the locals that it uses. The waiting list has the locals that depend on
+// this one. Once there is an error, this method does nothing, because further errors would only follow from the first.
 func (s *Scope) local(name string, waiting []string) {
 	a := s.locals[name]
 	if _, done := s.values[name]; done || s.diags.HasErrors() {
@@ -116,7 +116,7 @@ func (s *Scope) local(name string, waiting []string) {
 	}
 }
 
-// references returns the names that an expression uses below a root, such as "var". Using the root as a whole counts as using every name.
+// references returns each NAME that expr uses as root.NAME, such as var.NAME. If expr uses the root as a whole, it returns every name.
 func references[V any](expr hcl.Expression, root string, all map[string]V) (names []string) {
 	for _, t := range expr.Variables() {
 		switch name := member(t); {

@@ -57,7 +57,7 @@ func (s *Scope) declare(block *hcl.Block) {
 	}
 }
 
-// constant returns the value of an attribute that can use functions, but no variables. It's null after an error, or without the attribute.
+// constant evaluates an attribute that may use functions, but not variables. It returns null if the attribute is nil or invalid.
 func (s *Scope) constant(a *hcl.Attribute, kind cty.Type) cty.Value {
 	if a == nil {
 		return cty.NullVal(kind)

@@ -31,9 +31,9 @@ type Settings struct {
 	loaded map[string]*tls.Config // by registry; see Load
 }
 
-// Transport returns the transport for requests to host during a pull from registry. Each is a name or an address, with
-// an optional port. host differs from registry for token servers and object stores, which get the registry's TLS
-// settings, as in Docker. The transport refuses plain HTTP unless the host is insecure, or on this machine.
+// Transport returns the transport for requests to host during a pull from registry. Both are names or addresses, with
+// an optional port. The two differ when the host is a token server or an object store. As in Docker, such a host gets
+// the registry's TLS settings. The transport refuses plain HTTP unless the host is insecure, or on this machine.
 func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
 	config, err := s.tlsConfig(registry)
 	if err != nil {
@@ -98,7 +98,7 @@ func isLoopback(host string) bool {
 	return err == nil && a.IsLoopback()
 }
 
-// stayInRanges refuses a connection if a second DNS lookup of an insecure host returns an address outside the insecure ranges.
+// stayInRanges refuses to connect outside the insecure ranges, in case a host's DNS answer has changed since IsInsecure checked it.
 func (s Settings) stayInRanges(_, address string, _ syscall.RawConn) error {
 	if a, err := netip.ParseAddrPort(address); err != nil || !inRanges(s.Insecure, a.Addr()) {
 		return fmt.Errorf("%s is outside the ranges in insecure_registries", address)

@@ -11,7 +11,7 @@ import (
 )
 
 // All teams share the images that an agent has pulled. So an isolated pull gets only the access of a task without a
-// team: the cluster network refuses its connections to a forwarded port, unless the port is exposed to all teams.
+// team: it can connect only to those forwarded ports that are exposed to all teams. The cluster network enforces this.
 
 // isShared reports whether the operator has listed this exact host and port, which makes the host available to all
 // teams. An address range doesn't count, because it may include the agents.

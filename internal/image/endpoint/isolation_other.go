@@ -4,5 +4,5 @@ package endpoint
 
 import "syscall"
 
-// markAsTask does nothing: this system's tasks look like outside clients, too.
+// markAsTask does nothing, because on this system even tasks' connections look like those of outside clients.
 func markAsTask(string, syscall.RawConn) error { return nil }

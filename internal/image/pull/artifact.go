@@ -32,7 +32,7 @@ const title = "org.opencontainers.image.title"
 type Artifact struct {
 	*puller
 	keys keychain
-	// tags has the tag at the mirror, if there is a mirror, and the artifact's own tag.
+	// tags lists where to look for the artifact: first at the mirror, if there is one, and then at the artifact's own registry.
 	tags []name.Tag
 }
 
@@ -119,7 +119,7 @@ func (a *Artifact) layer(ctx context.Context, tag name.Tag, auth authn.Authentic
 	return nil, fmt.Errorf("the tag has no file %s, so it isn't from `mezzo plugin publish`", file)
 }
 
-// Push makes files the content of the tag. If the tag has other content, the error is fs.ErrExist.
+// Push uploads the given files under the artifact's tag. If the tag already has different content, the error is fs.ErrExist.
 func (a *Artifact) Push(ctx context.Context, configType string, files map[string][]byte) error {
 	layers := []v1.Layer{static.NewLayer([]byte("{}"), types.MediaType(configType))}
 	config, err := partial.Descriptor(layers[0])

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
-// headway is how many new bytes an attempt must download to reset the failure count, since some proxies cut off every long download.
+// headway is how many new bytes an attempt must download to reset the failure count. Some proxies cut off every long download.
 const headway = 1 << 20
 
 // blob is the content of a layer or a configuration. If the connection breaks, blob resumes the download, so the reader

@@ -49,8 +49,8 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can go on without a renewed description
 }
 
-// parseName parses an image's name. Each part must begin as Docker requires. Otherwise, ".." could lead to images that
-// policies don't allow, or out of the folder with images.
+// parseName parses an image's name. As in Docker, each part of the repository must begin with a letter or a digit.
+// Otherwise, ".." could lead to images that policies don't allow, or out of the image folder.
 func parseName(image string, options ...name.Option) (name.Reference, error) {
 	ref, err := name.ParseReference(image, options...)
 	if err != nil {

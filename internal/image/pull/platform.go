@@ -12,7 +12,6 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// machine returns the platform of this machine.
 func (p *puller) machine() platforms.Platform {
 	machine := platforms.DefaultSpec()
 	if machine.OS == "windows" {
@@ -50,8 +49,8 @@ func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Im
 	return nil, errors.New("its indexes are nested too deeply")
 }
 
-// choose returns the best entry of an index for a machine, or nil. It prefers entries that containerd would run. But any entry for the
-// machine's system and architecture is worth a try: the CPU may exceed its variant, and Hyper-V runs other builds of Windows.
+// choose returns the best entry of an index for a machine, or nil. It prefers entries that containerd would run. It also accepts other
+// entries for the machine's system and architecture: the CPU may support a newer variant, and Hyper-V runs other builds of Windows.
 func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor {
 	runs := platforms.Only(machine)
 	var best, unlabeled *v1.Descriptor
@@ -81,7 +80,7 @@ func windowsBuild(p platforms.Platform) (build int) {
 	return build
 }
 
-// sameArchitecture reports whether an image is for a machine's system and architecture, however it spells them.
+// sameArchitecture reports whether an image is for a machine's system and architecture. It accepts aliases, such as x86_64 for amd64.
 func sameArchitecture(machine platforms.Platform, image *v1.Platform) bool {
 	normal := platforms.Normalize(spec(image))
 	return image.OS != "" && normal.OS == machine.OS && normal.Architecture == machine.Architecture

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image"
 )
 
-// longestPause limits a pause between attempts. Docker Hub can ask for hours, and then the task's owner should get the error at once.
+// longestPause is the longest Retry-After that a pull waits for. Docker Hub can ask for hours, and then it's better to fail at once.
 const longestPause = 2 * time.Minute
 
 // transientError is a failure that is worth retrying. It doesn't wrap its cause, because callers of Read would mistake
@@ -59,8 +59,8 @@ func retryAfter(value string) time.Duration {
 	return 0
 }
 
-// broken reports whether a request failed because of the network, and not because of an address or a certificate. A
-// refused connection counts only if the server is known to exist, because then it may be restarting.
+// broken reports whether a request failed because of the network, rather than a bad address or certificate. A refused
+// connection counts only if known is set, meaning that the server has answered before and may be restarting.
 func broken(err error, known bool) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true
@@ -97,7 +97,7 @@ func (a *attempts) do(ctx context.Context, f func() error) error {
 	}
 }
 
-// pause waits until it's time for the next attempt. If there is none, it returns the error to report, which is never transient.
+// pause waits before the next attempt. If the failure shouldn't be retried, pause returns a final error, never a transient one.
 func (a *attempts) pause(ctx context.Context, failure error) error {
 	transient, ok := errors.AsType[*transientError](failure)
 	if !ok {

@@ -23,7 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// schedulerDialTime is short, because another scheduler can answer instead of one whose machine is down.
+// schedulerDialTime is the timeout for connecting to a scheduler. It's short, because the pull can try the next scheduler instead.
 const schedulerDialTime = 3 * time.Second
 
 // maxSchedulers limits how many servers a task can list for one pull. Real clusters have far fewer schedulers.

@@ -57,8 +57,8 @@ func (s *session) forLibrary(registry name.Registry) (http.RoundTripper, error) 
 	return transport.FromToken(registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
 
-// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library rejects a private
-// address that isn't the registry's own, so it's given a dummy realm that it never contacts. The tokens come from the real realm.
+// usePrivateRealm signs in if the registry's token server (its realm) is listed in allowed_redirects. The library rejects a private
+// realm that isn't the registry's own address. So this method gives the library a dummy realm, and fetches tokens from the real one.
 func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t *tokens) (err error) {
 	if len(s.job.Sources.Redirects) == 0 {
 		return nil

@@ -55,8 +55,8 @@ type Config struct {
 	Seats [classes]int
 	// Memory is the size of the ledger in bytes. It shrinks to as little as an eighth while the heap is near GOMEMLIMIT.
 	Memory int64
-	// Open is how many requests may be open, or 0 for any number. Keep it below the limit on connections, so that a
-	// principal with few requests can still connect. At the limit, the principal with the most open requests loses one.
+	// Open limits the number of open requests; 0 means no limit. At the limit, the principal with the most open requests
+	// has one shed. Keep Open below the limit on connections, so that a principal with few requests can still connect.
 	Open int
 }
 

@@ -57,15 +57,15 @@ type flow struct {
 // New returns a Gate.
 func New(c Config) *Gate { return &Gate{config: c, accounts: map[accountKey]*account{}} }
 
-// Admit waits until a request may run. cost is how many bytes it will hold, usually the length of its body. The error is a *Refusal, or
-// the cause of ctx. Otherwise, the caller must use the ticket's Context from now on, and call Done.
+// Admit waits until a request may run. The cost is how many bytes the request will hold, usually its body's length. An error
+// is a *Refusal or the cause of ctx. On success, the caller must use the ticket's Context from then on, and call Done.
 func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, true)
 }
 
 // Await is like Admit, but for a message on an open connection. Refusing such a message would mean closing the
-// connection, so Await has no time limit. The message doesn't count as an open request. Its principal's fair share is
-// guaranteed only while fewer than twice the class's seats are in use.
+// connection, so Await has no time limit. The message doesn't count as an open request. Once the class is using twice
+// its number of seats, the message waits even if its principal has less than a fair share.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }
@@ -219,7 +219,6 @@ func (g *Gate) dequeue(t *Ticket) {
 	}
 }
 
-// leaveSeats gives a ticket's seats back, if it has them.
 func (g *Gate) leaveSeats(t *Ticket) {
 	if c, f := &g.classes[t.class], t.flow(); t.seated {
 		t.seated, c.taken, f.seats = false, c.taken-t.width, f.seats-t.width

@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom reports whether a ticket's cost fits in the ledger. To make room, it may shed requests from the largest
-// account, but only if that account holds more than the least argument, and more than the ticket's account would hold.
+// makeRoom reports whether a ticket's cost fits in the ledger. To make room, it sheds requests from the largest account,
+// as long as that account holds more bytes than both the least argument and the ticket's account plus the cost.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)
@@ -94,7 +94,7 @@ func requestsOf(t *Ticket) int64 {
 
 func bytesOf(a *account) int64 { return a.bytes }
 
-// largest returns the account with the greatest amount. own wins a tie.
+// largest returns the account with the greatest amount. In a tie, it prefers the own argument.
 func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	for _, a := range g.accounts {
 		if amount(a) > amount(own) {

@@ -18,7 +18,7 @@ type Who struct {
 
 // Count holds the statistics for a principal's requests since the daemon started.
 type Count struct {
-	// Waiting is how many wait right now.
+	// Waiting is the number of requests that are waiting now.
 	Waiting int
 	// Waits counts the finished waits, and Waited is their total duration.
 	Waits  int
@@ -40,7 +40,6 @@ type Stats struct {
 
 type stats map[Who]*Count
 
-// of returns the count of a ticket's principal and class.
 func (s *stats) of(t *Ticket) *Count {
 	who := Who{t.class, t.account.key.name}
 	if (*s)[who] == nil && (t.account.key.stranger || len(*s) >= maxNamed) {

@@ -32,12 +32,12 @@ func From(ctx context.Context) *Ticket {
 	return t
 }
 
-// Context returns the request's context. It ends with a *Refusal as its cause if the request is shed, and when the ticket is done.
+// Context returns the request's context. It ends when the ticket is done, or when the request is shed, with a *Refusal as the cause.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
-// Hold charges bytes that the request has allocated, such as a decoded call or unread events, to the ledger. A negative
-// number releases them. Hold never waits. If the ledger is full, the largest principal's requests are shed, and if this
-// request is one of them, Hold returns the refusal.
+// Hold charges the ledger for bytes that the request has allocated, such as a decoded call or unread events. A negative
+// number releases bytes. Hold never waits: if the ledger is full, it sheds requests of the principal that holds the
+// most. If this request is shed, Hold returns the refusal.
 func (t *Ticket) Hold(bytes int64) error {
 	if t == nil || t.gate == nil {
 		return nil
@@ -84,8 +84,8 @@ func (t *Ticket) Pause() {
 	t.gate.dispatch()
 }
 
-// Resume waits for one seat in a class, behind the principal's other requests. It gives up the request's seats first, so a long response
-// can take turns with others, and a call can change its class when it's decoded. It returns an error only if the Context has ended.
+// Resume gives up the request's seats, and then waits for one seat in class c, behind the principal's other requests. This lets a long
+// response take turns with others, and lets a call change its class once it's decoded. Resume fails only if the Context has ended.
 func (t *Ticket) Resume(c Class) error {
 	if t == nil || t.gate == nil {
 		return nil

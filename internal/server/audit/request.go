@@ -37,13 +37,13 @@ func NameAction(ctx context.Context, action string) { followed(ctx).action = act
 // NameObject says what a request is about, in case it's refused.
 func NameObject(ctx context.Context, object string) { followed(ctx).object = object }
 
-// Refuse marks a request as refused even though its status isn't 403, for example to hide from the caller that the object exists.
+// Refuse marks a request as refused although its status isn't 403. A handler may use another status to hide that an object exists.
 func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason }
 
 // Dismiss marks a request as needing no further audit record, whatever its response is.
 func Dismiss(ctx context.Context) { followed(ctx).settled.Store(true) }
 
-// Conclude records a request if it was refused and has no record yet. forbidden is the response's text if the status is 403.
+// Conclude records a request that was refused and has no record yet. Pass the response's text as forbidden if the status is 403.
 func (a *Auditor) Conclude(ctx context.Context, r *http.Request, who server.Principal, forbidden string) {
 	known := followed(ctx)
 	if reason := cmp.Or(forbidden, known.refusal); reason != "" && !known.settled.Load() {

@@ -67,7 +67,7 @@ func (a *Auditor) Search(ctx context.Context, q Query) (Result, error) {
 	return result, nil
 }
 
-// Latest sorts records by time, and returns the last ones. more reports whether it has left some out.
+// Latest sorts records by time, and returns the newest ones, up to limit. It also reports whether it left any out.
 func Latest(records []Record, limit int) (latest []Record, more bool) {
 	slices.SortStableFunc(records, func(a, b Record) int { return a.Time.Compare(b.Time) })
 	return records[max(0, len(records)-limit):], len(records) > limit

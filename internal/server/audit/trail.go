@@ -29,8 +29,8 @@ const (
 	extension = ".jsonl"
 )
 
-// trail stores a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular
-// series, and its excess records go to the overflow series. So a flood of records is still written, but can't evict regular records.
+// trail stores a daemon's records on disk, in two series of rotated files: regular and overflow. Each principal has a token bucket of
+// bytes for the regular series, and its excess goes to overflow. So a flood of records is still written, but can't evict regular records.
 //
 // Each record is one write, without fsync. Records survive a crash of the daemon, but a crash of the machine may lose the last few seconds.
 type trail struct {
@@ -54,8 +54,8 @@ type series struct {
 	lineEnded bool
 }
 
-// Open returns an Auditor that also keeps its records in dataDir, in files of up to size bytes together. Call it only while the daemon has
-// locked dataDir. Records that can't be written are counted and logged, but never stop the daemon.
+// Open returns an Auditor that also stores its records in files under dataDir, up to size bytes in total. Call it only
+// while the daemon has locked dataDir. Records that can't be written are counted and logged, but never stop the daemon.
 func Open(dataDir string, size int64, daemon Daemon, log *slog.Logger) *Auditor {
 	size = max(size, MinSize)
 	newSeries := func(name string) series {

@@ -29,9 +29,9 @@ func PerAddress(connections int) int { return connections - connections/8 }
 // so that when one principal has used up this limit, other clients at the same address can still connect.
 func Requests(connections int) int { return connections * 3 / 4 }
 
-// Limit returns a listener that has at most the given number of connections, and PerAddress of them from one IP
-// address. At either cap, a new connection replaces the one that has been idle for the longest time (see ConnState). If
-// none is idle, the new one is closed. Accept fails only when the listener is closed.
+// Limit returns a listener that allows at most the given number of connections, and at most PerAddress(connections)
+// from one IP address. At either limit, a new connection replaces the one that has been idle the longest (see
+// ConnState). If no connection is idle, the new one is closed. Accept fails only when the listener is closed.
 func Limit(l net.Listener, connections int, log *slog.Logger) net.Listener {
 	return &limited{Listener: l, most: connections, log: log, byAddress: map[netip.Addr]int{}}
 }

@@ -18,8 +18,8 @@ import (
 const (
 	// handshakeTimeout is how long a client of TLS.Listener may take for the handshake.
 	handshakeTimeout = 10 * time.Second
-	// In each logPeriod, failed handshakes are logged once for each client and reason, and at most maxLogged times, so that a port scanner
-	// can't fill the disk.
+	// A failed handshake is logged once per client and reason in each logPeriod. At most maxLogged failures are logged
+	// per period, so that a port scanner can't fill the disk.
 	logPeriod = time.Minute
 	maxLogged = 20
 	// maxReason is the maximum length of texts from clients, such as the name in a certificate.
@@ -30,7 +30,7 @@ const (
 type TLS struct {
 	Config *tls.Config
 	Log    *slog.Logger
-	// Chains may be nil. It supplies http.Request.TLS.VerifiedChains if Config verifies clients by itself, in VerifyConnection.
+	// Chains supplies http.Request.TLS.VerifiedChains when Config verifies clients itself, in VerifyConnection. It may be nil.
 	Chains func(shown []*x509.Certificate) ([][]*x509.Certificate, error)
 
 	mu      sync.Mutex
@@ -74,7 +74,7 @@ func (t *TLS) handshake(c *tls.Conn) error {
 	return err
 }
 
-// failed logs one failed handshake. name is the name in the client's certificate, if there was one.
+// failed logs a failed handshake. The name argument comes from the client's certificate, if there was one.
 func (t *TLS) failed(address, name, reason string) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -146,8 +146,8 @@ func (c secureConn) ConnectionState() tls.ConnectionState {
 	return state
 }
 
-// Write implements net.Conn. After an error, it closes the socket. Otherwise, Close would wait five seconds for a client that doesn't
-// read, while the gate counts a shed request's memory as free.
+// Write implements net.Conn. After an error, it closes the socket. Otherwise, Close would wait five seconds for a
+// client that doesn't read, and a shed request would keep memory that the gate already counts as free.
 func (c secureConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {

@@ -36,8 +36,8 @@ type Question struct {
 	Action authorizer.Action
 	// Objects have the fields of the action's kind.
 	Objects []map[string]any
-	// For run_task, Tasks and Framework are used instead of Objects. If Executor is set, the tasks form a task group.
-	// For issue_identity, Tasks may hold one task in addition to Objects. It becomes each object's "task" field.
+	// For run_task, set Tasks and Framework instead of Objects. If Executor is set too, the tasks form a task group.
+	// For issue_identity, set Objects, and optionally one task in Tasks. That task becomes each object's "task" field.
 	Tasks     []*mesos.TaskInfo
 	Framework *mesos.FrameworkInfo
 	Executor  *mesos.ExecutorInfo
@@ -103,8 +103,8 @@ type Decision struct {
 	Reason  string `json:"reason,omitempty"`
 }
 
-// Authorize asks the master what the policies allow for some credentials (the value of an Authorization header). It
-// caches nothing. An error is ErrNotSupported, or has the status of the master's refusal, or wraps Config.Unavailable.
+// Authorize asks the master what the policies allow for some credentials (the value of an Authorization header). It caches nothing.
+// It returns ErrNotSupported, an error with the status of the master's refusal, or an error that wraps Config.Unavailable.
 func (c *Checker) Authorize(ctx context.Context, credentials string, q Question) (Answer, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
@@ -127,8 +127,8 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 	return answer, nil
 }
 
-// askLeader returns the leading master's answer. A follower of version 0.1.0 doesn't redirect a path that it doesn't know, so its 404 says
-// nothing about the leader.
+// askLeader sends a request to a master, and returns the leader's answer. A follower of version 0.1.0 answers an
+// unknown path with 404 instead of redirecting. So after a follower's 404, askLeader asks the leader directly.
 func (c *Checker) askLeader(ctx context.Context, credentials string, request leader.Request) ([]byte, error) {
 	response, err := c.sendAs(ctx, credentials, request)
 	if err != nil {

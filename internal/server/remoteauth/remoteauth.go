@@ -1,5 +1,5 @@
-// Package remoteauth finds out who has sent a request by asking the masters, for a server that has no accounts of its own, such as the job
-// scheduler or an agent. It remembers their answers for a while, so that known clients can go on while no master answers.
+// Package remoteauth authenticates requests by asking the masters. It's for servers that have no accounts of their own, such as
+// the job scheduler or an agent. It caches the masters' answers, so that known clients keep working while no master answers.
 //
 // It imports other packages of internal/server and sdk/leader, and nothing of the host or of a framework.
 package remoteauth
@@ -43,7 +43,7 @@ const (
 
 // Config has the settings of a Checker.
 type Config struct {
-	// Masters must have no credentials of its own.
+	// Masters is the client for the masters. It must have no credentials of its own.
 	Masters *leader.Client
 	// Transport passes browsers' sign-ins on to the leading master.
 	Transport http.RoundTripper
@@ -155,9 +155,9 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 // errForgotten means that the credentials are no longer cached, and must be checked from scratch.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about cached credentials, running only one check per principal at a time. Each check needs a
-// new connection, and one token can be spelled in many ways. Hundreds of concurrent checks would make the master seem
-// down, which would let removed users keep their access.
+// recheck asks the master about cached credentials. It runs only one check per principal at a time, because each check
+// needs a new connection, and a tenant can encode one token in many ways. Hundreds of concurrent checks would make the
+// master seem down, which would let removed users keep their access.
 func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
 	outages := c.outages.Load()
 	done, err := c.rechecking.Take(ctx, principal, 1)
@@ -232,8 +232,8 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 
 func (c *Checker) forget(credentials string) { c.identities.Remove(sha256.Sum256([]byte(credentials))) }
 
-// makeRoom evicts the least recently used credentials of the principal with the most entries. A tenant can encode its credentials in
-// any number of ways. If those evicted other tenants' entries, the other tenants would be locked out during the next outage.
+// makeRoom evicts the least recently used credentials of the principal with the most entries. With a plain LRU, one tenant could
+// encode its credentials in many ways to evict the other tenants' entries, and lock those tenants out during the next outage.
 func (c *Checker) makeRoom() {
 	counts, most := map[string]int{}, 0
 	var oldest [sha256.Size]byte

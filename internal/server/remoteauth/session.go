@@ -47,7 +47,7 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// mastersCookie returns the name of a master's session cookie if the scheduler shares its host and so receives that cookie, or else "".
+// mastersCookie returns the name of a master's session cookie. It returns "" unless browsers send that cookie to this host, too.
 func mastersCookie(r *http.Request, master *url.URL) string {
 	sameHost := IsLoopback(master.Host) || master.Hostname() == (&url.URL{Host: r.Host}).Hostname()
 	if !sameHost || origin.Secure(r) != (master.Scheme == "https") {
@@ -64,8 +64,8 @@ func sessionOf(r *http.Request, master *url.URL) string {
 	return cookieOf(r, origin.SessionCookie)
 }
 
-// UseSession turns a page's cookie into the request's credentials, unless the request has other credentials, or the
-// master gets the cookie directly. masters is nil at a master.
+// UseSession turns a page's session cookie into the request's credentials. It does nothing if the request already has
+// credentials, or is for SessionPath, where the master reads the cookie itself. A master passes nil for masters.
 func UseSession(r *http.Request, masters *leader.Client) {
 	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return
@@ -151,7 +151,7 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// signInRequest returns the request for the master, and the browser's name for each of the master's cookies.
+// signInRequest returns the request to send to the master, and a map from the master's cookie names to the browser's.
 func signInRequest(ctx context.Context, r *http.Request, master *url.URL) (_ *http.Request, rename map[string]string) {
 	target := &url.URL{Scheme: master.Scheme, Host: master.Host, Path: r.URL.Path, RawQuery: r.URL.RawQuery}
 	out := (&http.Request{Method: r.Method, URL: target, Host: master.Host, Header: http.Header{}}).WithContext(ctx)

@@ -27,7 +27,7 @@ type Value[T any] struct {
 	seen   [sha256.Size]byte // of the contents, because tools that copy files preserve their times
 }
 
-// New calls load, which reads the files, and returns its error.
+// New calls load to read the files for the first time. If load fails, New returns its error.
 func New[T any](log *slog.Logger, load func() (T, error), files ...string) (*Value[T], error) {
 	v := &Value[T]{load: load, files: files, log: log, looked: time.Now(), seen: checksum(files)}
 	first, err := load()
@@ -46,8 +46,8 @@ func Secret(log *slog.Logger, file string) (*Value[string], error) {
 	}, file)
 }
 
-// Get returns the value, and first loads it again if the files have changed. If that fails, it logs why, and returns the previous value.
-// While one caller reads the files, others don't wait.
+// Get returns the value, after reloading it if the files have changed. If the reload fails, Get logs why, and returns
+// the previous value. While one caller is reloading, other callers get the previous value without waiting.
 func (v *Value[T]) Get() T {
 	if v.mu.TryLock() {
 		defer v.mu.Unlock()
@@ -74,7 +74,7 @@ func (v *Value[T]) look() {
 	v.log.Info("changed files loaded", "files", v.files)
 }
 
-// checksum hashes the files' contents. Unreadable files count as empty. So do pipes, because reading one would leave nothing for load.
+// checksum hashes the files' contents. Unreadable files count as empty. So do pipes, because hashing would drain them before load runs.
 func checksum(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, file := range files {

@@ -12,9 +12,9 @@ import (
 // addressHeader has the address of a request's client, a space, and a signature.
 const addressHeader = "Mezzo-Client-Address"
 
-// KeepAddress lets a request keep its client's address when it's passed on with Forward. Any client can send a header,
-// so the address is signed with keys that only the servers have. The first key signs, and all are accepted. Without
-// keys, KeepAddress returns next.
+// KeepAddress preserves a request's client address across Forward, by putting it in a header. Any client could forge
+// that header, so the address is signed with keys that only the servers have. The first key signs, and all are
+// accepted. Without keys, KeepAddress returns next.
 func KeepAddress(next http.Handler, keys []string) http.Handler {
 	if len(keys) == 0 {
 		return next

@@ -14,7 +14,8 @@ type LongList struct {
 	Item          func(int) any
 }
 
-// Reply writes a value as JSON, unless there is an error. Writes fail only if the client is gone.
+// Reply writes value as JSON. If err isn't nil, Reply returns err instead. It ignores write errors, which only mean
+// that the client is gone.
 func Reply(w http.ResponseWriter, value any, err error) error {
 	if err != nil {
 		return err

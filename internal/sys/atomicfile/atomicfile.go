@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Write replaces a file, and returns when its content and its name are on disk. The file gets the mode whatever the umask is. The
-// temporary file is always PATH.new, which replaces any leftover from a crash, so use a folder that others can't write to.
+// Write replaces a file, and returns once its content and its name are on disk. The file gets exactly the given mode,
+// regardless of the umask. Write overwrites PATH.new, its temporary file, so use a folder that other users can't write to.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	if err := replace(path, path+".new", mode, data); err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Package diskguard stops a download before it fills a disk. During a download, there is no running task yet that could
-// be killed instead. The package imports nothing of ours.
+// Package diskguard stops a download before it fills a disk. The usual remedy, killing the task, doesn't apply, because
+// the task isn't running yet. The package imports nothing of ours.
 package diskguard
 
 import (
@@ -11,8 +11,8 @@ import (
 // How many bytes and files are written between two checks of the disk.
 const bytesPerLook, filesPerLook = 1 << 20, 64
 
-// enough is how many bytes must stay free on a large disk. A small disk needs 9% free, and every disk needs 7% of its
-// inodes free. That's a little more than isolator-disk keeps free, so that a download never gets another task killed.
+// enough is how many bytes must stay free on a large disk. A small disk needs 9% free, and every disk needs 7% of its inodes
+// free. These margins are a little larger than isolator-disk's, so that a download never makes isolator-disk kill another task.
 const enough = 5 << 30
 
 var errFull = errors.New("the machine's disk is nearly full, and this download has already taken more than is still free")
@@ -30,8 +30,8 @@ type Guard struct {
 // New returns a guard for the disk of a folder, which must stay open.
 func New(folder *os.File) *Guard { return &Guard{folder: folder} }
 
-// Take counts bytes and files. It returns an error if the disk is nearly full and the download has used more space than
-// remains free. So a small download still works on a disk that something else has filled.
+// Take counts written bytes and files. It returns an error if the disk is nearly full and this download has used more
+// space than remains free. The second condition lets a small download work on a disk that something else has filled.
 func (g *Guard) Take(bytes, files int) error {
 	if g == nil {
 		return nil

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BPF runs a bpf(2) command. T has the first fields of the command's member of union bpf_attr, and the rest are zero.
+// BPF runs a bpf(2) command. T holds the leading fields of the command's struct in union bpf_attr. The remaining fields are zero.
 //
-// The kernel gets room for the whole union, because it can write results beyond the size that it's told: Linux 6.17 to
-// 7.1 do so for BPF_PROG_QUERY. Kernels with a smaller union accept more bytes as long as they're zero.
+// BPF passes a buffer as large as the whole union, because the kernel can write results beyond the given size: Linux
+// 6.17 to 7.1 do so for BPF_PROG_QUERY. Kernels with a smaller union accept the extra bytes as long as they're zero.
 func BPF[T any](command int, attributes *T) (uintptr, error) {
 	union := struct {
 		known T

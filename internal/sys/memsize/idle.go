@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ReturnWhenIdle gives garbage back to the system whenever the program becomes idle, until stop is called. It's for
-// programs that share a machine with tasks. Go would take minutes, and would still keep room for the heap to double.
+// ReturnWhenIdle returns unused memory to the system whenever the program becomes idle, until stop is called. It's for programs
+// that share a machine with tasks. On its own, Go would take minutes to do that, and would still keep room for the heap to double.
 func ReturnWhenIdle() (stop func()) {
 	stopped := make(chan struct{})
 	go func() {
@@ -25,7 +25,7 @@ func ReturnWhenIdle() (stop func()) {
 	return func() { close(stopped) }
 }
 
-// watcher remembers the total of allocated bytes at the last check, and when memory was last returned.
+// watcher holds the program's total of allocated bytes as of the last check, and as of the last time that memory was returned.
 type watcher struct{ atLook, atReturn uint64 }
 
 // look returns garbage to the system if the program has allocated little since the last check. A collection takes time in

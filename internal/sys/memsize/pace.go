@@ -16,7 +16,7 @@ const (
 	Thrifty Pacing = iota
 	// Bursty takes extra memory while the heap is small. It's for programs that share a machine with tasks, and use ReturnWhenIdle.
 	Bursty
-	// Generous takes extra memory while there is plenty, unless the heap is small, so that an idle daemon stays small.
+	// Generous takes extra memory while there is plenty. It takes none while the heap is small, so that an idle daemon stays small.
 	Generous
 )
 
@@ -29,11 +29,11 @@ const (
 	plenty = 400 << 20
 )
 
-// Pace decides after each garbage collection when the next one is due, until ctx ends. It does nothing if GOGC is set.
-// A process can have only one Pace at a time.
+// Pace adjusts GOGC after each garbage collection, until ctx ends. It does nothing if the GOGC variable is set. A
+// process can have only one Pace at a time.
 //
-// Unless the Pacing allows more garbage, Go's default applies, but not to the bytes that requests hold, which inFlight returns.
-// Otherwise, a flood of requests would take twice as much memory as the gate allows.
+// Go's default lets the heap double. Pace doesn't apply that to the bytes held by requests, which inFlight returns, unless
+// the Pacing allows more garbage. Otherwise, a flood of requests would take twice as much memory as the gate allows.
 func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return

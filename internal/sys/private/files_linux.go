@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownFolders are the folders of which a container gets private versions, if the machine has them.
+// ownFolders lists the folders that each container gets a private version of, if they exist on the machine.
 var ownFolders = [...]string{
 	// Programs expect to write here.
 	"/tmp", "/var/tmp", "/run/lock", "/var/lib/php/sessions",
@@ -24,9 +24,9 @@ func OwnFolders() []string { return slices.Clone(ownFolders[:]) }
 // Files hides what a container writes from other containers that see the machine's files. All paths except Folder are
 // container paths.
 type Files struct {
-	// Folder is an empty folder on the machine that only root can reach. It gets the container's /tmp and the like.
+	// Folder is an empty folder on the machine that only root can reach. The container's private /tmp and similar folders go there.
 	Folder string
-	// Kept are paths that stay as they are, even if they're in /tmp. They include what is mounted below them.
+	// Kept lists paths that stay visible, along with the mounts below them, even if they're in /tmp.
 	Kept []string
 	// MountPoints are paths at which something is mounted later. Those in /tmp become empty files or folders.
 	MountPoints []string
@@ -38,7 +38,7 @@ type Files struct {
 // Opener opens a path of the container with O_PATH.
 type Opener func(path string) (int, error)
 
-// Mount changes the mounts of this thread's mount namespace, which must be its own.
+// Mount changes the mounts in this thread's mount namespace. The thread must not share that namespace.
 func (f Files) Mount(open Opener) error {
 	v := &view{opener: open}
 	defer v.close()
@@ -172,8 +172,8 @@ func (v *view) findKept(paths []string) (kept []bind, _ error) {
 	return kept, nil
 }
 
-// makeMountPoint makes the target of a mount if it's in one of the container's own folders, and reports whether it is. Nothing but this
-// process has written there yet, so there are no links.
+// makeMountPoint reports whether a mount's target is in one of the container's own folders, and if so, creates the
+// target. It needn't watch for symlinks, because only this process has written to those folders so far.
 func (v *view) makeMountPoint(b bind) (bool, error) {
 	for _, cover := range v.covers {
 		below, inside := strings.CutPrefix(b.target, cover.target+"/")

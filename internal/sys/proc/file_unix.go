@@ -78,8 +78,8 @@ func withSocket(path string, use func(int, syscall.Sockaddr) error) (*os.File, e
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// SocketPath returns a path to a socket in a folder, shortened if necessary and possible. The path is valid, also for
-// this user's other processes, until done is called.
+// SocketPath returns a path for a socket in a folder. If the plain path is too long, it returns a shorter one where the
+// system allows that. This process and others of the same user can use the path until done is called.
 func SocketPath(folder, name string) (path string, done func(), err error) {
 	const longest = 100
 	if path := filepath.Join(folder, name); len(path) <= longest {

@@ -21,7 +21,7 @@ import (
 // Process is a handle for a process. A signal sent through its pidfd can't reach any other process.
 type Process struct {
 	PID   int
-	Start uint64 // in ticks since boot; a later process with the same ID has another
+	Start uint64 // in ticks since boot; tells it from a later process with the same ID
 	Child bool   // it's a child of this process, which must wait for it
 	pidfd *os.File
 }
@@ -224,7 +224,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 	return found, nil
 }
 
-// PathOf returns a short path that leads this process and others of its user to an open file.
+// PathOf returns a short path to an open file. This process and others of the same user can use it.
 func PathOf(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
 
 // BootID returns an id that changes when the machine is restarted.
@@ -236,9 +236,9 @@ func BootID() (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// CloseInheritedOnExec keeps the file descriptors that this process has inherited out of new processes. If mezzo-fetch
-// had one of the machine's folders open, a file URI could lead through it to the machine's /proc, and from there into
-// the sandboxes of the user's other tasks.
+// CloseInheritedOnExec keeps this process's inherited file descriptors out of its children. Otherwise, mezzo-fetch
+// could inherit an open folder of the machine. A file URI could then lead through that folder to the machine's /proc,
+// and from there into the sandboxes of the user's other tasks.
 func CloseInheritedOnExec() error {
 	all, err := os.ReadDir("/proc/self/fd")
 	for _, e := range all {

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// CheckRlimit returns an error if this process can't give a child a hard limit. The child would only find out when it's about to run its
-// command, and could only say so in the task's output.
+// CheckRlimit returns an error if this process can't give a child the hard limit. Without this check, the child would
+// fail just before it runs its command, and the reason would appear only in the task's output.
 func CheckRlimit(resource int, hard uint64) error {
 	name, value := kernel.RlimitName(resource), strconv.FormatUint(hard, 10)
 	if hard == unix.RLIM_INFINITY {

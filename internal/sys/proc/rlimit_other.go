@@ -2,5 +2,5 @@
 
 package proc
 
-// CheckRlimit finds nothing on this system. The child says which limit it can't set.
+// CheckRlimit always returns nil on this system. If the child can't set a limit, it reports that itself.
 func CheckRlimit(int, uint64) error { return nil }

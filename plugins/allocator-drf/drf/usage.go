@@ -61,8 +61,9 @@ func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err erro
 	return u, err
 }
 
-// UsageChanges returns the changes of the shared documents that are due, or nil. They must be written all at once, and come back through
-// UpdateDocuments. An allocator from New does that by itself. Call it about once a second to simulate that; the documents' owner is then drf.
+// UsageChanges returns the changes to the shared documents that are due, or nil. The changes must be written
+// atomically, and then passed to UpdateDocuments. An allocator from New does that by itself. A simulator should call
+// UsageChanges about once a second. In a simulation, the documents' owner is "drf".
 func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
 	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // or a spent budget would never be renewed
 		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxGaps is how many failovers can wait for their agents at the same time. Beyond that, the smallest gap is closed.
+	// maxGaps limits the failovers whose agents are still being waited for. Beyond that, the gap with the least usage is closed.
 	maxGaps = 8
 	// maxGuess limits how long a task is charged after it was last seen, since its machine may have failed together with the master.
 	maxGuess = time.Minute

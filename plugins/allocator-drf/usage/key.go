@@ -43,7 +43,7 @@ func (k key) Compare(o key) int {
 	return cmp.Or(cmp.Compare(k.Role, o.Role), cmp.Compare(k.Principal, o.Principal), cmp.Compare(k.Framework, o.Framework))
 }
 
-// Overflow implements ledger.Key. It returns k unchanged, because fit already limits the rows, and does so without favoring older keys.
+// Overflow implements ledger.Key. It returns k unchanged, because the fit function already limits the rows, without favoring older keys.
 func (k key) Overflow() key { return k }
 
 // wider returns the next more general key that fold may have merged k into. It returns false if there is none.

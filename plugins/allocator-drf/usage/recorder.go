@@ -77,7 +77,7 @@ func (r *Recorder) SnapshotComplete() {
 }
 
 // TakeOver must be called when the plugin gets the right to write. It discards the usage measured so far, which another leader
-// may have recorded. Its view of the cluster may be stale, so the recorder writes nothing until the next SnapshotComplete.
+// may have recorded. The recorder's view of the cluster may be stale, so it writes nothing until the next SnapshotComplete.
 func (r *Recorder) TakeOver() {
 	if r.term = (term{}); r.recovery == nil {
 		r.recovery = &recovery{unreported: map[placement]bool{}}
@@ -85,7 +85,7 @@ func (r *Recorder) TakeOver() {
 	r.recovery.complete = false
 }
 
-// advance returns the time to use for now, which only goes backward if the clock was set back. It starts a term if there is none.
+// advance returns now, adjusted so that time goes backward only if the clock was set back. It starts a term if there is none.
 func (r *Recorder) advance(now time.Time) time.Time {
 	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // callers in two goroutines read the clock at different times
 		now = r.latest

@@ -94,7 +94,7 @@ func (s *store) problem() error {
 	return s.invalid[slices.Min(slices.Collect(maps.Keys(s.invalid)))]
 }
 
-// nameOf returns the name of a period's document. A day has the same name as its first hour and replaces it. So does a month.
+// nameOf returns the name of a period's document. A day or a month has the same name as its first hour, and replaces that document.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
 // put returns the change that writes data to a document.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Changes in usage are written after minInterval, because a new leader could only guess when they happened. If
-	// nothing changes, the checkpoint is written every maxInterval.
+	// A change in usage is written as soon as minInterval allows, because a new leader could only guess when an
+	// unwritten change happened. If nothing changes, the checkpoint is written every maxInterval.
 	minInterval, maxInterval = time.Second, 10 * time.Second
 	// bytesPerSecond throttles large writes, so that they don't bloat the masters' log.
 	bytesPerSecond = 16 << 10

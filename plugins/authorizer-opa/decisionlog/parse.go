@@ -54,7 +54,7 @@ func Parse(text []byte) (e Entry, _ error) {
 	return e, nil
 }
 
-// Unknown returns the parts of the input that are erased, as paths with dots.
+// Unknown returns the dotted paths of the input's erased fields.
 func (e *Entry) Unknown() (paths []string) {
 	for _, pointer := range e.Erased {
 		if path, ok := strings.CutPrefix(pointer, "/input/"); ok {

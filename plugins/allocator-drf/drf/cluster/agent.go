@@ -15,19 +15,19 @@ type Agent struct {
 	allocator.Agent
 	Uses    []Use
 	Used    resource.Resources // sum of all uses, without allocation role
-	free    resource.Resources // cached result of available
+	free    resource.Resources // cached result of Available
 	Kept    resource.Resources // for requests
 	Fresh   bool               // whether free is up to date
 	bytes   int                // cached result of AvailableBytes, or 0
 	Filters []Filter           // sorted by the number of their client
-	expired uint64             // the last call of expire that removed its filters
+	expired uint64             // the last call of Expire that removed its filters
 	refused *Refusal           // of the latest filter
 	charges []*charge          // for refused, one for each principal
 	Loans   []*Loan            // the parts of the uses that are borrowed
 	Spare   vector.Vector      // unreserved total minus use, if there are guarantees
-	// Passed has the slots of the clients that have declined some of the resources since all others were asked.
+	// Passed has the slots of the clients that have declined resources here in this round. A round ends when all clients were asked.
 	Passed   bits
-	Restarts int              // how often passed was cleared before all had been asked
+	Restarts int              // how often Passed was cleared before all had been asked
 	Index    int              // in State.AgentList
 	wastes   map[string]waste // by principal
 
@@ -42,8 +42,8 @@ type Agent struct {
 
 	Candidate bool // in State.Candidates
 	Prompt    bool // in State.Prompt
-	Declined  bool // it's there only because of declined offers
-	declines  int  // how many more of them put it there
+	Declined  bool // it's in State.Prompt only because of declined offers
+	declines  int  // how many more declined offers may put it in State.Prompt
 	Held      bool // in State.held
 	Gone      bool
 }
@@ -80,7 +80,7 @@ func (a *Agent) Available() resource.Resources {
 	return a.free
 }
 
-// AvailableBytes estimates the memory of what available returns.
+// AvailableBytes estimates how much memory the result of Available takes.
 func (a *Agent) AvailableBytes() int {
 	if free := a.Available(); a.bytes == 0 {
 		a.bytes = memoryOf(free)
@@ -219,7 +219,7 @@ func (st *State) countTotal(ag *Agent, sign int64) {
 	}
 }
 
-// countForQuotas counts the agent's resources and loans in the quotas, or no longer if sign is -1.
+// countForQuotas adds the agent's resources and loans to the quotas' counts, or subtracts them if sign is -1.
 func (st *State) countForQuotas(ag *Agent, sign int64) {
 	st.Quotas.CountTotal(st.Names, &ag.Agent, &ag.Spare, sign)
 	for _, l := range ag.Loans {
@@ -227,7 +227,7 @@ func (st *State) countForQuotas(ag *Agent, sign int64) {
 	}
 }
 
-// occupant is what a client's tasks and executors occupy on an agent. Unlike a use, it has no offers.
+// occupant is what a client's tasks and executors occupy on an agent. Unlike a Use, it doesn't include offers.
 type occupant struct {
 	client  *Client
 	amounts vector.Vector
@@ -284,7 +284,7 @@ func (a *Agent) occupy(now time.Time, c *Client, amounts vector.Vector) {
 	}
 }
 
-// vacate forgets what a client occupies on the agent, because it has no use there anymore. The host's InUse may come after the client is gone.
+// vacate forgets what a client occupies on the agent if it has no Use left there. The host's InUse update may come too late for that.
 func (a *Agent) vacate(now time.Time, c *Client) {
 	if len(a.occupants) > 0 && a.UseOf(c) < 0 {
 		a.occupy(now, c, nil)

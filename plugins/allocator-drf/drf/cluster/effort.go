@@ -7,20 +7,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A principal can have thousands of frameworks and roles that are never content with what an agent has. Nobody else
-// would get offers while the allocator asks them all about each agent, so it limits the work for each principal. Agents
-// that a client couldn't be asked about are looked at again in the next cycle.
+// A principal can have thousands of frameworks and roles that reject every agent. Asking them all about each agent
+// would delay everybody else's offers, so the allocator limits the work that it does for each principal. If the limit
+// keeps it from asking a client about an agent, it visits that agent again in the next cycle.
 //
-// A principal that is alone doesn't wait for the next interval. Its limit only ends the call of Allocate, so that the allocator hears
-// of newcomers.
+// If there is only one principal, it doesn't wait for the next interval. Reaching its limit only ends the call of
+// Allocate, so that the allocator can learn of new frameworks.
 //
-// Even skipping thousands of clients on each agent takes seconds, so a principal that has to wait leaves the tree's order.
+// Even skipping thousands of clients on each agent takes seconds, so a throttled principal's clients are taken out of the tree's order.
 
 const (
 	// MaxEffort is how much work is done for a principal in an allocation interval. That takes a few tens of
 	// milliseconds, and is enough to ask 200,000 times whether a client can be offered an agent.
 	MaxEffort = 5_000_000
-	// FitEffort is the work for one of these questions, without constraints.
+	// FitEffort is the work to ask once whether a client without constraints can be offered an agent.
 	FitEffort = 25
 	// fitResources is how many of an agent's resources FitEffort covers. Reservations and volumes can add hundreds.
 	fitResources = 8
@@ -30,12 +30,12 @@ const (
 	CutEffort = 4 * FitEffort
 	// SharedEffort is the work to count a shared volume of an offer in one node of the tree, and to take it out again.
 	SharedEffort = 2 * FitEffort
-	// SkipEffort is the work to skip a client. The first FreeSkips of a principal on an agent don't count.
+	// SkipEffort is the work to skip a client. On each agent, a principal's first FreeSkips skips cost nothing.
 	SkipEffort = 10
 	FreeSkips  = 256
-	// MaxAsked is how many clients one call of Allocate may ask. Then updates have their turn.
+	// MaxAsked is how many clients one call of Allocate may ask. After that, Allocate returns, so that updates can be applied.
 	MaxAsked = 100_000
-	// FreeCompares is how many of a principal's filters on an agent are compared with what's free before that counts as work.
+	// FreeCompares is how many of a principal's filters on an agent can be checked at no cost. Further checks count as work.
 	FreeCompares = 16
 	// CompareBytes is how many bytes of resources can be compared for a unit of work.
 	CompareBytes = 64
@@ -46,7 +46,7 @@ func effortOf(minimums []resource.Quantities) int {
 	return FitEffort * (1 + len(minimums)/4)
 }
 
-// Effort is the work for a principal since the given time.
+// Effort tracks the work that the allocator has recently done for a principal.
 type Effort struct {
 	principal  string
 	frameworks int // that share it
@@ -102,8 +102,8 @@ func (st *State) forgetIfIdle(e *Effort) {
 	}
 }
 
-// Spend counts work for a principal. It returns false if the principal has to wait. Work that exceeds the limit counts in
-// the next intervals, too.
+// Spend charges work to a principal. It returns false if the principal has to wait. Work beyond the limit carries over
+// into the next intervals.
 func (st *State) Spend(now time.Time, e *Effort, work int) bool {
 	if e == nil {
 		return true
@@ -123,7 +123,7 @@ func (st *State) Spend(now time.Time, e *Effort, work int) bool {
 // alone reports whether all frameworks belong to one principal.
 func (st *State) alone(e *Effort) bool { return e.frameworks == len(st.Frameworks) }
 
-// hasEffortLeft gives a principal its effort for the intervals that have passed, and reports whether it has any.
+// hasEffortLeft refills a principal's effort for the intervals that have passed, and reports whether any effort is left.
 func (st *State) hasEffortLeft(now time.Time, e *Effort) bool {
 	if passed := now.Sub(e.since); passed >= st.Interval || passed < 0 {
 		intervals := int(min(max(passed/st.Interval, 1), 1000))

@@ -43,8 +43,7 @@ func (a *Agent) refuse(now time.Time, c *Client, until time.Time) {
 	a.Filters = slices.Replace(a.Filters, from+len(kept), to, Filter{Client: c, Refused: a.refused, Until: until, generation: c.Generation})
 }
 
-// Filtered reports whether the client has declined all of the resources, and until when it doesn't want
-// them.
+// Filtered reports whether the client has declined all of the resources, and when that filter expires.
 func (a *Agent) Filtered(now time.Time, c *Client, r resource.Resources) (until time.Time, filtered bool) {
 	from, to := a.filtersOf(c)
 	for _, f := range a.Filters[from:to] {
@@ -116,15 +115,15 @@ func (st *State) Expire(now time.Time) {
 	}
 }
 
-// FilterFor adds a filter that lasts for the given time, but at least one allocation interval. If the
-// principal has too many or too large ones, it lasts just that interval.
+// FilterFor adds a filter that lasts for the given time, but at least one allocation interval. If the principal's
+// filters are too many or too large, the new filter lasts only one interval.
 func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource.Resources, refuse time.Duration) {
 	ag.setRefused(refused)
 	e := c.Framework.Effort
 	charged := ag.chargeTo(e)
 	if st.overcharged(e) && now.Sub(st.recounted).Abs() >= recountInterval {
 		st.recounted = now
-		latest, charges := ag.refused, ag.charges // compact drops them if no filter has that refusal yet
+		latest, charges := ag.refused, ag.charges // Compact drops them if no filter has that refusal yet
 		st.Compact()
 		ag.refused, ag.charges = latest, charges
 	}
@@ -140,7 +139,7 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	}
 }
 
-// recountInterval is how often a principal at its limit may cause a Compact. Until then, its cleared filters still count.
+// recountInterval is the minimum time between compactions for a principal at its limit. Cleared filters count until the next one.
 const recountInterval = 10 * time.Second
 
 // LeastCompact is the number of expiries below which Compact isn't worth calling.
@@ -176,13 +175,13 @@ const (
 	// MaxFilters is how many filters of a principal may last longer than an interval. Each takes over 100 bytes, besides
 	// its resources.
 	MaxFilters = 125_000
-	// MaxRefused is how many bytes the resources of these filters may take. In large clusters, it's maxRefusedEach for each agent,
-	// which is enough for five ordinary filters that all differ.
+	// MaxRefused limits the bytes that the resources in a principal's filters may take. In large clusters, the limit is
+	// maxRefusedEach per agent instead, which is enough for five different filters of ordinary size.
 	MaxRefused     = 16 << 20
 	maxRefusedEach = 4 << 10
 )
 
-// Refusal is what filters refuse, without allocation role. Equal filters that follow each other on an agent share one.
+// Refusal holds the resources that a filter refuses, without allocation role. Consecutive equal filters on an agent share a Refusal.
 type Refusal struct {
 	resource.Resources
 	Bytes int

@@ -36,12 +36,12 @@ type Client struct {
 	minimum      []resource.Quantities // cached, because each ask needs it
 	constraints  constraints
 	Effort       int    // to ask whether it can be offered an agent
-	Slot         int    // in agent.passed, or 0
+	Slot         int    // in Agent.Passed, or 0
 	Generation   uint64 // filters of earlier generations are no longer in effect
 	Visit        uint64 // the last visit (see State.Visits) that considered the client
 
 	Occupied    vector.Vector // by its tasks and executors
-	Launched    vector.Vector // the sum of all increases of occupied
+	Launched    vector.Vector // the sum of all increases of Occupied
 	BorrowVisit uint64        // the last visit that considered the client for a borrowed offer
 	lastDecline activity
 }
@@ -69,7 +69,7 @@ func (c *Client) Tenant() Tenant {
 	return Tenant{c.Framework.Principal, top}
 }
 
-// findQuotas gives a client's node, and the nodes above it, the quotas that apply to them.
+// findQuotas sets the Quota of a client's node and of each node above it.
 func (c *Client) findQuotas(q *quota.Set) {
 	role, self := c.Role, c.Node.Parent
 	for n := self.Parent; n.Parent != nil; n = n.Parent {
@@ -79,7 +79,6 @@ func (c *Client) findQuotas(q *quota.Set) {
 	c.Node.Quota, self.Quota = self.Parent.Quota, self.Parent.Quota
 }
 
-// framework returns a framework, which it creates if it's new.
 func (st *State) framework(id string) *Framework {
 	f := st.Frameworks[id]
 	if f == nil {
@@ -89,7 +88,7 @@ func (st *State) framework(id string) *Framework {
 	return f
 }
 
-// Client returns a framework's client for a role, which it creates if it's new.
+// Client returns a framework's client for a role, and creates the client if there is none.
 func (st *State) Client(id, role string) *Client {
 	f := st.framework(id)
 	if c := f.Find(role); c != nil {
@@ -103,8 +102,7 @@ func (st *State) Client(id, role string) *Client {
 	return c
 }
 
-// drop removes a client that uses nothing and isn't subscribed. It also removes its framework if nothing is
-// left of it.
+// drop removes a client that uses nothing and isn't subscribed. If that leaves its framework unused, drop removes the framework too.
 func (st *State) drop(c *Client) {
 	f := c.Framework
 	if c.uses > 0 || c.Subscribed {
@@ -133,8 +131,8 @@ func (st *State) forgetIfUnused(f *Framework) {
 	}
 }
 
-// SetFramework replaces the description of a framework. If the framework can now be offered more than
-// before, it marks all agents. It calls unsubscribed for each role that the framework has left.
+// SetFramework replaces the description of a framework. It calls unsubscribed for each role that the framework has
+// left. If the framework can now be offered more than before, SetFramework marks all agents.
 func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)) {
 	f := st.framework(in.ID)
 	if !st.FilterGPU {
@@ -163,8 +161,7 @@ func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)
 	}
 }
 
-// unsubscribe ends the subscriptions of a framework's clients, except for the given roles, and removes their
-// filters.
+// unsubscribe ends the subscriptions of a framework's clients and removes their filters. It skips the roles in except.
 func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed func(*Client)) {
 	var left []*Client
 	for _, c := range f.Clients {
@@ -188,8 +185,7 @@ func SetOf(names []string) map[string]bool {
 	return set
 }
 
-// sameRequirements reports whether a and b can be offered the same resources, apart from their roles,
-// constraints and suppression.
+// sameRequirements reports whether a and b can be offered the same resources, ignoring roles, constraints and suppression.
 func sameRequirements(a, b *allocator.Framework) bool {
 	return a.Capabilities == b.Capabilities &&
 		maps.EqualFunc(a.MinAllocatable, b.MinAllocatable, sameMinimum)
@@ -208,8 +204,8 @@ func sameConstraints(a, b allocator.RoleConstraints) bool {
 	})
 }
 
-// settle updates which of the framework's clients take part in the order, and removes clients that are no
-// longer needed. It reports whether a client wants offers that didn't want them before.
+// settle updates which of the framework's clients are in the tree's order, and removes clients that are no longer
+// needed. It reports whether any client has started to want offers.
 func (st *State) settle(f *Framework) bool {
 	more := false
 	for _, c := range slices.Clone(f.Clients) {

@@ -6,7 +6,7 @@ import "cmp"
 // an owner from getting the whole agent back, so the allocator packs each kind of task on its own agents.
 type GPUUse struct{ Borrowed, Ordinary int64 }
 
-// GPUUse returns how the agent's GPUs are used. gpus is the number of that resource's name.
+// GPUUse returns how the agent's GPUs are used. The argument is the number that vector.Names assigned to "gpus".
 func (a *Agent) GPUUse(gpus int) (use GPUUse) {
 	for _, l := range a.Loans {
 		if l.Task != "" {
@@ -20,7 +20,7 @@ func (a *Agent) GPUUse(gpus int) (use GPUUse) {
 	return use
 }
 
-// Compare orders agents from the best one for an ordinary task to the best one for a task that borrows.
+// Compare sorts the best agents for ordinary tasks first, and the best agents for borrowing tasks last.
 func (u GPUUse) Compare(other GPUUse) int {
 	return cmp.Or(cmp.Compare(other.Ordinary, u.Ordinary), cmp.Compare(u.Borrowed, other.Borrowed))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Loan is one task that borrows, or all borrowed offers that a client has on an agent. Its resources are also part of the client's use.
+// Loan is either one borrowing task, or all of a client's borrowed offers on an agent. Its resources also count in the client's Use.
 type Loan struct {
 	LoanKey
 	Agent      *Agent
@@ -25,7 +25,7 @@ type LoanKey struct {
 	Task            string // empty for offers
 }
 
-// AddLoan records that a task borrows, or updates the task's amounts. It ignores unknown agents: at worst, less is taken back.
+// AddLoan records that a task borrows, or updates the task's amounts. It ignores unknown agents; at worst, the task is never preempted.
 func (st *State) AddLoan(u allocator.Borrowed) {
 	ag, roles := st.Agents[u.Agent], u.Resources.AllocationRoles()
 	if ag == nil || len(roles) == 0 || u.Task == "" {
@@ -131,7 +131,7 @@ func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 	}
 }
 
-// Preemption says for which role and by when a borrowing task has to end.
+// Preemption says when a borrowing task has to end, and which role needs its resources.
 type Preemption struct {
 	Owner    string // a role
 	Deadline time.Time
@@ -157,9 +157,9 @@ func (c *Client) activity() activity {
 // HasDeclined reports whether the client has left an offer unused since it last subscribed, revived or launched a task.
 func (c *Client) HasDeclined() bool { return c.lastDecline == c.activity() }
 
-// noteDeclined records that a client has declined a whole offer, which shows that the client needs nothing back. An offer doesn't count if
-// it had less of an unmet resource than the average borrowing task. A busy cluster always has such leftovers, and preemption would get the
-// client more.
+// noteDeclined records that a client has declined a whole offer, which shows that the client doesn't need its guarantee
+// back. It ignores small offers: those that have less of an unmet resource than the average borrowing task uses. A busy
+// cluster always has such leftovers, and preemption would get the client more than that.
 func (st *State) noteDeclined(c *Client, offer resource.Resources) {
 	if c.Node.Quota != nil && st.lacksEssentials(c.Node.Quota, offer) {
 		return
@@ -174,8 +174,8 @@ func (st *State) noteDeclined(c *Client, offer resource.Resources) {
 	c.lastDecline = c.activity()
 }
 
-// lacksEssentials reports whether an offer has no cpus or no mem, although the role could have some. No task can start
-// on such an offer, so declining it says nothing about what a framework needs.
+// lacksEssentials reports whether an offer has no cpus or no mem, even though the role's quota allows some. No task can
+// start on such an offer, so declining it says nothing about what a framework needs.
 func (st *State) lacksEssentials(one *quota.Role, offer resource.Resources) bool {
 	for _, name := range [...]int{vector.CPUs, vector.Mem} {
 		if offer.Amount(st.Names.List[name]) > 0 || st.Tree.Total.Get(name) == 0 {

@@ -7,13 +7,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// What a task or a launch leaves is offered promptly. What is merely declined waits for the interval: otherwise, idle
-// frameworks would pass every agent around as fast as they can answer.
+// Resources that an ended task frees, or that a launch leaves over, are offered again promptly. Declined resources wait
+// for the allocation interval. Otherwise, idle frameworks would pass every agent around as fast as they can answer.
 
 const (
 	// PromptInterval is the shortest time between prompt cycles, so that tasks that end together cause one offer.
 	PromptInterval = 10 * time.Millisecond
-	// PromptDeclines is how many clients may decline a prompt offer before the next one has to wait.
+	// PromptDeclines is how many clients may decline an agent's prompt offers. After that, its next offer waits for the interval.
 	PromptDeclines = 3
 	// maxRemembered is how many offers a use remembers.
 	maxRemembered = 8
@@ -25,7 +25,7 @@ func (a *Agent) remember(c *Client, offer resource.Resources) {
 	u.offers = append(slices.Delete(u.offers, 0, max(0, len(u.offers)+1-maxRemembered)), offer)
 }
 
-// untouched reports whether what a client returns is a whole offer, and forgets that offer.
+// untouched reports whether the resources that a client returns are exactly one of its offers. If so, it forgets that offer.
 func (a *Agent) untouched(c *Client, r resource.Resources) bool {
 	at := a.UseOf(c)
 	if at < 0 {
@@ -40,7 +40,7 @@ func (a *Agent) untouched(c *Client, r resource.Resources) bool {
 	return false
 }
 
-// Returned decides when to offer an agent again on which something has become free.
+// Returned schedules an agent's next offer, after some of its resources have become free.
 func (st *State) Returned(ag *Agent, declined bool) {
 	switch {
 	case !declined:
@@ -66,8 +66,7 @@ func (st *State) Mark(ag *Agent) {
 	}
 }
 
-// MarkAll makes the next cycle look at all agents, without waiting for the interval. It's called if a
-// framework wants offers that it didn't want before.
+// MarkAll makes the next cycle look at all agents, without waiting for the interval. Call it when a framework starts to want more offers.
 func (st *State) MarkAll() {
 	st.Urgent = true
 	for _, ag := range st.AgentList {
@@ -83,8 +82,7 @@ func (st *State) Hold(ag *Agent) {
 	}
 }
 
-// ReleaseHeld marks the agents that quotas have kept from being offered. It's called when there may be more
-// room.
+// ReleaseHeld marks the agents that were passed to Hold. Call it when quotas may allow more offers.
 func (st *State) ReleaseHeld() {
 	for _, ag := range st.held {
 		ag.Held = false

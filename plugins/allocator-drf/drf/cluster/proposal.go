@@ -57,8 +57,8 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	if err := st.free(p.agent, p.client, p.resources); err != nil {
 		return false, fmt.Errorf("undo allocation %d: %w", answer.ID, err)
 	}
-	// An update with the cause of the refusal is on its way. Without the filter, the same proposal
-	// would be made, and refused, again until it arrives.
+	// An update that explains the refusal is on its way. Without a filter, the same proposal would be made and refused
+	// repeatedly until that update arrives.
 	if p.client.Subscribed { // a filter that holds must have a client in the tree
 		st.FilterFor(now, p.agent, p.client, p.resources, 0)
 	}
@@ -71,10 +71,9 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	return true, nil
 }
 
-// A proposal counts as allocated until it's answered. Updates that arrive in the meantime can make that
-// impossible: the agent is removed, or the resources turn out to belong to somebody else. The proposal is then
-// "uncounted". The host will probably refuse it, but it may also accept it: the agent can have come back, or
-// the resources can be free again.
+// A proposal counts as allocated until it's answered. That can become impossible in the meantime, if the agent is
+// removed or the resources turn out to belong to somebody else. The proposal is then "uncounted". The host will
+// probably refuse it, but may accept it if the agent has come back or the resources are free again.
 
 // proposalsOn returns the IDs of the counted proposals on an agent, the oldest first.
 func (st *State) proposalsOn(ag *Agent) []uint64 {
@@ -115,7 +114,6 @@ func (st *State) adopt(ag *Agent) error {
 	return nil
 }
 
-// count counts a proposal that was uncounted.
 func (st *State) count(ag *Agent, id uint64, p proposal) error {
 	if err := st.grant(ag, st.Client(p.client.Framework.ID, p.client.Role), p.resources); err != nil {
 		return fmt.Errorf("count allocation %d on agent %s: %w", id, ag.ID, err)
@@ -123,7 +121,7 @@ func (st *State) count(ag *Agent, id uint64, p proposal) error {
 	return nil
 }
 
-// yield makes room for resources that the host says are in use, by uncounting proposals, the latest first.
+// yield makes room for resources that the host says are in use. It does so by uncounting proposals, newest first.
 func (st *State) yield(ag *Agent, r resource.Resources) error {
 	if len(st.Proposed) == 0 || ag.Available().Contains(r) {
 		return nil
@@ -143,8 +141,7 @@ func (st *State) yield(ag *Agent, r resource.Resources) error {
 	return nil
 }
 
-// answerUncounted handles the answer to an uncounted proposal. If the host accepted it, there is room for
-// it on its agent.
+// answerUncounted handles the answer to an uncounted proposal. If the host accepted it, the resources are counted again.
 func (st *State) answerUncounted(p proposal, answer allocator.Answer) error {
 	agent := p.agent.ID
 	if rest := slices.DeleteFunc(st.Orphans[agent], func(x uint64) bool { return x == answer.ID }); len(rest) > 0 {

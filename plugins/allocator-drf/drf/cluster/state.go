@@ -1,5 +1,5 @@
-// Package cluster keeps the allocator's books: agents, frameworks, what each uses, borrows and has declined, and the proposals that the
-// host hasn't answered yet. It keeps shares and quotas up to date, but chooses nothing. It may import share, quota and vector.
+// Package cluster holds the allocator's state: agents, frameworks, their uses, loans and filters, and the proposals that the host
+// hasn't answered yet. It keeps shares and quotas up to date, but makes no decisions. It may import share, quota and vector.
 package cluster
 
 import (
@@ -67,7 +67,7 @@ type State struct {
 	Scratch        vector.Vector
 }
 
-// Reset forgets all agents and frameworks. The terms stay, and IDs aren't reused.
+// Reset forgets all agents and frameworks. It keeps the lending terms, and doesn't reuse proposal IDs.
 func (st *State) Reset() {
 	st.Names = vector.NewNames()
 	excluded := make(map[int]bool)
@@ -149,12 +149,12 @@ func (st *State) ReplaceQuotas(in map[string]allocator.Quota) {
 	st.MarkAll()
 }
 
-// BelowGuarantee reports whether a guarantee isn't met that applies to the node or to one below it.
+// BelowGuarantee reports whether an unmet guarantee applies to the node or to any of its descendants.
 func (st *State) BelowGuarantee(n *share.Node[Client]) bool {
 	return st.Quotas.AnyUnmet(n.Quota, n.Client == nil)
 }
 
-// AddAllocated counts resources as the framework's. They have the role they're allocated to.
+// AddAllocated counts resources as allocated to a framework. Each resource must have its allocation role.
 func (st *State) AddAllocated(framework, agent string, r resource.Resources) error {
 	ag := st.Agents[agent]
 	if ag == nil {
@@ -248,7 +248,7 @@ func (st *State) Convert(u allocator.Converted) error {
 	return nil
 }
 
-// freeConverted frees what an operation has changed, and returns the clients that used it.
+// freeConverted frees the resources that an operation has converted, and returns the clients that used them.
 func (st *State) freeConverted(ag *Agent, u allocator.Converted) ([]*Client, error) {
 	f := st.Frameworks[u.Framework]
 	var users []*Client

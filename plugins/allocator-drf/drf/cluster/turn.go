@@ -2,22 +2,22 @@ package cluster
 
 import "time"
 
-// A framework that uses little comes first. If it declines an agent, all others are asked before it gets that agent
-// again. When a task starts or ends there, the shares decide anew; otherwise frameworks would just take turns, whatever
-// their weights. That could keep a busy agent from ever reaching the last frameworks, so now and then it goes around
-// once in any case.
+// The framework with the smallest share is asked first. If it declines an agent, it has "passed": all other frameworks
+// are asked before it gets that agent again. When a task starts or ends on the agent, the order starts over by share.
+// Otherwise, frameworks would just take turns, regardless of their weights. But a busy agent might then never reach the
+// last frameworks, so now and then it must go around to all of them without starting over.
 
-// restartsEach is how often, for each framework in the cluster, an agent may start over before it has to go around.
+// restartsEach, times the number of frameworks, is how often an agent may start over before it must go around to all of them.
 const restartsEach = 16
 
-// slots gives small numbers to the clients that have passed. A principal can make thousands of clients pass on every agent, so
-// an agent keeps only a bit for each.
+// slots assigns small numbers to the clients that have passed, so that an agent needs only one bit per client. That
+// matters because a principal can make thousands of clients pass on every agent.
 type slots struct {
 	Clients []*Client // the client of slot n is at n-1
 	free    []int
 }
 
-// Pass puts all other clients before this one on the agent.
+// Pass moves a client behind all other clients in the order for the agent.
 func (s *slots) Pass(ag *Agent, c *Client) {
 	if c.Slot == 0 {
 		if len(s.free) == 0 {
@@ -51,7 +51,7 @@ func (s *slots) release(agents []*Agent, clients []*Client) {
 	}
 }
 
-// mustGoAround reports whether each client gets only one offer of the agent until all have had theirs.
+// mustGoAround reports whether the agent must be offered to every client before any client gets it again.
 func (st *State) mustGoAround(ag *Agent) bool { return ag.Restarts > restartsEach*len(st.Frameworks) }
 
 // startOver lets the shares decide again who gets the agent.
@@ -63,28 +63,28 @@ func (st *State) startOver(now time.Time, ag *Agent) {
 	}
 }
 
-// Each framework gets its own turn on an agent, and a tenant can have any number of frameworks. So the allocator also counts how
-// long a principal's offers have kept the agent from others. If that's too long, all of its frameworks come last there. Frameworks
-// that answer promptly never get that far, so their shares alone decide.
+// Each framework gets its own turn on an agent, and a tenant can have any number of frameworks. So the allocator also counts
+// how long a principal's offers have kept the agent from others. If that's too long, all of the principal's frameworks come
+// last on that agent. Frameworks that answer promptly never reach this limit, so only their shares decide their order.
 
 const (
 	// TurnCost is added to the age of an unused offer, because the next offer may have to wait for the interval.
 	TurnCost = time.Second
-	// MaxRound is how long a principal's offers may keep an agent before all others are asked.
+	// MaxRound is how long a principal's offers may hold an agent. After that, all other principals are asked first.
 	MaxRound = 16 * TurnCost
-	// A principal may hold an agent's offers for up to grace longer than it goes without them.
+	// grace is how much longer a principal may hold an agent's offers than it goes without them, before it comes last.
 	grace = 10 * time.Second
 )
 
 // waste is how long a principal has been offered resources of an agent without using them.
 type waste struct {
 	round time.Duration // since all others were asked, or a task started or ended
-	// until is when the principal will have gone without offers for as long as it held them. Starting a task resets round, but not this.
+	// until is when the principal will have gone without offers for as long as it held them. Unlike round, it survives a task's start.
 	until time.Time
 	last  bool // it has exceeded grace, and comes last until then
 }
 
-// Wasted counts an offer, or the rest of one, that has come back unused. Without authentication, all frameworks are the same tenant.
+// Wasted records that an offer, or the rest of one, came back unused. It does nothing without a principal: there's only one tenant then.
 func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 	if principal == "" || offered <= 0 {
 		return
@@ -93,7 +93,7 @@ func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 		a.wastes = make(map[string]waste)
 	}
 	w := a.wastes[principal]
-	// What is left from earlier offers counts only up to grace. It would pile up on an agent that nobody else wants.
+	// Carry over at most grace from earlier offers. Otherwise, the time would pile up on an agent that nobody else wants.
 	left := min(max(w.until.Sub(now.Add(-offered)), 0), grace)
 	w.round += offered + TurnCost
 	if until := now.Add(left + offered); !w.last || until.After(w.until) { // a quick answer doesn't shorten the time in last place

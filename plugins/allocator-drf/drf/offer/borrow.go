@@ -48,8 +48,8 @@ func (s *search) askToBorrow(c *cluster.Client) bool {
 	return s.client == nil
 }
 
-// FitBorrowed determines what the client can borrow on the agent now. Besides what is lent, the offer has the agent's other free
-// resources, because a task can't run on GPUs alone. It never has reserved or revocable resources.
+// FitBorrowed determines what the client can borrow on the agent now. The offer includes the agent's other free resources
+// along with the lent ones, because a task can't run on GPUs alone. It never includes reserved or revocable resources.
 func (o *Offerer) FitBorrowed(now time.Time, c *cluster.Client, ag *cluster.Agent) result {
 	free := ag.Available().Unreserved().NonRevocable()
 	if !o.worthBorrowing(c, ag, free) || allocator.AgentObstacle(&c.Framework.Framework, c.Role, &ag.Agent) != "" {

@@ -16,8 +16,8 @@ type search struct {
 	*Offerer
 	now   time.Time
 	agent *cluster.Agent
-	// plain is set if quotas apply to all that is free, which includes cpus and mem. A role that may have no more of either
-	// then gets no offer.
+	// plain is set if the free resources include cpus and mem, and quotas apply to all of them. The search can then
+	// skip any role that has reached its limit of cpus or mem.
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
@@ -32,8 +32,8 @@ type search struct {
 	borrowed bool
 }
 
-// choose returns the next client that can be offered something on the agent, and what. Those that have passed come
-// after all others. first is set unless this visit has already made an offer.
+// choose returns the next client that can be offered something on the agent, along with the offer. Clients that have
+// passed come after all others. Set first if this visit hasn't made an offer yet.
 func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
 	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
 	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
@@ -53,7 +53,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 	return s.client, s.offer, s.borrowed
 }
 
-// run asks the roles whose guarantee isn't met, then all others, and then those that can borrow.
+// run asks the roles whose guarantee isn't met, then all other roles, and finally the roles that can borrow.
 func (s *search) run() {
 	if s.guarantees {
 		s.guarantees = false // unless it finds such a client
@@ -118,8 +118,8 @@ func (s *search) ask(c *cluster.Client) bool {
 	return s.client == nil
 }
 
-// SkipDecliners makes this visit skip the clients that have declined all that is free. In an idle cluster, that's nearly
-// all of them, and one pass over the filters is much cheaper than asking each.
+// SkipDecliners makes this visit skip the clients that have declined all of the agent's free resources. In an idle
+// cluster, that's nearly every client, and one pass over the filters is much cheaper than asking each client.
 func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
 	var checked *cluster.Refusal
 	var covers, coversLimited bool
@@ -179,7 +179,7 @@ func (s *search) skip(c *cluster.Client) bool {
 	return true
 }
 
-// mayCompare counts the work to compare a filter with what is free on the agent. It returns false if the principal has to wait.
+// mayCompare charges the work of comparing a filter with the free resources. It returns false if the principal has to wait.
 func (o *Offerer) mayCompare(now time.Time, f *cluster.Filter, ag *cluster.Agent) bool {
 	e := f.Client.Framework.Effort
 	if e == nil {

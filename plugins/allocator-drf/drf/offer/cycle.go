@@ -50,7 +50,7 @@ func (o *Offerer) Prepare(now time.Time) {
 // InCycle reports whether a cycle is in progress.
 func (o *Offerer) InCycle() bool { return o.cycle != nil }
 
-// Run continues the cycle, and appends its proposals to out until there are most.
+// Run continues the cycle, and appends its proposals to out. It stops when len(out) reaches the most argument.
 func (o *Offerer) Run(ctx context.Context, now time.Time, out []allocator.Allocation, most int) (_ []allocator.Allocation, err error) {
 	for err == nil && o.cycle != nil && len(out) < most && o.cluster.Asked < cluster.MaxAsked && ctx.Err() == nil {
 		out, err = o.work(now, out, most)
@@ -137,8 +137,7 @@ func (o *Offerer) work(now time.Time, out []allocator.Allocation, most int) ([]a
 	return out, nil
 }
 
-// visit offers what's free on the agent to clients in their order. It returns false if it had to stop
-// because the caller wants no more allocations.
+// visit offers the agent's free resources to clients, in order. It returns false if it stopped early because out is full.
 func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Allocation, most int) ([]allocator.Allocation, bool, error) {
 	if o.cluster.Reorder {
 		o.cluster.Reorder = false
@@ -152,7 +151,7 @@ func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Alloca
 		}
 		c, offer, borrowed := o.choose(now, ag, first)
 		if c == nil {
-			if len(o.cluster.Throttled) > 0 { // they weren't asked
+			if len(o.cluster.Throttled) > 0 { // throttled principals weren't asked
 				o.cluster.Mark(ag)
 			}
 			return out, true, nil

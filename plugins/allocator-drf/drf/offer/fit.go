@@ -15,7 +15,7 @@ type result struct {
 	Reason    allocator.ReasonCode // why nothing can be offered
 	Until     time.Time            // when the reason goes away by itself; zero if it doesn't
 	capped    bool                 // a quota has reduced the resources
-	reused    bool                 // that was already worked out for another client
+	reused    bool                 // that reduction was already computed for another client
 	spared    bool                 // spare ports were left out
 	// readRanges is set if the ranges of the resources were counted or compared.
 	readRanges bool
@@ -31,7 +31,7 @@ type Reduction struct {
 	reason allocator.ReasonCode // empty if nothing was reduced
 }
 
-// Fit determines what the client can be offered on the agent now. It reuses or replaces last, which must be about the same agent.
+// Fit determines what the client can be offered on the agent now. The last argument is a cache; use a separate one for each agent.
 func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last *Reduction) result {
 	if reason := allocator.AgentObstacle(&c.Framework.Framework, c.Role, &ag.Agent); reason != "" {
 		return refuse(reason)
@@ -82,7 +82,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 	return o.finish(now, c, ag, v)
 }
 
-// finish applies the client's filters to what fits, takes out the spare ports, and adds shared volumes.
+// finish applies the client's filters to a result, takes out the spare ports, and adds shared volumes.
 func (o *Offerer) finish(now time.Time, c *cluster.Client, ag *cluster.Agent, v result) result {
 	offer, spare := withShared(c, ag, v.Resources), ag.CountSparePorts(c, v.Resources, v.capped)
 	compared := offer
@@ -102,8 +102,8 @@ func (o *Offerer) finish(now time.Time, c *cluster.Client, ag *cluster.Agent, v 
 	return v
 }
 
-// withShared adds the agent's shared volumes that the client can use, even if they're in use. They are only
-// offered along with other resources; otherwise they'd be offered over and over.
+// withShared adds the agent's shared volumes that the client can use, even if they're in use. Shared volumes are only
+// offered along with other resources, because they'd otherwise be offered over and over.
 func withShared(c *cluster.Client, ag *cluster.Agent, r resource.Resources) resource.Resources {
 	if !c.Framework.Capabilities.SharedResources {
 		return r

@@ -7,10 +7,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/quota"
 )
 
-// packGPUs sorts those agents of a cycle that have free GPUs. The other agents keep their places.
+// packGPUs reorders the agents that have free GPUs. The cycle's other agents keep their places.
 //
-// While a guarantee of GPUs is unmet, only some of the free GPUs can be offered, and the first agents of the cycle supply them. So the
-// agents that are best for ordinary tasks come first, until they cover the ordinary offers. The agents that are best for loans follow.
+// While a guarantee of GPUs is unmet, only some free GPUs can go into ordinary offers, and they come from the cycle's first agents. So
+// the agents that are best for ordinary tasks come first, until they cover those offers. The agents that are best for loans follow.
 func (o *Offerer) packGPUs(agents []*cluster.Agent) {
 	gpus, known := o.cluster.Names.Index["gpus"]
 	if !known || o.cluster.Quotas.Required.Get(gpus) == 0 {
@@ -36,8 +36,8 @@ func (o *Offerer) packGPUs(agents []*cluster.Agent) {
 	}
 }
 
-// ordinaryRoom estimates how much of a resource can go into ordinary offers: what no guarantee needs, and the unmet guarantees of the
-// roles that want offers.
+// ordinaryRoom estimates how much of a resource can go into ordinary offers. That's the amount that no guarantee needs,
+// plus the unmet guarantees of the roles that want offers.
 func (o *Offerer) ordinaryRoom(name int) int64 {
 	room, counted := max(o.cluster.Quotas.Surplus(name), 0), make(map[*quota.Role]bool)
 	o.cluster.Tree.Walk(o.cluster.Tree.Root, o.cluster.BelowGuarantee, func(c *cluster.Client) bool {

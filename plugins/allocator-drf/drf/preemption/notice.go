@@ -11,19 +11,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A framework has only one notice on an agent, but its tasks there can have different deadlines. No task may end early, and no owner may
-// wait longer. So the notice asks for all of the resources, but carries only the next deadline and the tasks that are due by then.
+// A framework has only one notice per agent, but its tasks there can have different deadlines, and each deadline must be kept
+// exactly. So the notice asks for all of the resources, but lists only the next deadline and the tasks that are due by then.
 
 // deadlineSlack is how long a notice stays after its deadline, so that the host acts on it before the next notice replaces it.
 const deadlineSlack = time.Second
 
 type noticeKey struct{ framework, agent string }
 
-// Notices returns up to most of the notices that the host hasn't got yet.
+// Notices removes and returns queued notices for the host, up to the given number.
 func (p *Preemptor) Notices(most int) []allocator.Notice { return shift(&p.notices, most) }
 
-// AdoptNotice takes over a notice from before a Reset, so that its deadline stays. The next plan withdraws the notice if no owner needs
-// it.
+// AdoptNotice takes over a notice from before a Reset, and keeps its deadline. The next plan withdraws the notice if no owner needs it.
 func (p *Preemptor) AdoptNotice(n allocator.Notice) {
 	p.sent[noticeKey{n.Framework, n.Agent}] = n
 	for _, task := range n.Tasks {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// assumeAfter is how long a framework that sends no requests must be below its guarantee before tasks are preempted for it. The delay
-	// gives the framework time to send a request or to decline an offer.
+	// assumeAfter delays preemption for a framework that is below its guarantee but sends no requests. The delay gives
+	// the framework time to send a request or to decline an offer.
 	assumeAfter = 2 * time.Second
 )
 
@@ -73,7 +73,6 @@ func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owne
 	return owners
 }
 
-// noteDeadline notes the deadline of one of the owner's victims.
 func (o *Owner) noteDeadline(deadline time.Time) {
 	if o.Until.IsZero() || deadline.Before(o.due) {
 		o.due = deadline
@@ -99,8 +98,8 @@ func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	return false
 }
 
-// assumeNeed sets the need of an owner without a request to the unmet part of its guarantee. It returns false if the guarantee is met, or
-// if quotas leave the role no cpus or no mem to start a task with.
+// assumeNeed is for an owner that has no request. It assumes that the owner needs the unmet part of its guarantee. It
+// returns false if the guarantee is met, or if quotas leave the role no cpus or no mem to start a task with.
 func (sim *simulation) assumeNeed(o *Owner) bool {
 	one := o.Client.Node.Quota
 	for name := range sim.cluster.Quotas.Required {

@@ -43,7 +43,7 @@ func New(c *cluster.State, requests *request.Queue) *Preemptor {
 // NoteUpdate tells the preemptor that the cluster has changed.
 func (p *Preemptor) NoteUpdate() { p.changed, p.sweep.active = true, !p.cluster.Quotas.IsEmpty() }
 
-// QuotasChanged makes the next Run plan again, because new quotas don't know yet which amounts their owners are waiting for.
+// QuotasChanged makes the next Run plan again, because new quotas don't include the amounts that owners are waiting for.
 func (p *Preemptor) QuotasChanged(now time.Time) {
 	p.planned = time.Time{}
 	p.sweep.restart(now)
@@ -60,7 +60,7 @@ func (p *Preemptor) Run(now time.Time) {
 const (
 	// planInterval is the shortest time between two plans.
 	planInterval = 100 * time.Millisecond
-	// planPause delays the next plan for each agent or loan that a plan has looked at, so planning takes a small part of the time.
+	// planPause is added to the pause after a plan for each agent or loan that the plan looked at. That keeps planning's CPU use low.
 	planPause = 10 * time.Microsecond
 	// maxOwnersEach is how many owners of one tenant a plan considers. Each owner takes a pass over all agents.
 	maxOwnersEach = 16
@@ -111,7 +111,7 @@ func (p *Preemptor) Next(at time.Time) time.Time {
 	return at
 }
 
-// simulation tries out preemptions. Instead of copying the quotas, it changes the real ones, and apply restores them.
+// simulation tries out preemptions. It changes the real quotas instead of a copy, and the apply method restores them.
 type simulation struct {
 	*Preemptor
 	now        time.Time
@@ -194,7 +194,7 @@ func (sim *simulation) issuePreemptions() {
 	sim.rescissions = slices.Compact(sim.rescissions)
 }
 
-// deadline returns when a task has to end. A task that already has a deadline never gets a later one, or a new one from the same role.
+// deadline returns when a task has to end. An existing deadline is never extended, and only another role can bring it forward.
 func (sim *simulation) deadline(o *Owner, before *cluster.Preemption) time.Time {
 	deadline := sim.now.Add(sim.cluster.Terms.Notice(o.Client.Role))
 	if before != nil && (before.Owner == o.Client.Role || before.Deadline.Before(deadline)) {

@@ -10,21 +10,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// New offers respect all quotas. Older ones can be in the way after a quota has changed or an agent has left. The
-// allocator can't tell them from tasks, so it sweeps over the uses: it asks for as much as is lacking, and if that
-// doesn't help, for more and more, until it has asked for everything.
+// New offers respect all quotas, but older offers can violate them after a quota has changed or an agent has left. The
+// allocator can't tell those offers from tasks, so it sweeps over the uses. It first asks the host to rescind as much
+// as is lacking. If that doesn't help, it asks for more in each round, until it has asked for everything.
 
 const (
-	// sweepGrowth is how many times more each round of a sweep asks for than the one before.
+	// sweepGrowth is the factor by which the requested amount grows from one round of a sweep to the next.
 	sweepGrowth = 8
-	// SweepPause is the time after a sweep that hasn't helped. The host may have dropped some of its requests.
+	// SweepPause is the delay before an unsuccessful sweep is repeated, in case the host dropped some of its rescissions.
 	SweepPause = 5 * time.Minute
 )
 
 // sweep is a search for offers that are in the way of quotas.
 type sweep struct {
-	number uint64  // see use.asked
-	factor float64 // the next round asks for so many times what is lacking
+	number uint64  // see cluster.Use.Asked
+	factor float64 // the next round asks for this multiple of what is lacking
 	begins time.Time
 	next   time.Time // of the next round
 	active bool      // something may be lacking
@@ -34,7 +34,7 @@ type sweep struct {
 // restart begins a new sweep, but not before the given time.
 func (s *sweep) restart(at time.Time) { s.number, s.factor, s.begins = s.number+1, 1, at }
 
-// Rescissions returns up to most of the rescissions that the host hasn't got yet.
+// Rescissions removes and returns queued rescissions for the host, up to the given number.
 func (p *Preemptor) Rescissions(most int) []allocator.Rescission {
 	out := shift(&p.rescissions, most)
 	return append(out, shift(&p.sweep.rest, most-len(out))...)
@@ -83,8 +83,8 @@ func (p *Preemptor) sweepOffers(now time.Time) {
 	}
 }
 
-// inTheWay reports whether a use has something that is over a limit or lacking, and that no guarantee entitles it
-// to. It subtracts that from what is lacking.
+// inTheWay reports whether a use holds resources beyond its role's guarantee that are over a limit, or that other
+// guarantees lack. It subtracts the amounts that it finds from the lacking slice.
 func (p *Preemptor) inTheWay(u *cluster.Use, lacking []float64) (yes bool) {
 	for x := range u.Resources.All() {
 		if !vector.Counted(&x) || vector.ReservedFor(&x) != "" {

@@ -68,7 +68,7 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 	}
 	forQuotas := sim.takeUntil(o, all, overQuota)
 	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 {
-		// These victims have to go in any case, so place the pieces again: they may fit where these victims are.
+		// The victims in forQuotas have to go anyway, so place the pieces again: the pieces may fit in the room that those victims free.
 		for _, v := range o.victims {
 			sim.setTaken(v, false)
 		}
@@ -81,7 +81,7 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 	return o.request == nil || overQuota().IsZero() && o.isEntitled()
 }
 
-// undo removes the owner's need from the simulation, and puts its victims back.
+// undo removes the owner's need from the simulation, and puts the owner's victims back.
 func (o *Owner) undo(sim *simulation) {
 	for _, cand := range o.candidates {
 		sim.count(cand.Agent, o.Client.Role, cand.Need.Beyond(cand.reserved), -1)
@@ -158,8 +158,8 @@ func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims
 	return cand
 }
 
-// include adds an agent to the single candidate of an owner without a request. Ordinary offers count as free instead of as victims:
-// nothing is kept for such an owner, so rescinding wouldn't help, and the owner is first in line when those offers come back.
+// include adds an agent to the single candidate of an owner without a request. It counts ordinary offers as free, not as victims.
+// Rescinding them wouldn't help, since no room is kept for such an owner, and the owner is first in line when they come back anyway.
 func (cand *candidate) include(one *candidate) {
 	for _, v := range one.victims {
 		if v.kind == ordinaryOffers {
@@ -192,7 +192,7 @@ func (sim *simulation) placeAll(o *Owner) bool {
 	return true
 }
 
-// place puts pieces where they fit already, and each of the others where it's cheapest to make room.
+// place first puts copies of a piece where they already fit. It puts each remaining copy where making room is cheapest.
 func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candidate) bool {
 	left := piece.Count
 	for _, cand := range candidates {
@@ -255,8 +255,8 @@ func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *p
 	return p
 }
 
-// compare orders costs by the resources that are taken per piece, then by packing, and then by the tasks that end per piece. Younger
-// tasks break ties. Room for more pieces than are left doesn't count.
+// compare orders costs by the resources taken per piece, then by GPU packing, and then by the tasks ended per piece. In a tie,
+// it prefers younger victims. The left argument is how many pieces remain to be placed; room for more than that doesn't count.
 func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	const rounding = 1e-9
 	mine, theirs := float64(min(p.pieces, left)), float64(min(o.pieces, left))

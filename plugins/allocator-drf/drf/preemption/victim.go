@@ -119,9 +119,9 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 	}
 }
 
-// mayTake reports whether a victim may be freed for the owner. In another role, that is so in two cases. Either the victim's role exceeds
-// its guarantee of a resource that the owner needs and is guaranteed, or none of the victim's resources is within its role's guarantee.
-// The second case frees the CPUs that an owner needs beside its GPUs.
+// mayTake reports whether a victim may be freed for the owner. A victim in another role may be freed in two cases.
+// First, its role is over its guarantee of a resource that the owner needs and has a guarantee for. Second, no guarantee
+// covers any of the victim's resources. The second case frees the CPUs that an owner needs along with its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
 	if v.role == o.Client.Role { // only offers are taken: borrowed ones, and those of frameworks that have no request
 		if v.task != nil || o.request == nil {
@@ -142,7 +142,7 @@ func (sim *simulation) mayTake(o *Owner, v *victim) bool {
 	return !protected
 }
 
-// sortVictims puts the youngest of each kind first, because it has the least work to lose.
+// sortVictims sorts victims by kind. Within a kind, the youngest comes first, because it has the least work to lose.
 func sortVictims(victims []*victim) {
 	slices.SortStableFunc(victims, func(x, y *victim) int { return cmp.Or(cmp.Compare(x.kind, y.kind), y.since.Compare(x.since)) })
 }

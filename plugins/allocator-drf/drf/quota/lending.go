@@ -71,7 +71,7 @@ func (q *Set) rebalance(one *Role, name int) {
 	}
 }
 
-// CountLoan counts a loan as reclaimable, or no longer if sign is -1. Loans on inactive agents don't count: no owner could use them.
+// CountLoan adds a loan to the reclaimable amounts, or subtracts it if sign is -1. It ignores inactive agents, which no owner can use.
 func (q *Set) CountLoan(ag *allocator.Agent, role string, amounts vector.Vector, sign int64) {
 	if !ag.Active || q.IsEmpty() {
 		return
@@ -105,10 +105,10 @@ func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (i
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
-// roomBelow returns how much the role one can get within the limit of top, or within the cluster if top is nil.
+// roomBelow returns how much a role can get within the limit of its ancestor top, or within the cluster if top is nil.
 //
-// A role uses its own guarantee first, and then those of its ancestors. Of each guarantee, it can always have the part that isn't lent. It
-// gets the lent part only as far as borrowers have returned it, because the remaining free resources must stay free for other roles.
+// A role uses its own guarantee first, and then those of its ancestors. It can always have the part of a guarantee that isn't lent.
+// It gets the lent part only once borrowers have returned it, because the remaining free resources must stay free for other roles.
 func (q *Set) roomBelow(top, one *Role, name int, slack int64, borrow bool) (room int64) {
 	pool := q.poolOf(top)
 	back := max(slack+pool.Lendable.Get(name), 0)
@@ -152,7 +152,7 @@ func (t Terms) Notice(role string) time.Duration {
 	return lending.DefaultNotice
 }
 
-// ApplyTerms gives new quotas their terms.
+// ApplyTerms sets the lending limits of a new Set from the operator's terms.
 func (q *Set) ApplyTerms(n *vector.Names, t Terms) {
 	for _, role := range slices.Sorted(maps.Keys(t)) {
 		one, lend := q.Roles[role], t[role].Lend
@@ -180,8 +180,8 @@ type AwaitedAmount struct {
 // Shrank reports whether the role now waits for less than when the entry was made.
 func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
 
-// NoteAwaited records that an owner's role and its ancestors may lend only what the owner leaves of their guarantees. The owner's amounts
-// must be counted as consumed when it's called.
+// NoteAwaited records how much an owner's role and its ancestors must stop lending, so that the owner's need fits into
+// their guarantees. The owner's amounts must already be counted as consumed.
 func (q *Set) NoteAwaited(one *Role, amounts vector.Vector) {
 	for ; one != nil; one = one.Parent {
 		for name, lend := range one.LendingLimit {
@@ -192,7 +192,7 @@ func (q *Set) NoteAwaited(one *Role, amounts vector.Vector) {
 	}
 }
 
-// ApplyAwaited withholds the amounts that NoteAwaited has recorded from borrowers.
+// ApplyAwaited keeps borrowers from getting the amounts that NoteAwaited has recorded.
 func (q *Set) ApplyAwaited() {
 	for _, n := range q.awaited {
 		n.quota.awaited.Add(n.name, n.amount-n.quota.awaited.Get(n.name))
@@ -211,7 +211,7 @@ func (q *Set) ClearAwaited() []AwaitedAmount {
 	return before
 }
 
-// HeldBack returns how much has to stay free for the guarantees of other roles, and how much more of those the role can only borrow.
+// HeldBack returns two parts of other roles' guarantees: the part that must stay free, and the part that this role could borrow.
 func (q *Set) HeldBack(one *Role) (held, borrowable vector.Vector) {
 	for name, required := range q.Required {
 		lendable := q.Pool.Lendable.Get(name)

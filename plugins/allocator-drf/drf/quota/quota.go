@@ -14,9 +14,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Set has the roles with a guarantee or a limit, and what they consume. A role consumes what is reserved
-// for it and its descendants, whether used or not, and what else is allocated to them. Revocable resources
-// don't count. The guarantees of subroles are part of their parent's.
+// Set holds the roles with a guarantee or a limit, and what they consume. A role consumes the resources reserved for it
+// and its descendants, whether used or not, plus any other resources allocated to them. Revocable resources don't
+// count. The guarantees of subroles are part of their parent's guarantee.
 type Set struct {
 	Roles    map[string]*Role // also has the ancestors of roles with a quota
 	Required vector.Vector    // what has to stay free to meet all guarantees, unless it's lent
@@ -91,7 +91,7 @@ func (q *Set) Of(role string) *Role {
 	return nil
 }
 
-// Excess returns how much more than its guarantee the role has once its descendants have theirs. It can be negative.
+// Excess returns how far the role would be over its guarantee if its descendants' guarantees were met. It can be negative.
 func (q *Role) Excess(name int) int64 {
 	return q.consumed.Get(name) + q.Below.Get(name) - q.Guarantee.Get(name)
 }
@@ -99,7 +99,7 @@ func (q *Role) Excess(name int) int64 {
 // missing returns how much has to stay free for the role and its descendants.
 func (q *Role) missing(name int) int64 { return q.Below.Get(name) + max(-q.Excess(name), 0) }
 
-// passUp tells the ancestors that a role is now missing another amount than before.
+// passUp updates a role's ancestors after the role's missing amount has changed. The before argument is the old amount.
 func (q *Set) passUp(one *Role, name int, before int64) {
 	for change := one.missing(name) - before; change != 0; change = one.missing(name) - before {
 		if one = one.Parent; one == nil {
@@ -111,8 +111,8 @@ func (q *Set) passUp(one *Role, name int, before int64) {
 	}
 }
 
-// Consume adds an amount to what a role and its ancestors consume. If it's reserved, the owner of the reservation and
-// the owner's ancestors are left out, because they consume it all the time.
+// Consume adds an amount to what a role and its ancestors consume. For a reserved resource, owner is the reservation's
+// role. That role and its ancestors are skipped, because the reservation always counts for them.
 func (q *Set) Consume(one *Role, owner string, name int, amount int64) {
 	for at := one; at != nil && len(at.Path) > len(owner); at = at.Parent {
 		before := at.missing(name)
@@ -124,8 +124,8 @@ func (q *Set) Consume(one *Role, owner string, name int, amount int64) {
 	}
 }
 
-// CountUse counts an agent's resources as allocated to a role, or no longer if sign is -1. It also updates spare, which is what the agent
-// has free and unreserved.
+// CountUse adds an agent's resources to a role's allocation, or subtracts them if sign is -1. It also updates spare,
+// which holds the agent's free, unreserved amounts.
 func (q *Set) CountUse(n *vector.Names, ag *allocator.Agent, spare *vector.Vector, one *Role, r resource.Resources, sign int64) {
 	for x := range r.All() {
 		if !vector.Counted(&x) || x.Shared {
@@ -139,7 +139,7 @@ func (q *Set) CountUse(n *vector.Names, ag *allocator.Agent, spare *vector.Vecto
 	}
 }
 
-// CountTotal counts what an agent has, or no longer if sign is -1.
+// CountTotal adds an agent's total resources to the set's counts, or subtracts them if sign is -1.
 func (q *Set) CountTotal(n *vector.Names, ag *allocator.Agent, spare *vector.Vector, sign int64) {
 	for x := range ag.Total.All() {
 		switch owner := vector.ReservedFor(&x); {
@@ -167,8 +167,8 @@ func (q *Set) addSpare(ag *allocator.Agent, spare *vector.Vector, name int, chan
 	}
 }
 
-// Unmet returns how much is missing from the guarantees of the role and its ancestors. The role's frameworks may take that much of what is
-// held back.
+// Unmet returns how much is missing from the guarantees of the role and its ancestors. The role's frameworks may take
+// that much from the resources that are held back for guarantees.
 func (q *Role) Unmet(name int) (sum int64) {
 	for ; q != nil; q = q.Parent {
 		sum += max(-q.Excess(name), 0)
@@ -176,7 +176,7 @@ func (q *Role) Unmet(name int) (sum int64) {
 	return sum
 }
 
-// AnyUnmet reports whether the guarantee of the role or of an ancestor isn't met. withSubroles also includes the descendants.
+// AnyUnmet reports whether the role or an ancestor has an unmet guarantee. If withSubroles is set, it checks descendants too.
 func (q *Set) AnyUnmet(one *Role, withSubroles bool) bool {
 	if one == nil {
 		return false
@@ -237,8 +237,8 @@ func (q *Role) Exhausted() bool {
 	})
 }
 
-// Reduce returns the part of the resources that a role can get. It reduces scalars to the room there is, and leaves out indivisible
-// resources that don't fit. The reason is that of the first resource that didn't fit, or "". With borrow, the role also gets what is lent.
+// Reduce returns the part of the resources that a role can get. It cuts scalars down to what fits, and drops indivisible resources that
+// don't fit. It also returns why the first resource was cut, or "". If borrow is set, the role can also get what other roles lend.
 func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bool) (resource.Resources, allocator.ReasonCode, error) {
 	if q.IsEmpty() {
 		return r, "", nil
@@ -277,7 +277,7 @@ func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bo
 // Ordinary reports whether none of the resources is reserved or revocable.
 func Ordinary(r resource.Resources) bool { return r.Reserved().IsEmpty() && r.Revocable().IsEmpty() }
 
-// part returns the largest part of a resource that can be offered if there is only so much room.
+// part returns the largest part of a resource that fits in room and can be offered.
 func part(x *resource.Resource, room int64) resource.Scalar {
 	switch {
 	case x.IsWhole() || room < 0:

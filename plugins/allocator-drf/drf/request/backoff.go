@@ -9,15 +9,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// Kept room is idle, so a tenant must not ask for it in vain. If a tenant doesn't use its room, nothing is kept for the tenant for twice
-// as long as the room was idle. The tenant still gets ordinary offers. If a request only failed because it exceeded the fair share, the
-// back-off applies only to such large requests.
+// Kept room is idle, so tenants are penalized for wasting it. If a tenant doesn't use its room, nothing is kept for the
+// tenant for twice as long as the room was idle. The tenant still gets ordinary offers. If a request failed only
+// because it exceeded the fair share, the back-off applies only to such large requests.
 
 const (
 	// useWithin is how long a framework has to launch tasks on the room that it was offered.
 	useWithin = 10 * time.Second
-	// leastAtShare is the shortest time that a request may keep its whole fair share without getting more. A request that took longer to
-	// collect its share may keep it for that long.
+	// leastAtShare is how long a request may stay stuck at its full fair share before its tenant backs off. If the
+	// request took longer than that to collect its share, that longer time applies instead.
 	leastAtShare = time.Minute
 	// maxPause is the longest back-off.
 	maxPause = 10 * time.Minute
@@ -85,7 +85,7 @@ func (check *launchCheck) passed(total vector.Vector) bool {
 	return check.client.Launched.Beyond(check.launched).AtMost(check.room).FractionOf(total) >= check.room.FractionOf(total)/2
 }
 
-// wasted returns how long the room of a failed check has been idle, first kept and then offered.
+// wasted returns how long the room of a failed check has been idle, counting both the time it was kept and the time it was offered.
 func (check *launchCheck) wasted(now time.Time) time.Duration {
 	if check.offered == nil {
 		return check.keptFor
@@ -140,8 +140,8 @@ func (q *Queue) startCheck(now time.Time, r *Request, room, launched vector.Vect
 	return check
 }
 
-// runChecks ends the launch checks that have a result, and the back-offs that are over. A failed check goes on while the framework still
-// holds the offers. Otherwise the back-off could end before the offers are back, and a new request would get the same room again.
+// runChecks ends the launch checks that have a result, and the back-offs that are over. A failed check stays open while the framework
+// still holds the offers. Otherwise, the back-off could end before the offers are back, and a new request would get the same room again.
 func (q *Queue) runChecks(now time.Time) {
 	maps.DeleteFunc(q.pauses, func(_ pauseKey, until time.Time) bool { return !now.Before(until) })
 	q.checks = slices.DeleteFunc(q.checks, func(check *launchCheck) bool {
@@ -174,8 +174,8 @@ func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	}
 }
 
-// pause makes a tenant back off for twice as long as its room was kept in vain. A back-off of all requests is extended by what is left of
-// a back-off of large requests, so that alternating between the two kinds gains nothing.
+// pause makes a tenant back off for twice as long as its room was wasted. If the new back-off covers all requests, the
+// time left on a back-off for large requests is added to it, so that alternating between the two kinds gains nothing.
 func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	pauses, length := q.pauses, 2*keptFor
 	if large := pauses[pauseKey{key.Tenant, largeRequests}]; key.scope == allRequests && large.After(now) {
@@ -199,8 +199,7 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	return true
 }
 
-// leastPreemptionPause is how long nothing is taken back for a tenant that left its room unused. The pause doubles each time, up to
-// maxPause.
+// leastPreemptionPause is the first pause in preemption for a tenant that left its room unused. It doubles each time, up to maxPause.
 const leastPreemptionPause = time.Minute
 
 // preemptionPause is the time in which nothing is taken back for a tenant.

@@ -24,9 +24,9 @@ func (q *Queue) offerRoom(now time.Time, r *Request, parts []*allocationProgress
 	return nil
 }
 
-// offerRest proposes what a request lacks beyond its fair share, if that is free and it's the role's turn. These are ordinary offers,
-// which the framework can hold or decline. The cycle can't do this: its offers include all of an agent's free memory and disk, so holding
-// one offer would put the role last in line for the next.
+// offerRest proposes what a request lacks beyond its fair share, if those resources are free and it's the role's turn.
+// These are ordinary offers, which the framework can hold or decline. The normal cycle can't make them: its offers
+// include all of an agent's free memory and disk, so holding one offer would put the role last in line for the next.
 func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress) error {
 	var held vector.Vector
 	for _, pr := range parts {
@@ -48,8 +48,8 @@ func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress
 	return nil
 }
 
-// isNextFor reports whether it's the role's turn for some resources. That is so unless a competing role has less of them, relative to its
-// weight. held is what the request's role has in offers.
+// isNextFor reports whether it's the role's turn for some resources. It returns false if a competing role has less of
+// them, relative to its weight. The held argument is what the request's role has in offers.
 func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	for n := r.Client.Node.Parent; n.Parent != nil; n = n.Parent {
 		for _, other := range n.Parent.Kids {
@@ -98,8 +98,8 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	return nil
 }
 
-// awaitRest keeps returned room for one interval if the framework still holds other offers of the same agent, and reports whether it does
-// so. Offers that are declined together can come back one by one. If each were repeated at once, they would never be merged.
+// awaitRest keeps returned room for one interval if the framework still holds other offers of the same agent. It reports whether
+// it's waiting. Offers that are declined together can come back one by one, and would never be merged if each were repeated at once.
 func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
 	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
 	if split && r.joinUntil.IsZero() {
@@ -171,9 +171,9 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 	}))
 }
 
-// offerByBorrowing offers a request its room at once if the request fits by borrowing, and reports whether it did. Without this step, the
-// CPUs that are kept for the request would be missing from every borrowed offer of GPUs. The waiting work may be unable to borrow, so
-// filters apply and the request stays in line. allowed is how much the client can get without borrowing.
+// offerByBorrowing offers a request its room at once if the request fits by borrowing, and reports whether it did. Without this step,
+// the CPUs that are kept for the request would be missing from every borrowed offer of GPUs. The framework may be unable to use a loan
+// for this work, so filters apply and the request stays in line. The allowed argument is what the client can get without borrowing.
 func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {
 	c := r.Client
 	if !q.cluster.Quotas.Lends || r.pinned || !q.offers.MayBorrow(c) {

@@ -24,8 +24,8 @@ func (pr *allocationProgress) missing() vector.Vector {
 	return pr.want.Beyond(pr.offered).Beyond(pr.taken)
 }
 
-// collect offers a request its room if all pieces fit, and otherwise keeps as much as the fair share and the quotas allow. It adds what is
-// still missing to ahead, so that later requests don't count on those resources.
+// collect offers a request its room if all pieces fit, and otherwise keeps as much as the fair share and the quotas
+// allow. It records what is still missing in the ahead map, so that later requests don't count on those resources.
 func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) error {
 	if r.position == 0 {
 		q.lastPosition++
@@ -110,8 +110,8 @@ func (q *Queue) distribute(parts []*allocationProgress, budget vector.Vector) (m
 	return missing
 }
 
-// topUp uses the rest of the budget to set aside resources that are also covered by offers, because the framework may be about to decline
-// those offers. It returns the sum of all that is set aside.
+// topUp spends the rest of the budget on setting aside resources for needs that outstanding offers already cover,
+// because the framework may be about to decline those offers. It returns the total that is set aside.
 func (q *Queue) topUp(parts []*allocationProgress, budget vector.Vector) (taken vector.Vector) {
 	for _, pr := range parts {
 		taken.AddAll(pr.taken, 1)

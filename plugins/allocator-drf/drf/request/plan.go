@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// leastQuiet is how long a request waits for an agent on which no task ends before it prefers other agents. The agent may be full of
-// services.
+// leastQuiet is the minimum time that a request waits for a task to end on an agent. After that, the request prefers
+// other agents, because this one may be full of services.
 const leastQuiet = 30 * time.Second
 
 // Assignment is the part of a request that is planned on one agent. A request's assignments are its plan.
@@ -106,7 +106,7 @@ func (p *planner) place(piece Piece) bool {
 	return left == 0
 }
 
-// work counts the effort to look at so many agents, and reports whether the planner may continue.
+// work charges the effort of looking at the given number of agents, and reports whether the planner may continue.
 func (p *planner) work(agents int) bool {
 	p.throttled = p.throttled || !p.cluster.Spend(p.now, p.request.Client.Framework.Effort, agents*cluster.FitEffort)
 	return !p.throttled
@@ -162,7 +162,7 @@ func (cand *Candidate) FitCount(piece Piece, room vector.Vector) int {
 	return int(max(n, 0))
 }
 
-// Add places as many pieces as fit into the room, but no more than most. It returns how many.
+// Add places as many pieces as fit into the room, up to the given maximum. It returns the number placed.
 func (cand *Candidate) Add(piece Piece, room vector.Vector, most int) int {
 	n := min(cand.FitCount(piece, room), most)
 	if n > 0 {

@@ -1,10 +1,10 @@
-// Package request decides for which requests room is kept, on which agents, and when the room is offered. A request is what a client waits
-// for: a list of pieces, such as the tasks of a gang, that must all fit at once.
+// Package request decides which requests get room kept for them, on which agents, and when that room is offered. A
+// request is what a client waits for: a list of pieces, such as the tasks of a gang, that must all fit at once.
 //
-// Offers alone starve large work: each task that ends frees too little, and smaller tasks take that. So if a role is below its fair share,
+// Offers alone starve large work: each task that ends frees too little, and smaller tasks take it. So if a role is below its fair share,
 // the Queue plans its request on agents (plan.go), keeps what becomes free there (keep.go), and offers the room when all pieces fit
-// (handover.go). A tenant that wastes kept room has to back off (backoff.go). Kept room counts for quotas, but not in the order of shares.
-// Before a cycle sees newly freed resources, the Queue releases all kept room and keeps it anew, in the order of the requests.
+// (handover.go). A tenant that wastes kept room has to back off (backoff.go). Kept room counts toward quotas, but doesn't affect the order
+// of offers. Before a cycle sees newly freed resources, the Queue releases all kept room and reassigns it, in the order of the requests.
 //
 // The package may import offer, cluster, quota and vector.
 package request
@@ -66,8 +66,8 @@ func (q *Queue) wake() {
 	q.Stale, q.Due = true, q.served.Add(cluster.PromptInterval)
 }
 
-// ServeIfDue serves the requests if they are due, or if a cycle is about to offer resources that they may need. It returns up to most
-// proposals.
+// ServeIfDue serves the requests if they are due, or if a cycle is about to offer resources that they may need. It
+// returns at most the given number of proposals.
 func (q *Queue) ServeIfDue(now time.Time, most int) ([]allocator.Allocation, error) {
 	if q.Due.IsZero() && len(q.ready) == 0 {
 		return nil, nil
@@ -123,8 +123,8 @@ func (q *Queue) serve(now time.Time) error {
 	return nil
 }
 
-// compareRequests puts pinned requests first, and then those that are already in line. The rest follow by how little of its fair share
-// each role uses.
+// compareRequests puts pinned requests first, and then those that are already in line. The rest are sorted by how much
+// of its fair share each role uses, lowest first.
 func compareRequests(x, y *Request) int {
 	switch {
 	case x.pinned != y.pinned && x.pinned:
@@ -196,8 +196,7 @@ func (r *Request) hasItsShare() bool {
 	return false
 }
 
-// replan makes a new plan once per interval, or sooner if a planned agent has become unsuitable. It reports whether the request has a
-// plan.
+// replan makes a new plan once per interval, or sooner if a planned agent has become unsuitable. It reports whether there is a plan.
 func (q *Queue) replan(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) bool {
 	broken := slices.ContainsFunc(r.assignments, func(c *Assignment) bool {
 		suitable, known := q.cluster.Suits(now, r.Client, c.Agent)

@@ -27,7 +27,7 @@ const (
 	offered                   // all of the room has been offered
 )
 
-// maxShapes is how many different pieces a request may have, not counting those that name an agent. Each takes a pass over all agents.
+// maxShapes limits a request's distinct pieces, because each takes a pass over all agents. Pieces that name an agent don't count.
 const maxShapes = 64
 
 // Request is what a client waits for.
@@ -94,7 +94,7 @@ func (q *Queue) setRequest(c *cluster.Client, in allocator.Request) {
 	if r.Since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
 	}
-	q.release(r) // do this before clearing handed, or the room kept for it would never be released
+	q.release(r) // do this before clearing offeredPlan, or the room kept for it would never be released
 	r.asked, r.pinned, r.offeredPlan, r.retryAt = in.Pieces, false, nil, time.Time{}
 	if r.position == 0 && r.State != offered {
 		r.State = pending
@@ -120,8 +120,7 @@ func (q *Queue) Withdraw(c *cluster.Client) {
 	q.wake()
 }
 
-// resolve converts the pieces to vectors. It leaves no pieces if there are too many shapes, or if no agent has ever had one of the
-// resources.
+// resolve converts the pieces to vectors. It sets Pieces to nil if they exceed maxShapes, or need a resource that no agent has ever had.
 func (r *Request) resolve(n *vector.Names) {
 	r.Pieces, r.Sum = nil, nil
 	var pieces []Piece
@@ -145,7 +144,7 @@ func (r *Request) resolve(n *vector.Names) {
 			pieces = append(pieces, p)
 		}
 	}
-	// Those that are the hardest to place come first: pieces that name an agent, and then the largest.
+	// Sort the hardest pieces first: those that name an agent, and then the largest.
 	slices.SortStableFunc(pieces, func(x, y Piece) int {
 		return cmp.Or(cmp.Compare(y.Agent, x.Agent), cmp.Compare(y.Amounts.FractionOf(sum), x.Amounts.FractionOf(sum)))
 	})
@@ -176,15 +175,15 @@ func (r *Request) JustServed(now time.Time) bool {
 	return r.State == offered || r.State == pending && now.Before(r.retryAt)
 }
 
-// MaxRequestsEach is how many requests of one principal the allocator considers at a time. It serves all requests before each cycle, and
-// lists them in one message. Without a limit, a principal with thousands of roles could hold up everybody's offers.
+// MaxRequestsEach is how many requests of one principal the allocator considers at a time. The allocator serves all requests before
+// each cycle, and lists them in one message. Without a limit, a principal with thousands of roles could hold up everybody's offers.
 const MaxRequestsEach = 1000
 
 // backlog has a principal's requests that have to wait, because the principal already has MaxRequestsEach.
 type backlog struct {
 	principal  string
 	considered int       // how many of the principal's requests are in Queue.All
-	deferred   list.List // of *request, the oldest first
+	deferred   list.List // of *Request, the oldest first
 }
 
 // add adds a new request, or defers it if its principal has too many.
@@ -230,8 +229,8 @@ const (
 	ReasonTooMany    allocator.ReasonCode = "too_many_requests"
 )
 
-// A framework can ask for resources with any names, and all waiters have to fit into one message. So a waiter has only a few short names
-// that no agent has ever had.
+// A framework can ask for resources with any names, and all waiters have to fit into one message. So these constants
+// limit the number and length of a waiter's unknown names: those that no agent has ever had.
 const maxUnknownNames, maxUnknownLength = 4, 64
 
 // Waiter describes a request for operators.

@@ -85,7 +85,7 @@ func (p *entitlement[C]) divide() {
 	}
 }
 
-// at returns how much of a resource the node gets if a weight of 1 gets the level.
+// at returns how much of a resource the node gets: level times its weight, clamped to its bounds.
 func (p *entitlement[C]) at(name int, level float64) int64 {
 	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
 }
@@ -118,7 +118,7 @@ func (p *entitlement[C]) level(name int, amount int64) float64 {
 
 // pastUse is what roles have used on average, with a half-life. It counts toward their shares, like what they use now.
 type pastUse struct {
-	// byPath has each role with its subroles, and under ROLE/selfName the role's own frameworks.
+	// byPath maps a role to its use including subroles, and ROLE/selfName to the use of the role's own frameworks.
 	byPath map[string]vector.Vector
 	At     time.Time
 }
@@ -146,7 +146,7 @@ func (t *Tree[C]) SetPast(now time.Time, names *vector.Names, byRole map[string]
 	}
 }
 
-// restorePast gives a new node its past use, so that a role doesn't get rid of that by leaving.
+// restorePast gives a new node its past use, so that a role can't erase its history by leaving and coming back.
 func (t *Tree[C]) restorePast(n *Node[C], role string) {
 	if len(t.Past.byPath) == 0 {
 		return
@@ -174,7 +174,7 @@ func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
 	}
 }
 
-// dominantWithPast returns the largest fraction of a resource that a node's past use and some more amounts make up together.
+// dominantWithPast returns the dominant share of a node's past use plus the given amounts.
 func (t *Tree[C]) dominantWithPast(n *Node[C], more vector.Vector) (share float64) {
 	for i, amount := range n.past {
 		if total := t.Total.Get(i); total > 0 && !t.excluded[i] {

@@ -50,7 +50,7 @@ type Node[C any] struct {
 	Parent *Node[C]
 	Weight float64
 	Alloc  vector.Vector  // what's allocated here and below
-	shared map[string]int // number of uses of each shared volume (see SharedUse.key), or nil
+	shared map[string]int // number of uses of each shared volume (see SharedUse.Key), or nil
 	peak   int            // the most entries that shared has had since it was made
 	count  uint64         // number of allocations so far; breaks ties between equal shares
 	Share  float64
@@ -59,7 +59,7 @@ type Node[C any] struct {
 	Active bool          // whether it's in the parent's order
 
 	// Only requests need these. They cover the node and those below it.
-	Occupied vector.Vector // alloc without offers
+	Occupied vector.Vector // Alloc without offers
 	Kept     vector.Vector
 	Fair     vector.Vector // see fair.go
 
@@ -217,8 +217,7 @@ func (n *Node[C]) position() int {
 	return sort.Search(len(order), func(i int) bool { return compareNodes(order[i], n) >= 0 })
 }
 
-// settle moves the node to its new position in the parent's order after its share has changed. at is its
-// old position.
+// settle moves the node from index at to its new position in the parent's order, after its share has changed.
 func (n *Node[C]) settle(at int) {
 	if at >= 0 {
 		n.Parent.order = slices.Delete(n.Parent.order, at, at+1)
@@ -275,8 +274,7 @@ func (t *Tree[C]) Recompute(n *Node[C]) {
 	slices.SortFunc(n.order, compareNodes)
 }
 
-// Each calls yield for the active clients, in the order of their shares, until it returns false.
-// yield must not change the tree.
+// Each calls yield for each active client, in the order of their shares, until yield returns false. The callback must not change the tree.
 func (n *Node[C]) Each(yield func(*C) bool) bool {
 	if n.Client != nil {
 		return yield(n.Client)
@@ -289,7 +287,7 @@ func (n *Node[C]) Each(yield func(*C) bool) bool {
 	return true
 }
 
-// Walk is like each, but leaves out the nodes that enter refuses, and uses the configured sorters.
+// Walk is like Each, but skips the nodes for which enter returns false, and uses random order where that's configured.
 func (t *Tree[C]) Walk(n *Node[C], enter func(*Node[C]) bool, yield func(*C) bool) bool {
 	if n.Client != nil {
 		return yield(n.Client)

@@ -42,12 +42,10 @@ func (n *Names) Of(name string) int {
 	return i
 }
 
-// Vector has amounts in thousandths, indexed by the number of their resource name. Amounts beyond its
-// length are zero.
+// Vector has amounts in thousandths, indexed by the number of their resource name. Amounts beyond its length are zero.
 //
-// Sums that don't fit into 64 bits wrap around, so that adding and subtracting always undo each other. In a
-// cluster large enough for that, shares would be wrong, but nothing else: what can be offered is decided
-// with the checked arithmetic of package resource.
+// Sums that don't fit into 64 bits wrap around, so that adding and subtracting always undo each other. An overflow
+// would only make shares wrong, because offers are computed with the checked arithmetic of package resource.
 type Vector []int64
 
 // Get returns the amount of a resource.
@@ -103,7 +101,7 @@ func (v Vector) Plus(o Vector) Vector {
 	return sum
 }
 
-// Beyond returns by how much each amount exceeds that in o, or 0.
+// Beyond returns v minus o, with negative amounts replaced by 0.
 func (v Vector) Beyond(o Vector) Vector {
 	out := make(Vector, len(v))
 	for i, amount := range v {
@@ -121,7 +119,7 @@ func (v Vector) AtMost(o Vector) Vector {
 	return out
 }
 
-// FractionOf returns the largest fraction that an amount is of that in whole. It ignores the resources that whole doesn't have.
+// FractionOf returns the largest ratio of an amount in v to its counterpart in whole. It ignores resources that whole doesn't have.
 func (v Vector) FractionOf(whole Vector) (fraction float64) {
 	for i, amount := range whole {
 		if amount > 0 {
