@@ -29,7 +29,7 @@ type Quirks struct {
 	// later downloads. Each cut also expires all tokens and signed URLs.
 	Cuts        []int64
 	KeepCutting bool
-	// Range[n] is the response to the nth Range request for a layer: "ignore", "refuse", or anything else to honor it. The last repeats.
+	// Range[n] is the response to the nth Range request for a layer: "ignore", "refuse", or anything else to honor it. The last entry repeats.
 	Range []string
 	// Trouble maps "ping", "token", "manifest", "config" or "layer" to its first responses. Each is an HTTP status, Reset or Cut.
 	Trouble map[string][]int

@@ -24,7 +24,7 @@ type Registry struct {
 	Stop func()
 }
 
-// StartRegistry starts an empty registry. env has more settings, such as REGISTRY_AUTH=htpasswd.
+// StartRegistry starts an empty registry. Pass extra settings in env, such as REGISTRY_AUTH=htpasswd.
 func StartRegistry(t *testing.T, env ...string) *Registry {
 	t.Helper()
 	r := &Registry{Address: FreeAddress(t), Dir: t.TempDir()}

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// SetupPrelude is for machines that `mezzo cluster` sets up. `boot N` makes the machine mN at 10.7.0.N, with its own network, processes,
-// host name, /run, /var/lib and home. All machines see the script's folder. A machine that boots again has the same /var/lib.
+// SetupPrelude is a script prelude for tests of `mezzo cluster`. `boot N` makes the machine mN at 10.7.0.N, with its own network,
+// processes, host name, /run, /var/lib and home. All machines see the script's folder. A machine keeps its /var/lib when it boots again.
 const SetupPrelude = `
 export no_proxy='*'
 unset MEZZO_CONFIG_DIR XDG_CONFIG_HOME SUDO_USER

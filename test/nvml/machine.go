@@ -49,7 +49,7 @@ func (d *Driver) Boot() {
 	}
 }
 
-// Modprobe installs a fake nvidia-modprobe; a new Driver has none. behavior is "works", "hangs", "garbage" (print
+// Modprobe installs a fake nvidia-modprobe; a new Driver has none. The behavior is "works", "hangs", "garbage" (print
 // garbage and fail) or "lies" (report success without doing anything).
 func (d *Driver) Modprobe(behavior string) {
 	d.t.Helper()

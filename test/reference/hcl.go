@@ -27,8 +27,8 @@ func jobFile() parts {
 // normalizer is a struct that fills in its own defaults.
 type normalizer interface{ Normalize() error }
 
-// addHCL adds a part for a struct with hcl tags, and a part for each nested block, named after their Go types. To find
-// a field's default, it calls Normalize on the samples, and takes the first value that fills an empty field.
+// addHCL adds a part for a struct with hcl tags, and a part for each nested block. Each part is named after its Go type. To
+// find a field's default, it calls Normalize on the samples, and takes the first value that Normalize puts into an empty field.
 func (p parts) addHCL(dir, root string, samples ...normalizer) {
 	defaults := map[string]string{}
 	for _, sample := range samples {

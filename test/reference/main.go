@@ -85,7 +85,7 @@ func (p parts) fill(page string) string {
 	return page
 }
 
-// failure is the panic value that aborts generating a page, since no step can recover from an error. try turns it back into an error.
+// failure is the panic value that aborts generating a page, since no step can recover from an error. The try function catches it.
 type failure struct{ error }
 
 func try(work func()) (err error) {

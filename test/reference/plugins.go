@@ -11,7 +11,7 @@ import (
 )
 
 // pluginSettings documents the config block of each shipped plugin. Some plugins can't be built or run on this machine,
-// so it reads their struct tags from the source, the same tags that the SDK derives a schema from.
+// so it reads their struct tags from the source. The SDK derives a plugin's schema from the same tags.
 func pluginSettings() parts {
 	var index, sections string
 	for _, dir := range must(filepath.Glob(filepath.Join(pluginsDir, "*-*"))) {
@@ -58,7 +58,7 @@ func (s source) configRoots() (roots []string) {
 	return slices.DeleteFunc(roots, func(name string) bool { return inner[name] })
 }
 
-// pluginBlock returns the table for a struct, followed by the tables for its nested blocks. path holds the enclosing blocks' names.
+// pluginBlock returns the table for a struct, followed by the tables for its nested blocks. The path holds the enclosing blocks' names.
 func (s source) pluginBlock(name, plugin string, path []string) string {
 	var all []setting
 	var blocks string

@@ -51,7 +51,7 @@ var (
 // omittedFields lists the fields that the API clears from its responses.
 var omittedFields = []string{"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Job.Holds", "job.Version.Secrets"}
 
-// jobRoutes describes the API. checkRoutes compares it with the server's code, and TestOpenAPI in test/jobs with a scheduler's answers.
+// jobRoutes describes the API. It's checked against the server's code by checkRoutes, and against real answers by TestOpenAPI in test/jobs.
 var jobRoutes = []route{
 	{pattern: "GET /v1/jobs", id: "listJobs", summary: "List the team's jobs, without their instances", response: "[]api.Status"},
 	{

@@ -81,8 +81,8 @@ func fieldsOf(pkg string, t *ast.StructType) (all []field) {
 
 var camelCase = regexp.MustCompile(`\b[A-Z]\w*[A-Z][a-z]\w*`)
 
-// description returns the first paragraph of the field's comment, without the leading "NAME is". It returns "" if the
-// comment doesn't start with the field's name. names maps the struct's Go field names to the names that users see.
+// description returns the first paragraph of the field's comment, without the leading "NAME is". It returns "" if the comment
+// doesn't start with the field's name. The names map translates the struct's Go field names to the names that users see.
 func (f field) description(names map[string]string) string {
 	first, _, _ := strings.Cut(f.comment, "\n\n")
 	words := strings.Fields(first)

@@ -12,7 +12,7 @@ import (
 type candidate struct {
 	// policy is the last version that compiled, or nil.
 	policy *policy
-	// problem is why a newer version was rejected, or why there is none.
+	// problem is why a newer version was rejected, or why no version has been loaded.
 	problem error
 }
 

@@ -20,7 +20,7 @@ import (
 // worthPredicate is roughly the cost of building a predicate, counted in evaluations.
 const worthPredicate = 16
 
-// comparer compares a policy with another policy's logged decisions. It is safe for concurrent use.
+// comparer compares what a policy would decide with the logged decisions of another policy. It is safe for concurrent use.
 type comparer struct {
 	*policy
 	needs map[authorizer.Action]func() needs
@@ -36,7 +36,7 @@ type asker struct {
 	rest        atomic.Pointer[residual] // if the filter has no predicate
 }
 
-// newComparer returns a comparer that remembers the given number of subjects.
+// newComparer returns a comparer that caches filters for the given number of subjects.
 func newComparer(p *policy, subjects int) *comparer {
 	c := &comparer{policy: p, needs: map[authorizer.Action]func() needs{}}
 	c.decisions, _ = lru.New[[sha256.Size]byte, authorizer.Decision](8 * subjects) // the sizes are valid
@@ -47,7 +47,7 @@ func newComparer(p *policy, subjects int) *comparer {
 	return c
 }
 
-// compare says how the policy would change an entry.
+// compare returns how the policy would change the decision in a log entry.
 func (c *comparer) compare(ctx context.Context, e *decisionlog.Entry) authorizer.Difference {
 	if c.needs[e.Input.Action] == nil {
 		return difference(e, authorizer.Uncertain, "this version doesn't know the action")
@@ -101,8 +101,8 @@ func (c *comparer) compareDecision(ctx context.Context, e *decisionlog.Entry, n 
 	return authorizer.NewlyAllowed, cmp.Or(d.Reason, "was denied: "+cmp.Or(e.Result.Reason, "no reason given"))
 }
 
-// decideAgain returns the new policy's decision for an entry, from a cache or a filter if possible. If the decision
-// equals the entry's, its reason may be missing.
+// decideAgain returns the new policy's decision for an entry, from a cache or a filter if possible. If the decision is
+// the same as the logged decision, its Reason may be empty.
 func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n needs) (authorizer.Decision, error) {
 	in, object := &e.Input, authorizer.Object{Kind: e.Input.Kind, Fields: e.Input.Object}
 	if n.clock {
@@ -132,7 +132,7 @@ func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n need
 	return d, err
 }
 
-// agrees reports whether the asker's predicate or residual gives an entry's result. Both are faster than the whole policy.
+// agrees reports whether the asker's predicate or residual gives the logged result. Either is faster than evaluating the whole policy.
 func (c *comparer) agrees(ctx context.Context, who [sha256.Size]byte, a *asker, e *decisionlog.Entry) bool {
 	if f := a.filter.Load(); f != nil && !f.NeedsBatch {
 		return f.Predicate.Eval(authorizer.FieldsOf(e.Input.Object)) == *e.Result.Allowed

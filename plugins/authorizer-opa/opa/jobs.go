@@ -28,7 +28,7 @@ func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules 
 	return authorizer.JobsDenyOnly
 }
 
-// always reports whether a rule has a value without any condition.
+// always reports whether a rule has the given value unconditionally.
 func always(r *ast.Rule, value bool) bool {
 	return len(r.Head.Ref()) == 1 && len(r.Head.Args) == 0 && r.Head.Value != nil && r.Head.Value.Equal(ast.BooleanTerm(value)) &&
 		r.Body.Equal(ast.NewBody(ast.NewExpr(ast.BooleanTerm(true))))
@@ -54,9 +54,9 @@ func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action a
 	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
 }
 
-// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". It
-// recognizes such a rule because it denies a made-up action, but lets the subject launch or see its own task. If these
-// rules counted, an upgrade would lock teams out of their jobs.
+// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". If
+// these rules counted, an upgrade would lock teams out of their jobs. A rule is excused if it denies a made-up action,
+// but lets the subject launch or see the subject's own task.
 func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
 	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
 	if action.Access("") == authorizer.Read {

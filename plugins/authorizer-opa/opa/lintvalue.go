@@ -142,7 +142,7 @@ func (s *scope) resolve(t *ast.Term) value {
 	return v
 }
 
-// root returns the input, variable, rule or data that a reference starts with, and the rest of it.
+// root returns the input, variable, rule or data that a reference starts with, and the rest of the reference.
 func (s *scope) root(ref ast.Ref) (value, ast.Ref) {
 	switch {
 	case ref.HasPrefix(objectRef) && s.object != nil:

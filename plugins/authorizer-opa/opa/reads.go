@@ -97,8 +97,8 @@ func inputPaths(rules []*ast.Rule) []string {
 	return slices.Sorted(maps.Keys(paths))
 }
 
-// keysGot finds the terms that a rule only passes to object.get, and returns their keys. The compiler turns that into
-// `x = TERM; object.get(x, KEY, …)`.
+// keysGot maps each term that a rule only passes to object.get to the key in that call. The compiler turns such a call
+// into `x = TERM; object.get(x, KEY, …)`.
 func keysGot(r *ast.Rule) map[*ast.Term]ast.Ref {
 	uses, values, keys := map[string]int{}, map[string]*ast.Term{}, map[*ast.Term]ast.Ref{}
 	ast.WalkVars(r, func(v ast.Var) bool { uses[v.String()]++; return false })

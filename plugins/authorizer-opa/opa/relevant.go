@@ -22,7 +22,7 @@ func (t *trace) forThisAction(ctx context.Context, all []*attempt, excluded map[
 	})
 }
 
-// excludes reports whether a condition reads nothing of the input but the action, and is false.
+// excludes reports whether a condition is false and depends on no input other than the action.
 func (t *trace) excludes(ctx context.Context, m *ast.Module, condition string) bool {
 	body, err := ast.ParseBodyWithOpts(condition, ast.ParserOptions{RegoVersion: ast.RegoV1})
 	if err != nil || m == nil {

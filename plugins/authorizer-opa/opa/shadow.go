@@ -31,7 +31,7 @@ const (
 	maxDifferences = 100
 )
 
-// shadow compares other policies with the decisions that were made, in the background. A nil shadow does nothing.
+// shadow runs in the background, and compares the shadow policies' decisions with the active policies'. A nil shadow does nothing.
 type shadow struct {
 	path, entry string
 	log         *slog.Logger
@@ -139,7 +139,7 @@ func (s *shadow) do(ctx context.Context, job shadowJob) (shadowResult, bool) {
 	return r, err == nil
 }
 
-// setProblem records why the newest version isn't used, or "" if it is. The plugin stays healthy.
+// setProblem records why the newest shadow policies aren't in use. An empty string clears the problem. The plugin stays healthy.
 func (s *shadow) setProblem(problem string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -38,7 +38,7 @@ type shadowJob struct {
 	Teams         teams
 
 	Request authorizer.Request
-	// Decisions, or else Filter, is the active policies' answer.
+	// The active policies' answer is in Decisions or, if that is nil, in Filter.
 	Decisions []authorizer.Decision
 	Filter    decisionlog.Result
 	Revision  string
@@ -52,7 +52,7 @@ type shadowResult struct {
 	// Revision is the revision of the last policies that compiled.
 	Revision, Problem string
 	Warnings          []string
-	// Differences lacks the last objects if time ran out.
+	// Differences has an entry for each object. If time ran out, the entries for the last objects are missing.
 	Differences []authorizer.Difference
 }
 
@@ -106,7 +106,7 @@ func (p *shadowProcess) end() string {
 	return cmp.Or(first, p.cmd.ProcessState.String())
 }
 
-// ServeShadow returns at once, unless an Authorizer has started this program for its shadow policies. Call it first in main.
+// ServeShadow runs the shadow process if an Authorizer started this program as one, and otherwise returns at once. Call it first in main.
 func ServeShadow() {
 	if len(os.Args) != 2 || os.Args[1] != shadowFlag {
 		return
@@ -144,7 +144,7 @@ func ServeShadow() {
 // shadowEvaluator has the last policies that compiled, if any.
 type shadowEvaluator struct{ *comparer }
 
-// load reads the files. If they don't compile, the previous policies still get the job's teams.
+// load reads the policy files. If they don't compile, it keeps the previous policies, but updates them with the job's teams.
 func (s *shadowEvaluator) load(ctx context.Context, job shadowJob) (r shadowResult) {
 	p, err := load(ctx, []string{job.Path}, job.Package, time.Now())
 	switch r.Problem = errorText(err); {

@@ -21,7 +21,7 @@ var _ document.Reader = (*Authorizer)(nil)
 var errNotPushed = errors.New("no shared policies have arrived from the masters yet; they arrive once this machine has joined its cluster. " +
 	"Only if that cluster has never had any, run `mezzo policy push --recover /etc/mezzo/master.hcl FOLDER` on a master's machine")
 
-// takesPushes reports whether pushed policies apply. They never replace a bundle, or a push would get around the bundle's signature.
+// takesPushes reports whether pushed policies apply. They never replace a bundle, because a push would bypass the bundle's signature.
 func (c Config) takesPushes() bool { return c.Shared && c.Bundle == nil }
 
 // UpdateDocuments implements document.Reader.
@@ -48,7 +48,7 @@ func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) err
 	return ctx.Err() // an update that was cut short must be repeated
 }
 
-// unpack saves pushed policies for the tools, which work on files. They take the place of the configured folder.
+// unpack writes pushed policies to a folder, because the tools work on files. The tools then use it instead of the configured folder.
 func (a *Authorizer) unpack(data []byte) error {
 	set, err := policyset.Decode(data)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/util"
 )
 
-// teams is the JSON of the shared administrators and teams, and of the month's usage if the policies read it. It's empty if there is neither.
+// teams is JSON with the shared administrators and teams, plus the month's usage if the policies read it. It's empty if there's no data.
 type teams []byte
 
 // decode returns the teams as data for policies.
@@ -60,7 +60,7 @@ func unite(own, shared []any) []any {
 	return all
 }
 
-// withTeams returns the policy with other shared teams. It has the same revision, which identifies only the policy's own files.
+// withTeams returns the policy with t as its shared teams. The revision stays the same, because it covers only the policy's own files.
 func (p *policy) withTeams(ctx context.Context, t teams) (*policy, error) {
 	if bytes.Equal(p.teams, t) {
 		return p, nil

@@ -8,8 +8,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Input returns the schema of a policy's input. Its object has the fields of all kinds, because OPA's type checker
-// ignores oneOf. Other validators use the oneOf cases to find each action's kind and fields.
+// Input returns the schema of a policy's input. OPA's type checker ignores oneOf, so input.object lists the fields of
+// all kinds. Other validators use the oneOf cases to find each action's kind and fields.
 func Input() *Schema {
 	action, kind := text("what the subject wants to do"), text("the kind of the object; it depends on the action")
 	var kinds []authorizer.Kind
@@ -94,7 +94,7 @@ var (
 	limitNames    = []string{"cpus", "mem"}
 )
 
-// values returns a field's possible strings as enum, or, if other strings are valid too, the well-known ones as examples.
+// values returns a field's possible strings in enum. If the field accepts any string, it returns the well-known values in examples.
 func values(field string) (enum, examples []string) {
 	switch field {
 	case "user_scope":

@@ -27,7 +27,7 @@ func newPool(addresses netip.Prefix, blockBits int, cursor netip.Addr) *pool {
 	return p
 }
 
-// reserve marks addresses as used. used can be larger or smaller than a block, because the operator can change block_size.
+// reserve marks a prefix as used. The prefix can be larger or smaller than a block, because the operator can change block_size.
 func (p *pool) reserve(used netip.Prefix) {
 	if !p.addresses.Contains(used.Addr()) {
 		return

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxLines is the maximum number of agent problems in a report. The same limit applies separately to warnings.
+	// maxLines is the maximum number of agent problems in a report, and also the maximum number of agent warnings.
 	maxLines = 20
 	// maxNames is the maximum number of machines that one line lists.
 	maxNames = 3

@@ -103,7 +103,7 @@ func (r *round) readLeases() {
 	}
 }
 
-// forgetLaunches deletes what the leader has written about agents that no longer have an entry.
+// forgetLaunches deletes the lease.Launched documents of agents that no longer have an entry.
 func (r *round) forgetLaunches() {
 	for key, d := range r.documents {
 		if id, ok := strings.CutPrefix(key.Name, lease.LaunchedName("")); ok && r.get(document.AgentEntry(id)).Version == 0 {
@@ -144,7 +144,7 @@ func (r *round) fillPool(network lease.Network) {
 	}
 }
 
-// answer updates an agent's lease. The agent's tasks, not its request, decide which of its existing blocks it may use.
+// answer updates an agent's lease. Which of its existing blocks the agent may use depends on its tasks, not on its request.
 func (r *round) answer(e entry) {
 	l, launched := r.leases[e.agentID], r.launched(e.agentID)
 	followTasks(&l, launched)

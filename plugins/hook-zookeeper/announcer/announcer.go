@@ -1,8 +1,8 @@
 // Package announcer keeps a node in ZooKeeper while its master is the leader.
 //
-// Clients choose the node with the lowest number, and a deposed leader may be unable to remove its node. So a new
-// leader replaces that node in one transaction, which also writes its epoch and ID into the parent node. This record
-// fences earlier leaders. It also distinguishes Mezzo's node from Mesos masters' nodes, which are left alone.
+// Clients choose the node with the lowest number, and a deposed leader may be unable to remove its node. So a new leader
+// replaces the old node in one transaction, which also records the new leader's epoch and ID in the parent node. This record
+// fences earlier leaders. It also distinguishes Mezzo's node from the nodes of Mesos masters, which the announcer leaves alone.
 //
 // The package imports the SDK and a ZooKeeper client.
 package announcer
@@ -109,8 +109,8 @@ func (a *Announcer) run(ctx context.Context) {
 	}
 }
 
-// runSession handles calls until the master or ZooKeeper has been silent for the session timeout. The library would renew an
-// expired session, but it can't join servers that have lost their data.
+// runSession handles calls until the master or ZooKeeper has been silent for the session timeout. It doesn't let the
+// ZooKeeper library renew an expired session, because the library can't rejoin servers that have lost their data.
 func (a *Announcer) runSession(ctx context.Context, c call, report func(error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

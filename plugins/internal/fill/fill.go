@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package fill copies the contents of an image's folder into the empty volume that's mounted there, as Docker does. If the volume is
-// mounted over a sandbox folder, that folder (the seed) is the source instead. mezzo-init links this package, so it imports little.
+// mounted over a sandbox folder, that folder (the seed) is the source instead. The package has few imports, because mezzo-init links it.
 package fill
 
 import (
@@ -29,10 +29,10 @@ type User struct {
 // draft is the staging folder in a volume. If a launch is killed while it copies into the draft, the volume still counts as empty.
 const draft = ".mezzo-draft"
 
-// copied marks a complete draft. If a launch is killed while it moves the draft into place, the next launch moves the rest.
+// copied exists once the draft is complete. If a launch is killed while it moves the draft into place, the next launch moves the rest.
 const copied = draft + "/" + draft
 
-// filler copies files from an image to a volume. Other containers may be changing the volume, but os.Root keeps their links inside it.
+// filler copies files from an image to a volume. Other containers may add symlinks to the volume meanwhile, so it uses os.Root.
 type filler struct {
 	uid, gid int  // of the command's user
 	isRoot   bool // in the container
@@ -42,8 +42,8 @@ type filler struct {
 	files    int
 }
 
-// Volume gives an empty volume the content, owner and mode of the image's folder. volume and folder are file
-// descriptors; folder is -1 if the image has no such folder.
+// Volume gives an empty volume the content, owner and mode of the image's folder. The arguments volume and folder are
+// file descriptors. Pass -1 for folder if the image has no such folder.
 func Volume(volume, folder int, u User) error {
 	return newFiller(u).fillEmpty(volume, folder)
 }
@@ -189,7 +189,7 @@ func moveUp(volume *os.Root, top int) error {
 	return nil
 }
 
-// copyFolder copies the contents of the folder source in from to the folder target in to.
+// copyFolder copies the contents of the folder from/source to the folder to/target.
 func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	from, err := from.OpenRoot(source)
 	if err != nil {

@@ -31,20 +31,20 @@ const (
 	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
 )
 
-// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied. Matching
-// a seed isn't enough: a task may have written the files, and a user may have downloaded them and uploaded them as a seed.
+// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied, and not
+// whenever the files match a seed. A task may have written matching files, which a user then downloaded and uploaded as a seed.
 const (
 	seedAttribute  = "user.mezzo.seed"  // the last seed
 	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
 )
 
-// Seed copies a sandbox folder (the seed) to an empty volume. Both arguments are file descriptors. If u.Syncs is set,
-// Seed also updates a volume that contains only unchanged files from earlier seeds. The first seed's files belong to the
-// user, and later files to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
+// Seed copies a sandbox folder (the seed) to an empty volume. The first two arguments are file descriptors. If u.Syncs is
+// set, Seed also updates a volume that contains only unchanged files from earlier seeds. The first seed's files belong to
+// the user, and later files to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
 func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
 
-// SeedFile is like Seed, for a folder whose only file is mounted by itself. The file keeps its inode, because other containers
-// may have mounted it.
+// SeedFile is like Seed, but for a folder with a single file that is bind-mounted on its own. It rewrites the file in
+// place, because other containers may have mounted the file's inode.
 func SeedFile(volume, folder int, u User) error {
 	return seed(volume, folder, u, (*filler).rewriteFiles)
 }

@@ -47,7 +47,7 @@ type Flow struct {
 // Delete deletes the flows for which match returns true.
 func Delete(match func(Flow) bool) error { return deleteListed(make([]byte, familyHeader), match) }
 
-// DeleteRedirected deletes the redirected flows for which match returns true. match gets a flow's Port and Server.
+// DeleteRedirected deletes the redirected flows for which match returns true. It calls match with each flow's Port and Server.
 func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 	return deleteListed(onlyRedirected(), func(f Flow) bool { return f.Redirected && f.Port != 0 && match(uint64(f.Port), f.Server) })
 }

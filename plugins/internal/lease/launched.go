@@ -2,7 +2,7 @@ package lease
 
 import "slices"
 
-// LaunchedName returns the name of the document with an agent's Launched.
+// LaunchedName returns the name of the document that holds an agent's [Launched] value.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
 // Launched lists the principals that have unfinished tasks on one agent's part of the network. The leading master, not
@@ -27,8 +27,8 @@ const (
 	Open
 )
 
-// closingMisses is the number of misses after which a block starts closing. The delay keeps the block open between
-// short tasks. The remaining misses before withdrawal give the leader time to notice a task that has just started.
+// closingMisses is how many checks in a row must find no task before a block starts closing. The delay keeps the block open
+// between short tasks. Withdrawal takes a few more checks, which gives the leader time to notice a task that has just started.
 const closingMisses = 2
 
 // StandingOf returns the standing of a group's blocks. It returns false if the document doesn't say.

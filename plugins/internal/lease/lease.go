@@ -1,5 +1,5 @@
-// Package lease has the shared documents of the cluster network. Each agent says in its Request what it needs, and the
-// plugin of the leading master answers with a Lease. Agents trust only leases, because no agent can write a lease.
+// Package lease defines the shared documents of the cluster network. Each agent says in its Request what it needs, and
+// the plugin of the leading master answers with a Lease. Agents trust only leases, because no agent can write a lease.
 //
 // It imports only the SDK.
 package lease
@@ -70,7 +70,7 @@ type Lease struct {
 	Unproven []Group `json:"unproven,omitempty"`
 }
 
-// BlocksOf returns a group's blocks, oldest first, and how many addresses they have. Containers can use all of them.
+// BlocksOf returns a group's blocks, oldest first, and how many addresses they have. Containers can use every address in a block.
 func (l Lease) BlocksOf(g Group) (blocks []netip.Prefix, addresses int) {
 	for _, b := range l.Blocks {
 		if b.Group == g {

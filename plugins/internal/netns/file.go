@@ -55,7 +55,7 @@ type DNS struct {
 	Options     []string
 }
 
-// Check returns an error for each invalid value. path locates the DNS block in the plugin's configuration.
+// Check returns an error for each invalid value. The path argument locates the DNS block in the plugin's configuration.
 func (d DNS) Check(path ...any) error {
 	var errs []error
 	for j, s := range d.Nameservers {
@@ -93,8 +93,8 @@ func (f Files) Write(folder string) error {
 	return nil
 }
 
-// FileMounts returns the mounts for the files in folder. They're read-only, because nothing would limit how much a task
-// writes to them. In a container without its own root filesystem, files that don't exist on the machine are skipped.
+// FileMounts returns the mounts for the files in folder. The mounts are read-only, because nothing would limit how much a task
+// writes to them. For a container without its own root filesystem, FileMounts skips the files that don't exist on the machine.
 func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
 	var out []isolator.Mount
 	for _, name := range containerFiles {
@@ -124,7 +124,7 @@ func HasMachineServers(file []byte) bool {
 	return err == nil && bytes.Equal(file, machines)
 }
 
-// resolverFile returns /etc/resolv.conf with these servers, or the machine's if there are none.
+// resolverFile returns the content of a resolv.conf for d. If d names no servers, it returns the machine's resolv.conf.
 func resolverFile(d DNS) ([]byte, error) {
 	if len(d.Nameservers) == 0 {
 		return machineResolver("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
@@ -160,7 +160,7 @@ func machineResolver(usual, systemd string) ([]byte, error) {
 	return b, nil
 }
 
-// onlyLoopback reports whether a resolv.conf has servers and containers can reach none of them.
+// onlyLoopback reports whether a resolv.conf lists servers, and all of them are loopback addresses, which containers can't reach.
 func onlyLoopback(b []byte) bool {
 	found := false
 	for lines := bufio.NewScanner(bytes.NewReader(b)); lines.Scan(); {

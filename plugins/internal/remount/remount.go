@@ -17,8 +17,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// maxStrays limits an executor's leftover mounts. The executor can move a mount away by renaming a folder above it, and each update
-// then mounts the volume again. Once a namespace has fs.mount-max mounts, the machine's own mounts fail, because they can't propagate there.
+// maxStrays limits an executor's leftover mounts. An executor can move a mount away by renaming a folder above it, and
+// each update then mounts the volume again. Without a limit, the executor's namespace could reach fs.mount-max. New
+// mounts on the machine would then fail too, because they couldn't propagate into that namespace.
 const maxStrays = 64
 
 // Sandbox says where a running container has its sandbox.
@@ -36,7 +37,7 @@ type Changes struct {
 	added int             // mounts, minus those that were unmounted
 }
 
-// Make mounts or unmounts a folder, unless that is done already.
+// Make mounts or unmounts a folder, as r asks. It's idempotent.
 func (c *Changes) Make(s Sandbox, r isolator.ChangeMountRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +101,7 @@ func (c *Changes) unmount(s Sandbox, path string) error {
 }
 
 // enter calls do in the container's mount namespace, with a file descriptor for a folder of the sandbox. It follows no
-// symlinks in the sandbox. resolve holds extra RESOLVE flags for openat2(2).
+// symlinks in the sandbox. The resolve argument holds extra RESOLVE flags for openat2(2).
 func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) error {
 	var own, found unix.Stat_t
 	if err := unix.Stat(s.Path, &own); err != nil {

@@ -14,12 +14,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// notifier sends a signal to the topmost processes of a container that handle it. It doesn't signal the whole process
-// group, because that would kill a shell that only waits for the server, and also the server's workers.
+// notifier sends a signal to the topmost processes in a container that have a handler for the signal. Signaling the
+// whole process group would kill a shell that only waits for a server, and also the server's workers.
 type notifier struct {
 	proc   int // see Container
 	signal unix.Signal
-	// mounts identifies the container's mount namespace. Nested containers have others.
+	// mounts identifies the container's mount namespace. Nested containers have their own mount namespaces.
 	mounts uint64
 }
 

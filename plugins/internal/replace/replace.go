@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package replace replaces the secret volumes of a running container and signals it, for runtimes that implement isolator.FileReplacer.
-// mezzo-init uses it, so it imports little.
+// Package replace replaces the secret volumes of a running container and signals the container, for runtimes that
+// implement isolator.FileReplacer. The package has few imports, because mezzo-init links it.
 package replace
 
 import (
@@ -20,15 +20,14 @@ const (
 	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
 	moveBeneath   = 0x200
 	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
-	// maxSecretMounts limits a container's secret mounts. Before Linux 6.5, replaced files stay below the new ones; see
-	// overwriteHidden.
+	// maxSecretMounts limits a container's secret mounts. Before Linux 6.5, a replaced file stays mounted; see overwriteHidden.
 	maxSecretMounts = 500
 	// secretMount identifies the lines in mountinfo for the files that a runtime has mounted.
 	secretMount = " - ramfs secrets "
 )
 
-// Container is a running container. Call its methods as root, on a locked thread that is in the container's mount namespace and shares no
-// working directory with others.
+// Container is a running container. Call its methods as root, on a locked thread in the container's mount namespace.
+// The thread must not share its working directory with other threads.
 type Container struct {
 	Proc    int    // a file descriptor for the machine's /proc
 	First   string // the first process's pid in that /proc
@@ -91,7 +90,7 @@ func (c Container) unmount(fd int) error {
 // pathOf returns the path of a file descriptor, relative to /proc.
 func pathOf(fd int) string { return "thread-self/fd/" + strconv.Itoa(fd) }
 
-// apart calls f in a private copy of the mount namespace, so the container sees none of its mounts and unmounts.
+// apart calls f in a private copy of the mount namespace, so the container doesn't see what f mounts or unmounts.
 func (c Container) apart(f func() error) (err error) {
 	mounts, err := unix.Openat(c.Proc, "thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -133,9 +132,9 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	return -1, nil, errors.New("it isn't one of the task's files")
 }
 
-// newSecret returns a detached mount of a new read-only file, with like's owner and mode. Before Linux 6.15, a file can
-// only be bind-mounted from a mount that is in our namespace. The container must not see that mount, so this thread
-// leaves its namespace for a moment.
+// newSecret returns a detached mount of a new read-only file, with the owner and mode given in like. Before Linux 6.15,
+// a file can only be bind-mounted from a mount in the caller's namespace. The container must not see that source mount,
+// so the thread leaves the container's namespace for a moment.
 func (c Container) newSecret(content string, like *unix.Statx_t) (tree int, err error) {
 	folder, err := newRamfs()
 	if err != nil {

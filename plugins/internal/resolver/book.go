@@ -37,15 +37,15 @@ type savedBook struct {
 	Given []*given `json:"given"`
 }
 
-// addressBook tracks the addresses that DNS has given out in one network namespace, and redirects them to another instance
-// when theirs ends. A pod's containers share one book, which also answers their queries at Docker's resolver address.
+// addressBook tracks the addresses that DNS has given out in one network namespace. When an instance ends, the book redirects its
+// address to another instance. A pod's containers share one book, which also answers their queries at Docker's resolver address.
 type addressBook struct {
 	// table is the name of its nftables table. Two forwarders can serve the containers of one pod, each with a book of its own.
 	table   string
 	network os.FileInfo
 	watches *watches
 	woken   chan struct{}
-	// asker is the container on whose behalf the book queries the schedulers: the first one, or nil after the last has ended.
+	// asker is the container on whose behalf the book queries the schedulers. It's containers[0], or nil once all have ended.
 	asker atomic.Pointer[container]
 
 	mu         sync.Mutex
@@ -54,7 +54,7 @@ type addressBook struct {
 	watched    map[taskdns.Service]*watch
 	// installed holds the routes that have been written to the kernel, or nil if they're unknown. It omits zero routes.
 	installed map[netip.Addr]route
-	// mayHaveTable is false while the kernel is known not to have the table.
+	// mayHaveTable is false only if it's certain that the nftables table doesn't exist.
 	mayHaveTable bool
 	// unswept is set if a job with redirects has lost an address, and conntrack entries may still lead to that address.
 	unswept  bool
@@ -63,8 +63,7 @@ type addressBook struct {
 	reported time.Time // when it last reported a problem
 }
 
-// openBook adds a container with its own network to a book, which an earlier forwarder may have saved. The caller holds
-// the lock.
+// openBook adds a container with its own network to that network's book, and restores the book if it was saved. The caller holds f.mu.
 func (f *forwarder) openBook(c *container) {
 	network, err := c.network.Stat()
 	if err != nil {
@@ -163,7 +162,7 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records an address, and reports whether its entry changed. If an instance has several names, the narrower scope wins.
+// give records an address, and reports whether its entry changed. If several names lead to one instance, it keeps the narrowest scope.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {

@@ -24,7 +24,7 @@ type localSubnets struct {
 	read    time.Time
 }
 
-// withoutMisleading removes the addresses of remote containers that are also in a local subnet, and so would reach the wrong container.
+// withoutMisleading removes a remote container's address if it's also in a local subnet, where it would reach the wrong container.
 func (c *container) withoutMisleading(records []dns.RR) []dns.RR {
 	return slices.DeleteFunc(records, func(r dns.RR) bool {
 		if r.Header().Ttl != taskdns.RemoteTTL {
@@ -80,8 +80,8 @@ func (c *container) readLocalSubnets() ([]*net.IPNet, error) {
 	return subnets, err
 }
 
-// closedBridges returns the bridges that have nothing but containers attached, and their ports, by index. A bridge with a tunnel or a
-// network card can span machines.
+// closedBridges returns the bridges that have only containers attached, and the ports of those bridges, by link index.
+// It leaves out a bridge with a tunnel or a network card, because such a bridge can span machines.
 func closedBridges(links []netlink.Link) (bridges, ports map[int]bool) {
 	bridges, ports = map[int]bool{}, map[int]bool{}
 	for _, l := range links {

@@ -31,7 +31,7 @@ const (
 	maxQueries, maxConnections = 2048, 16
 )
 
-// Main runs a forwarder or jobproto.MoveResolvers and exits, if this process was started for that. Call it first in main.
+// Main runs a forwarder or the jobproto.MoveResolvers command and exits, if the arguments ask for either. Call it first in main.
 func Main() {
 	if len(os.Args) > 1 && os.Args[1] == jobproto.MoveResolvers {
 		runMove(os.Args[2:])
@@ -89,7 +89,7 @@ func (f *forwarder) adopt(ctx context.Context) {
 	}
 }
 
-// serve answers a container's queries in the background, until it ends.
+// serve answers a container's queries in the background, until the container ends.
 func (f *forwarder) serve(id string) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

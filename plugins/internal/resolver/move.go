@@ -68,8 +68,8 @@ func (m *move) lookUp() error {
 	return nil
 }
 
-// changeFolder rewrites the records in a Service.Folder, and ends its forwarders. The plugin then starts another, which
-// reads them. Watching the records wouldn't be enough, because forwarders of earlier releases outlive an upgrade.
+// changeFolder rewrites the records in a Service.Folder, and kills the folder's forwarders. The plugin then starts a new forwarder,
+// which reads the records. Having forwarders watch the records wouldn't work, because those of earlier releases survive an upgrade.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
 	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes
 	for _, c := range containers {

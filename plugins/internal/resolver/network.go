@@ -28,7 +28,7 @@ func openNetwork(path string) (*os.File, error) {
 	return proc.OpenUnpolled(path, os.O_RDONLY, 0)
 }
 
-// inNetwork calls f on a throwaway thread in a network namespace. nil stands for the machine's namespace.
+// inNetwork calls f on a throwaway thread in a network namespace. A nil namespace means the machine's network.
 func inNetwork(namespace *os.File, f func() error) error {
 	return kernel.OnOwnThread(func() (err error) {
 		if namespace == nil {

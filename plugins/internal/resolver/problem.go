@@ -26,7 +26,7 @@ type problem struct {
 // inherited file descriptor wouldn't work, because a forwarder outlives the plugin's process.
 func problemPipe(folder string) string { return folder + ".problems" }
 
-// report sends an error, which can be nil, to the plugin's log. It never waits. The caller holds the lock.
+// report sends an error to the plugin's log, and does nothing if err is nil. It never waits. The caller holds the lock.
 func (b *addressBook) report(err error) {
 	if err == nil || time.Since(b.reported) < reportPause {
 		return

@@ -83,8 +83,9 @@ func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual)
 
 // usualServers returns the servers for names that aren't jobs, and the network namespace from which to query them.
 //
-// The machine's servers may be on loopback or IPv6-only, so they're queried from the machine's network. Their addresses then come from the
-// machine's own resolv.conf, never from a file that a tenant could have written. A container without a gateway doesn't get this access.
+// The machine's servers may be on loopback or IPv6-only, so they're queried from the machine's network. In that case,
+// their addresses come from the machine's own resolv.conf, never from a file that a tenant could have written. A
+// container without a gateway always queries from its own network.
 func (c *container) usualServers() ([]string, *os.File) {
 	if c.MachineServers && c.network != nil && c.gateway() != nil {
 		return readConfig(resolvConf).Servers, nil
@@ -92,7 +93,7 @@ func (c *container) usualServers() ([]string, *os.File) {
 	return c.usualConfig().Servers, c.network
 }
 
-// readConfig reads a resolv.conf. It's called for each query, because the machine's can change.
+// readConfig reads a resolv.conf. It's called for each query, because the machine's file can change.
 func readConfig(path string) *dns.ClientConfig {
 	config, err := dns.ClientConfigFromFile(path)
 	if err != nil {
@@ -148,8 +149,7 @@ type lookup struct {
 	watch string
 }
 
-// askSchedulers returns the first good reply from the schedulers or from others. If none answers, it returns a cached
-// reply or nil.
+// askSchedulers returns the first good reply from the schedulers or the extra attempts. If none answers, it returns a cached reply or nil.
 func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg, others ...attempt) *dns.Msg {
 	stale := c.stale.get(l)
 	if stale != nil { // don't wait long if there's a cached reply
@@ -164,7 +164,7 @@ func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg,
 	return m
 }
 
-// schedulers returns the attempts to ask the schedulers.
+// schedulers returns one attempt for each scheduler.
 func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	for _, server := range c.Zone.Servers {
 		all = append(all, func(ctx context.Context) *dns.Msg {

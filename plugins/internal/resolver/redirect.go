@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install writes the book's routes to nftables, and deletes the conntrack entries that they make stale. The routes go
-// into the client's network namespace, because the machine's filter admits any flow that the machine itself has
-// translated. This way, the filter sees and checks an ordinary flow to the successor.
+// install writes the book's routes to nftables, and deletes the conntrack entries that the routes make stale. The
+// machine's filter admits any flow that the machine itself has translated, so the routes go into the client's network
+// namespace instead. The filter then sees an ordinary flow to the successor, and checks it.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {

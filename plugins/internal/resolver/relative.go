@@ -43,8 +43,8 @@ func withName(m, query *dns.Msg) *dns.Msg {
 	return m
 }
 
-// resolveJobFirst prefers a job over another host with the same name, since anybody can register a domain like db.shop.
-// It asks the schedulers and the usual servers in parallel, so that neither can delay the other's names for long.
+// resolveJobFirst prefers a job over another host with the same name, since anybody can register a domain like db.shop. It asks
+// the schedulers and the usual servers in parallel, so that a slow reply from one side doesn't hold up the other side for long.
 func (c *container) resolveJobFirst(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	ofJob, ofOthers := make(chan *dns.Msg, 1), make(chan *dns.Msg, 1)
 	go func() { ofJob <- c.askForJob(ctx, query) }()
@@ -68,8 +68,8 @@ func (c *container) resolveJobFirst(ctx context.Context, protocol string, query 
 	return usual
 }
 
-// resolveJobLast prefers other hosts to a job, even hosts in a search domain. That's why the team's domain isn't a
-// search domain.
+// resolveJobLast prefers any other host to a job, even a host in a search domain. To keep that order, the team's domain
+// isn't added to the search domains.
 func (c *container) resolveJobLast(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	name := query.Question[0].Name
 	usual := c.askServers(ctx, protocol, query)

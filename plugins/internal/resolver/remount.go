@@ -15,8 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// keepMounts restores the mounts of containers without an image, whose files are mounted over the machine's. The kernel drops such a
-// mount when a program like NetworkManager renames a new file into place. Nothing else triggers a remount, so tasks can't pile up mounts.
+// keepMounts restores the mounts of containers without an image, whose files are mounted over the machine's files. The
+// kernel drops such a mount when a program like NetworkManager renames a new file into place. Only a change to the
+// machine's file triggers a remount, so tasks can't pile up mounts.
 func (f *forwarder) keepMounts() {
 	for range time.Tick(time.Second) {
 		for n, path := range []string{resolvConf, nsswitchConf} {
@@ -36,8 +37,8 @@ func (f *forwarder) keepMounts() {
 	}
 }
 
-// remount mounts one of the container's files, unless it's still there. It fails if the container has ended, or has no such file.
-// The container's file systems can make it wait forever.
+// remount mounts one of the container's files again, unless it's still mounted. It fails if the container has ended or
+// has no such file. The call can block forever on one of the container's file systems.
 func (c *container) remount(path string) error {
 	mounts, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", c.Pid))
 	if err != nil {
@@ -74,8 +75,8 @@ func (c *container) remount(path string) error {
 	})
 }
 
-// cover mounts a tree on a file, unless the mount would spread to other namespaces, as it does while the container is being set up.
-// table is the namespace's mountinfo.
+// cover mounts a tree over a file. It fails if the mount would propagate to other namespaces, which is the case while
+// the container is being set up. The table argument is the content of the namespace's mountinfo.
 func cover(path string, tree int, table []byte) error {
 	target, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {

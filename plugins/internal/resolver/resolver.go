@@ -98,8 +98,8 @@ type Service struct {
 	listening sync.Once
 }
 
-// Prepare adds the mounts of the container's files to a request. It returns nil if the container needs no resolver, or before Linux
-// 5.12, where containers can have no mounts. Until Serve has succeeded, the container resolves names as if it had no resolver.
+// Prepare adds the mounts of the container's files to a request. It returns nil if the container needs no resolver. It also returns
+// nil before Linux 5.12, where containers can't have mounts. Until Serve succeeds, the container uses its usual DNS servers.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	request := r.Resolver
 	if request == nil && lacksServers(r) {
@@ -139,7 +139,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 // askingSystemd matches the entry of nsswitch.conf that makes glibc ask systemd-resolved without reading resolv.conf.
 var askingSystemd = regexp.MustCompile(`(?m)^(hosts:[^#\n]*)\bresolve\b([ \t]*\[[^]\n]*\])?`)
 
-// nscdFolder has the socket of nscd. glibc asks there first, and nscd asks the machine's servers, which don't know the jobs.
+// nscdFolder holds nscd's socket. glibc asks nscd first, and nscd asks the machine's servers, which don't know the jobs.
 const nscdFolder, nscdConf = "/var/run/nscd", "/etc/nscd.conf"
 
 var nscdWithoutHosts = regexp.MustCompile(`(?m)^\s*enable-cache\s+hosts\s+no\b`)

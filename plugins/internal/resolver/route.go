@@ -101,7 +101,7 @@ func (g *given) follow(r *roster) {
 	g.limitRefusal(r.heard)
 }
 
-// limitRefusal clears a route that has refused connections for refusalTime. A successor that appears later still takes the address over.
+// limitRefusal clears a route that has refused connections for refusalTime. If a successor appears later, it still gets the address.
 func (g *given) limitRefusal(now time.Time) {
 	switch {
 	case g.Route != route{Ended: true}:
@@ -124,8 +124,9 @@ func (g *given) readySuccessor(r *roster) netip.Addr {
 	return cmp.Or(heir, sameIndex, current, r.ready[int(g.Index)%len(r.ready)].Address)
 }
 
-// lastResort returns where to send an ended instance's traffic while no successor is ready. The current successor stays, even if it's
-// no longer ready. A new instance with the same index takes over at once, because instances often need each other to become ready.
+// lastResort returns where to send an ended instance's traffic while no successor is ready. It keeps the current
+// successor, even if that is no longer ready. Unless the scope is AnyIndex, a new instance with the same index takes
+// over at once, because instances often need to reach each other before they become ready.
 func (g *given) lastResort(r *roster) netip.Addr {
 	if g.Scope == taskdns.AnyIndex {
 		return firstAddress(r.byAddress[g.Route.To], func(taskdns.Member) bool { return true })

@@ -24,8 +24,8 @@ func usualFile(r *isolator.LaunchRequest) string {
 	return resolvConf
 }
 
-// lacksServers reports whether a container on the cluster network would resolve no names without a resolver, because it
-// can reach none of the machine's servers. A container that serves DNS itself needs the port, so it gets no resolver.
+// lacksServers reports whether a container on the cluster network needs a resolver because it can't reach any of the
+// machine's DNS servers. It returns false for a container that serves DNS itself, because that container needs port 53.
 func lacksServers(r *isolator.LaunchRequest) bool {
 	isDNS := func(p isolator.PortMapping) bool { return p.ContainerPort == 53 }
 	if !onCluster(r) || slices.ContainsFunc(r.Spec.Networks, func(n isolator.Network) bool { return slices.ContainsFunc(n.Ports, isDNS) }) {

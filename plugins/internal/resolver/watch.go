@@ -26,8 +26,8 @@ const (
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
 )
 
-// watches has the jobs that a forwarder watches. All containers of a team share one watch of a job, so the schedulers' load grows with the
-// machines, not with the clients. The zero value is ready.
+// watches holds the jobs that a forwarder watches. All containers of a team share one watch of a job, so the
+// schedulers' load grows with the number of machines, not the number of clients. The zero value is ready to use.
 type watches struct {
 	mu          sync.Mutex
 	byPrincipal map[string]map[watchKey]*watch
@@ -55,7 +55,7 @@ type watch struct {
 	server netip.AddrPort // the scheduler to ask next
 }
 
-// join makes a watch wake a book whenever it has heard from a scheduler. It returns nil if the principal has too many watches.
+// join subscribes a book to a job's watch, which wakes the book after each reply. It returns nil if the principal has too many watches.
 func (ws *watches) join(b *addressBook, c *container, service taskdns.Service) *watch {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -164,7 +164,7 @@ func (w *watch) accept(m *dns.Msg) {
 	}
 }
 
-// replace keeps a new roster if it fits. Otherwise the watch has none, and asks for it again.
+// replace stores a new roster. If that would exceed maxWatchedMembers, it clears the watch's roster, so that the watch asks again.
 func (w *watch) replace(r taskdns.Roster) {
 	fits := w.all.reserve(w, len(r.Members))
 	w.overLimit.Store(!fits)

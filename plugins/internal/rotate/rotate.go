@@ -1,4 +1,4 @@
-// Package rotate rotates a command's output files. mezzo-init links it, so it imports little.
+// Package rotate rotates a command's output files. The package has few imports, because mezzo-init links it.
 package rotate
 
 import (
@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// Rotation decides what goes into which file.
+// Rotation decides which part of the output goes into which file.
 type Rotation struct {
 	Name   string
 	Size   uint64 // of each file; 0 for no limit

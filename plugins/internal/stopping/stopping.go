@@ -27,9 +27,9 @@ type Stop struct {
 // New returns a stop that has signaled nobody yet.
 func New(signal syscall.Signal) *Stop { return &Stop{signal: signal, reached: map[int]bool{}} }
 
-// Signal sends the signal to the command, and to processes whose parents won't pass it on. orphans are the container's
-// processes that have lost their parents. With an image, a command that handles the signal is in charge of the rest, as
-// under Docker. Otherwise, its whole process group gets the signal, as under Mesos.
+// Signal sends the signal to the command, and to processes whose parents won't pass it on. The orphans are the container's
+// processes that have lost their parents. With an image, a command that handles the signal must stop the other processes
+// itself, as under Docker. Without an image, the command's whole process group gets the signal, as under Mesos.
 func (s *Stop) Signal(command int, image bool, orphans []int) {
 	switch {
 	case image && hasSignal(command, handled, s.signal):
@@ -67,7 +67,8 @@ func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struc
 	}
 }
 
-// pass signals processes, and the group if withGroup is set. It lists all targets first, to spare processes that a shell's trap starts.
+// pass signals the processes, and also the process group if withGroup is set. It lists all targets before it signals
+// any, so that processes started by a shell's trap don't get the signal.
 func (s *Stop) pass(processes []int, withGroup bool) {
 	due := s.collect(nil, processes)
 	if withGroup && s.group != 0 {
@@ -125,8 +126,8 @@ func IsShell(cmdline string) bool {
 	return false
 }
 
-// inBackground reports whether a shell started a process with &, which makes it ignore SIGINT. It misses a process that
-// later set a handler.
+// inBackground reports whether a shell started a process with &. The sign is that such a process ignores SIGINT, so the
+// result is false if the process later installed a handler.
 func inBackground(pid int) bool { return hasSignal(pid, ignored, syscall.SIGINT) }
 
 // The sets of signals in /proc/PID/status.

@@ -15,9 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The containers' memory limits can add up to more than the machine has. When memory runs out, the kernel kills the process with the
-// highest OOM score. That may be a large process whose container is within its request, while another container exceeds its request
-// with many small processes. So we kill whole containers a little earlier. If we're too slow, oom_score_adj still guides the kernel.
+// The containers' memory limits can add up to more than the machine has. When memory runs out, the kernel kills the
+// process with the highest OOM score. That can be the wrong victim: a large process in a container that is within its
+// request, while another container exceeds its request with many small processes. So this file kills whole containers
+// shortly before the kernel would act. If that comes too late, oom_score_adj still guides the kernel.
 
 const (
 	// The headroom is the memory that should stay available: 1/16 of a limit, but no more than mostHeadroom.
@@ -72,7 +73,7 @@ func (i *Isolator) spareMemory(parent group) int64 {
 	return spare
 }
 
-// inUse returns how much of a cgroup's memory the kernel can't reclaim. On cgroups v1, it excludes possible inode and dentry caches.
+// inUse returns how much of a cgroup's memory the kernel can't reclaim. On cgroups v1, it subtracts what could be inode and dentry caches.
 func (i *Isolator) inUse(folder string) int64 {
 	used := held(folder)
 	if kernel := count(folder, kernelUsageV1); kernel > 0 {
@@ -89,8 +90,8 @@ type borrower struct {
 
 func (b borrower) excess() int64 { return b.used - b.request }
 
-// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. freeing is
-// the number of bytes that are already being freed. It returns the number of bytes that the killed containers were using.
+// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. The freeing argument counts
+// the bytes that earlier kills are still freeing. The result is the number of bytes that the newly killed containers were using.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
 	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime

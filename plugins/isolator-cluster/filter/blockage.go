@@ -71,7 +71,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace simulates the needed packets in a chain. blame returns the opening for the firewall that dropped the last packet.
+// trace simulates the needed packets in a chain. For each dropped packet, it calls blame to get the responsible firewall's opening.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -121,8 +121,8 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	}
 }
 
-// outside returns the device with the machine's address, and some machines that connect to it. If no peers are known,
-// it uses the neighbors, and lets the machine's own address stand for the rest of the subnet.
+// outside returns the device with the machine's address, and the addresses of some machines that connect to that address. If no
+// peers are known, the clients are the device's neighbors, plus the machine's own address as a stand-in for the rest of the subnet.
 func (n Needs) outside() (device string, clients []netip.Addr) {
 	const enough = 16
 	if !n.Address.Is4() || n.Address.IsLoopback() {

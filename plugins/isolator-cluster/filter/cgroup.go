@@ -64,8 +64,8 @@ func kernelKnowsCgroups() bool {
 	return major > 5 || major == 5 && minor >= 13
 }
 
-// TaskCgroups returns the cgroups that a host-network task must join for the rules to recognize it. On a pure cgroup v2
-// machine there are none, because isolator-cgroups already puts every task under TaskCgroup. It works without an open Filter.
+// TaskCgroups returns the cgroups that a host-network task must join for the rules to recognize it. On a pure cgroup v2 machine
+// there are none, because isolator-cgroups already puts every task under TaskCgroup. This method doesn't need an open Filter.
 func (c Config) TaskCgroups() []string {
 	if tasks, _ := findCgroup(c.TaskCgroup); strings.HasPrefix(tasks.folder, hybridMount+"/") { // newLayout warns of errors
 		return []string{tasks.folder}

@@ -28,7 +28,7 @@ func InstanceVethPrefix(instance string) string {
 	return VethPrefix + hex.EncodeToString(sum[:2])
 }
 
-// Container is what the filter must know about a container. Its group comes from the block that contains its address.
+// Container is what the filter must know about a container. The container's group is that of the block that contains its address.
 type Container struct {
 	Address netip.Addr
 	Labels  clusternet.Labels

@@ -190,7 +190,7 @@ func (l *leases) loses(newer *leases) bool {
 // containerContents returns the elements for containers.
 func containerContents(instance string, l *leases, containers map[netip.Addr]*member) contents {
 	c := contents{}
-	// If two containers ask for the same port, the later container gets it, except that front doors always win over other containers.
+	// If two containers ask for the same port, the newer container gets it. A front door, however, always wins over an ordinary container.
 	members, owners := slices.SortedFunc(maps.Values(containers), comparePrecedence), map[string]string{}
 	for _, m := range members {
 		address := addressKey(m.Address)

@@ -5,11 +5,11 @@
 //
 // Tasks must not be able to bypass isolation through a forwarded port, but the port's machine can't tell who opened a
 // remote connection. So every agent sets an unusual IP TTL on its tasks' packets to other agents, and doesn't forward
-// connections that arrive with that TTL. The TTL works because routers only decrement it. DSCP wouldn't, since some
-// routers clear it, and a range of source ports would limit the number of connections.
+// connections that arrive with that TTL. The TTL works as a marker because routers only decrement it. DSCP wouldn't
+// work, since some routers clear it, and a range of source ports would limit the number of connections.
 //
-// A container may use its own team's forwarded ports, so the first packet of its flow to another agent also carries a
-// tag that identifies its team; see tag.go.
+// A container may use its own team's forwarded ports. So when it opens a flow to another agent, the first packet also
+// carries a tag that identifies the team; see tag.go.
 //
-// It may import the SDK, internal/container/clusternet and plugins/internal.
+// The package may import the SDK, internal/container/clusternet and plugins/internal.
 package filter

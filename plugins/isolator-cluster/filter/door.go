@@ -24,7 +24,7 @@ type member struct {
 	starting bool
 }
 
-// comparePrecedence sorts the containers that ask for the same port. The last one gets the port.
+// comparePrecedence sorts the containers that ask for the same port. The container that sorts last gets the port.
 func comparePrecedence(a, b *member) int {
 	switch {
 	case a.starting && !b.starting:
@@ -37,7 +37,7 @@ func comparePrecedence(a, b *member) int {
 }
 
 // admit adds a container, unless it's a task that asks for a front door's port. A front door is always added, and takes
-// its ports from any task. Otherwise, one team could block the door for all others.
+// its ports away from any task that has them. Otherwise, one team could block the front door for all other teams.
 func (f *Filter) admit(m *member) error {
 	var conflict error
 	err := f.change(func() {
@@ -62,7 +62,7 @@ func commonPort(some, others []clusternet.Forward) (port uint16, found bool) {
 	return 0, false
 }
 
-// awaitDoor waits until a front door is listening before giving it its ports, so that no client is refused while a door is replaced.
+// awaitDoor gives a front door its ports once it's listening. The wait keeps clients from being refused while a door is being replaced.
 func (f *Filter) awaitDoor(door *member) {
 	for !listens(door.Container) {
 		select {
@@ -84,8 +84,8 @@ func (f *Filter) awaitDoor(door *member) {
 	})
 }
 
-// listens reports whether a door is ready for all of its clients. Its first two ports are for HTTP and HTTPS, and one
-// of them may be unused. The other ports are for TCP routes, and another process opens them in order.
+// listens reports whether a door is ready for all of its clients. The first two ports are for HTTP and HTTPS, and only one has
+// to be open. The other ports are for TCP routes. A separate process opens those in order, so it's enough to check the last.
 func listens(door Container) bool {
 	accepts := func(f clusternet.Forward) bool {
 		conn, err := net.DialTimeout("tcp4", netip.AddrPortFrom(door.Address, f.ContainerPort).String(), time.Second) //nolint:noctx // it's short

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These rules use SNAT instead of masquerading, which keeps source ports below 1024 privileged and may pick a port that the agent offers.
-// Masquerading accepts a port range, but the library omits the flag that enforces it. The address is chosen as masquerading would.
+// These rules use SNAT instead of masquerading. Masquerading would map a source port below 1024 to another privileged
+// port, and could pick a port that the agent offers. A port range would fix that, but the nftables library omits the
+// flag that makes masquerading obey the range. The rules choose the same source address that masquerading would.
 
 // exit is an address of the machine that can become the source of containers' outgoing flows.
 type exit struct {

@@ -82,7 +82,7 @@ func (f field) hasAny(bits []byte) clause {
 	return f.masked(bits).compare(expr.CmpOpNeq, make([]byte, f.size))
 }
 
-// with loads the field ORed with bits.
+// with loads the bitwise OR of the field and the given bits.
 func (f field) with(bits []byte) clause {
 	others := make([]byte, len(bits))
 	for n, b := range bits {
@@ -101,7 +101,7 @@ func (f field) outside(p netip.Prefix) clause {
 	return f.network(p.Bits()).compare(expr.CmpOpNeq, p.Addr().AsSlice())
 }
 
-// loadAll loads a set's key. Each field starts a new register of four bytes.
+// loadAll loads the fields that make up a set's key. Each field starts at a new four-byte register.
 func loadAll(fields []field) clause {
 	loads, next := fields[0].load(1), unix.NFT_REG32_00+(fields[0].size+3)/4
 	for _, f := range fields[1:] {

@@ -60,8 +60,8 @@ type snapshot struct {
 	containers contents
 }
 
-// Open replaces the agent's table with one built from view and recovered, and repairs it as needed until Close. While
-// the view has no range, Open leaves the table from the plugin's last run alone.
+// Open replaces the agent's table with a new table for the given view and containers, and repairs it as needed until
+// Close. As long as the view has no range, the table from the plugin's last run stays untouched.
 func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
 	if config.Log == nil {
 		config.Log = slog.Default()
@@ -195,7 +195,7 @@ func (f *Filter) write() error {
 	return nil
 }
 
-// advance updates the table from the snapshot last to next, and fills in next's layout.
+// advance changes the table from the last snapshot to the next, and fills in next.layout.
 func (f *Filter) advance(last, next *snapshot) error {
 	if last != nil && last.leases.sameLayout(next.leases) {
 		next.layout = last.layout

@@ -21,7 +21,7 @@ type firewall struct {
 	command func(opening) string
 }
 
-// identify returns the firewall that dropped a packet in a chain. path has the chains that the packet entered.
+// identify returns the firewall that dropped a packet in a chain. The path lists the chains that the packet entered.
 func identify(c *nftables.Chain, path []string) *firewall {
 	switch {
 	case c.Table.Name == "firewalld":
@@ -55,7 +55,7 @@ func joinPorts(ports []uint16) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ",")
 }
 
-// portRules returns a rule for each protocol that has closed ports. format gets the protocol and the ports.
+// portRules returns a rule for each protocol that has closed ports. It passes the protocol and the ports to the format string.
 func (o opening) portRules(format string) (rules []string) {
 	if len(o.tcp) > 0 {
 		rules = append(rules, fmt.Sprintf(format, "tcp", joinPorts(o.tcp)))
@@ -80,8 +80,8 @@ func ufw(path []string) *firewall {
 	}}
 }
 
-// firewalld returns a firewall whose command opens ports in the zone that dropped the first packet. A reload would
-// delete other programs' iptables rules, so the command changes both the running and the saved configuration instead.
+// firewalld returns a firewall whose command opens ports in the zone that dropped the first packet. Reloading firewalld
+// would delete other programs' iptables rules, so the command changes both the running and the saved configuration instead.
 func firewalld(path []string) *firewall {
 	const zoneChain = "filter_IN_"
 	nowAndSaved := func(flags string) string { return "firewall-cmd" + flags + " && firewall-cmd --permanent" + flags }
@@ -108,8 +108,8 @@ func firewalld(path []string) *firewall {
 	}}
 }
 
-// iptables returns a firewall whose command also edits the rules file that's loaded at boot. It doesn't just save the
-// current rules, because those include the rules of Docker and other programs.
+// iptables returns a firewall whose command adds the rules, and also edits the rules file that's loaded at boot. The
+// command doesn't just save all current rules, because those include the rules of Docker and other programs.
 func iptables(program string) *firewall {
 	return &firewall{name: program, command: func(o opening) string {
 		rules := o.portRules("INPUT -p %s -m multiport --dports %s")
@@ -154,7 +154,7 @@ func savedRules(pattern string, files ...string) string {
 	return ""
 }
 
-// forEach returns a loop that applies each rule as $r, and saves it in a file, if there is one.
+// forEach returns a shell loop that runs the apply command with each rule in $r. If file is set, the loop also saves the rules there.
 func forEach(rules []string, apply, save, file string) string {
 	loop := "for r in '" + strings.Join(rules, "' '") + "'; do " + apply
 	if file == "" {

@@ -15,8 +15,8 @@ import (
 
 type selector func(flow.Flow) bool
 
-// flowsTo selects a container's incoming flows, if its ports or labels may have admitted any. Other flows can stay, because
-// they belong to the container's group, as its address does. m is nil if the container ended while the plugin was down.
+// flowsTo selects a container's incoming flows. It returns nil if the container has no forwarded, exposed or routed ports. All its flows
+// then come from its own group, which keeps the address, so they can stay. If the container ended while the plugin was down, m is nil.
 func flowsTo(address netip.Addr, m *member) selector {
 	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil

@@ -20,8 +20,8 @@ import (
 
 const (
 	forwardingOff = "0"
-	// forwardingByUs turns forwarding on, like 1. The unusual value tells the machine's agents, even after a restart,
-	// which devices to turn off again. Setting ip_forward overwrites the value, so the agents then leave forwarding on.
+	// forwardingByUs turns forwarding on, just as "1" does. The unusual value tells the machine's agents, even after a restart, on which
+	// devices to turn forwarding off again. If somebody sets ip_forward, that overwrites the value, and the agents leave forwarding on.
 	forwardingByUs = "77"
 )
 
@@ -40,7 +40,7 @@ func readSetting(path string) string {
 
 func isRouter() bool { return readSetting(forwardingOf("all")) != forwardingOff }
 
-// listDevices returns the uplinks, and the network's own devices. Both are empty if somebody else has turned on ip_forward.
+// listDevices returns the uplinks, and the cluster network's own devices. Both are empty if somebody else has turned on ip_forward.
 func listDevices() (uplinks []uplink, ours []string, _ error) {
 	if isRouter() {
 		return nil, nil, nil
@@ -105,8 +105,8 @@ func stopForwarding(instance string) error {
 	return err
 }
 
-// guardUplinks drops new flows that are only forwarded because we enabled forwarding, unless they go to a container. It
-// exempts flows that another program redirects, and bridged frames that pass through the firewall.
+// guardUplinks returns rules that keep the machine from routing for its neighbors. They drop new flows from an uplink that
+// don't go to a container. Flows that another program redirects are exempt, and so are frames that stay on one bridge.
 func (l layout) guardUplinks() (rules []clause) {
 	for _, u := range l.uplinks {
 		stray := rule(inDevice.startsWith(deviceKey(u.name)), outDevice.doesNotStartWith(VethPrefix), isNotRedirected)

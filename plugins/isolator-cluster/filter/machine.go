@@ -30,7 +30,7 @@ func (f *Filter) newLayout(l *leases) (layout, error) {
 	return made, nil
 }
 
-// sameLayout reports whether two leases lead to the same rules.
+// sameLayout reports whether l and other lead to the same rules.
 func (l *leases) sameLayout(other *leases) bool {
 	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits
 }

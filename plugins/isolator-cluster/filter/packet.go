@@ -16,7 +16,7 @@ import (
 
 const ordinaryPort = 49999
 
-// packet is the first packet of a flow. A field with its zero value is unknown.
+// packet is the first packet of a flow. A zero value in a field means that the field is unknown.
 type packet struct {
 	in, out             string
 	source, destination netip.Addr
@@ -25,7 +25,7 @@ type packet struct {
 	state, status       uint32 // of connection tracking
 }
 
-// load returns the register's value after expression e, or nil if that value is unknown. before is the register's previous value.
+// load returns the register's value after the expression e, given its value before e. It returns nil if the result is unknown.
 func (p packet) load(e expr.Any, before []byte) []byte {
 	switch e := e.(type) {
 	case *expr.Cmp: // a range can be two of these
@@ -111,7 +111,7 @@ func (p packet) matchesExtension(m *expr.Match) (matches, known bool) {
 	return false, false
 }
 
-// matchesPorts compares the ports with ranges. plain is false if the extension has more conditions, or inverts some.
+// matchesPorts compares the packet's ports with ranges. Pass false for plain if the extension has other conditions, or inverts any.
 func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (matches, known bool) {
 	within := destinations[0] <= p.port && p.port <= destinations[1]
 	return within && sources[0] <= ordinaryPort && ordinaryPort <= sources[1], plain && p.port != 0

@@ -20,19 +20,19 @@ var (
 	privilegedPorts = portRange{0, 1023}
 
 	loopback = netip.MustParsePrefix("127.0.0.0/8")
-	// standIn replaces a packet's source address when a container would see the real source as itself, as with 127.0.0.1.
+	// standIn replaces a source address that a container would mistake for its own, such as 127.0.0.1.
 	standIn = netip.MustParseAddr("169.254.1.1")
 )
 
 const (
-	// taskTTL is the initial IP TTL of tasks' packets to other agents. On arrival, their TTL is still above usualTTL.
-	// Other packets start at usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the initial IP TTL of tasks' packets to other agents. On arrival, their TTL is still above usualTTL. Ordinary packets
+	// can't be mistaken for them: those start at usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
 	// bridgePrefix is the name prefix of bridges whose containers also count as tasks.
 	bridgePrefix = "mezzo"
 	loopbackName = "lo\x00"
 
-	// The kernel uses the first translation that it finds, so ours come before iptables' chains, at priorities -100 and 100.
+	// The kernel uses the first NAT rule that matches, so our chains run before those of iptables, whose priorities are -100 and 100.
 	beforeOtherDNAT = -110
 	beforeOtherSNAT = 90
 	beforeTracking  = -300
@@ -170,7 +170,7 @@ func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{
 		rule(outDevice.startsWith(VethPrefix), accept),
-		// The peer's WireGuard only accepts sources in our blocks, so give an ICMP error the address of the unreachable container.
+		// The peer's WireGuard only accepts sources in our blocks, so use the unreachable container's address as the ICMP error's source.
 		rule(outDevice.startsWith(TunnelPrefix), source.outside(l.addresses), isUnreachable, quotedDestination.load(1), setSource),
 		rule(outDevice.startsWith(TunnelPrefix), accept),
 		rule(outDevice.startsWith(loopbackName), accept),

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// taskMatch is a way for rules to recognize the packets of tasks on the machine's own network. A kernel can lack any of them.
+// taskMatch is a way for rules to recognize the packets of host-network tasks. Which ways work depends on the kernel.
 type taskMatch int
 
 const (
@@ -80,8 +80,8 @@ func (f *Filter) Limitation() error {
 		"or a kernel with cgroups of version 2 and the module nft_socket or xt_cgroup")
 }
 
-// CheckKernel returns an error if the kernel lacks something that the rules can't do without. It tries the rules in a
-// new network namespace. If it can't create the namespace, it returns nil.
+// CheckKernel returns an error if the kernel lacks a feature that the rules require. It tries the rules in a new
+// network namespace, and returns nil if it can't create the namespace.
 func CheckKernel() error {
 	return kernel.OnOwnThread(func() error {
 		if unix.Unshare(unix.CLONE_NEWNET) != nil {

@@ -18,7 +18,7 @@ import (
 // DefaultPort is the UDP port of WireGuard, unless the endpoint has another.
 const DefaultPort = 5054
 
-// The limits of the setting mtu. All IPv4 hosts must accept packets of 576 bytes.
+// minMTU and maxMTU limit the mtu setting. All IPv4 hosts must accept packets of 576 bytes.
 const minMTU, maxMTU = 576, 65000
 
 // Config holds the plugin's endpoint, mtu and wireguard_go settings. All are optional.
@@ -27,7 +27,7 @@ type Config struct {
 	Endpoint string
 	// MTU applies to the tunnel and the containers.
 	MTU int
-	// WireGuardGo is the path of the program for a kernel without WireGuard.
+	// WireGuardGo is the path of wireguard-go, which is used if the kernel has no WireGuard.
 	WireGuardGo string
 }
 

@@ -15,7 +15,7 @@ type finding struct {
 	warning bool
 }
 
-// Report sets a topic's problem, or clears it if err is nil. Every change goes to all agents, so keep counters and times out of the text.
+// Report sets a topic's problem, or clears it if err is nil. Every change is sent to all agents, so keep counters and times out of err.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
 // Warn is like Report, for a problem that doesn't stop the network from working.

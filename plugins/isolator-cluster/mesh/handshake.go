@@ -20,7 +20,7 @@ const (
 )
 
 // handshakes detects peers that don't respond. WireGuard sends nothing while idle, so an old handshake alone means nothing. A peer
-// counts as silent if the device sent it something and no handshake followed, or if data sent during a session gets no reply.
+// counts as silent in two cases: an attempt to start a session leads to no handshake, or data sent during a session gets no reply.
 type handshakes struct {
 	// patience is how long a peer has to answer.
 	patience time.Duration
@@ -68,9 +68,8 @@ func (h *handshakes) observe(peers []wgtypes.Peer, now time.Time) {
 	h.peers, h.now = next, now
 }
 
-// probed returns the peers that get keepalives. Each agent probes the next one in a ring, so a blocked port shows up
-// before a job needs it, without traffic between all pairs. Peers that haven't answered are probed until they do, so
-// their problem ends by itself.
+// probed returns the peers that get keepalives. The agents form a ring, and each probes the next agent. That reveals a blocked port
+// before a job needs it, without traffic between all pairs. Silent peers are probed too, so that their problem clears once they answer.
 func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 	probed := map[wgtypes.Key]bool{}
 	for key, c := range h.peers {
@@ -79,7 +78,7 @@ func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 		}
 	}
 	next := peers[max(0, slices.IndexFunc(peers, func(p peer) bool { return p.agentID > ownID }))]
-	// A new peer may not know this agent yet, so wait a little. If it ignored a handshake, WireGuard would stall for five seconds.
+	// A new peer may not know this agent yet, so wait a little. If the peer ignored a handshake, WireGuard would stall for five seconds.
 	if c, known := h.peers[next.key]; known && h.now.Sub(c.added) >= h.patience/4 {
 		probed[next.key] = true
 	}

@@ -1,9 +1,9 @@
 //go:build linux
 
-// Package mesh connects an agent's machine to the others on the cluster network. It asks the masters for blocks of addresses, and
-// keeps a WireGuard device and the routes of the range in line with the leases.
+// Package mesh connects an agent's machine to the other machines on the cluster network. It asks the masters for blocks
+// of addresses, and keeps a WireGuard device and the routes of the range in line with the leases.
 //
-// One goroutine changes the machine, and another writes the agent's request. So the tunnel is repaired while no master answers.
+// One goroutine changes the machine, and another writes the agent's request, so the tunnel gets repaired even while no master answers.
 //
 // The package imports the SDK, the packages lease and filter, netlink and wgctrl.
 package mesh
@@ -67,8 +67,8 @@ type Mesh struct {
 
 var _ document.Author = (*Mesh)(nil)
 
-// New returns a mesh that changes nothing until Start. The mesh passes each new view to onView before the tunnel or Blocks uses
-// it. Calls never overlap, and are retried after an error. A view whose range overlaps the machine's network is held back.
+// New returns a mesh that changes nothing until Start. The mesh passes each new view to onView before the tunnel or Blocks uses the
+// view. Calls to onView never overlap, and are retried after an error. A view is held back if its range overlaps the machine's network.
 func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	s, err := c.parse()
 	if err != nil {

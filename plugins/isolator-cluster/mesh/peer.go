@@ -40,8 +40,8 @@ func remotePeers(v lease.View, under underlay) (peers []peer) {
 	return peers
 }
 
-// peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block leaves one
-// peer before it joins another. endpoints holds the most recently set endpoints, and probed the peers that should get keepalives.
+// peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block leaves
+// one peer before it joins another. The two maps hold the endpoints that were set last, and the peers that should get keepalives.
 func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Key]netip.AddrPort, probed map[wgtypes.Key]bool) []wgtypes.PeerConfig {
 	unwanted := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range present {
@@ -75,8 +75,8 @@ func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Ke
 	return slices.Concat(removals, discard(lost), updates)
 }
 
-// discard removes blocks from their peers, by moving them to a temporary peer that it then deletes. WireGuard could
-// also replace a peer's whole list, but it would drop the other blocks' packets meanwhile.
+// discard returns changes that remove blocks from their peers, by moving the blocks to a temporary peer and then deleting
+// that peer. Replacing a peer's whole list would be simpler, but WireGuard would drop the other blocks' packets meanwhile.
 func discard(blocks []net.IPNet) []wgtypes.PeerConfig {
 	if len(blocks) == 0 {
 		return nil

@@ -123,8 +123,8 @@ func (r *reconciler) introduce(under underlay, mtu int) {
 	m.publish.send()
 }
 
-// takeView claims the range, and passes a new view to onView. It returns an error if containers can't be connected. Without a range,
-// the machine stays as it is, because its containers may still be running.
+// takeView claims the range, and passes a new view to onView. It returns an error if containers can't be connected. If
+// there is no range, it leaves the machine as it is, because containers may still be running.
 func (r *reconciler) takeView(under underlay) error {
 	view, generation, changed := r.mesh.viewAfter(r.generation, r.identity.AgentID)
 	if !changed || !view.Network.Range.IsValid() {
@@ -176,8 +176,8 @@ func (r *reconciler) connect(ctx context.Context, under underlay, mtu int) {
 	}
 }
 
-// Remove deletes an agent's WireGuard device and routes from the machine. wireguard-go ends when its device is gone. Call Remove only
-// while the agent's plugin isn't running. It succeeds if there is nothing to delete.
+// Remove deletes an agent's WireGuard device and routes from the machine. Deleting the device also ends wireguard-go.
+// Call Remove only while the agent's plugin isn't running. It succeeds if there is nothing to delete.
 func Remove(instance string) error {
 	all, err := listRoutes()
 	return errors.Join(err, deleteLink(Device(instance)), routesOf(instance).release(all))

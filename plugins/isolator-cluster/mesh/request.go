@@ -35,8 +35,8 @@ type want struct {
 	waiting int
 }
 
-// Blocks returns a group's blocks on this agent, oldest first. It waits until they hold at least needed addresses,
-// counting addresses in use. It asks the masters for more addresses shortly before they run out, so most calls don't wait.
+// Blocks returns a group's blocks on this agent, oldest first. It waits until the blocks have the needed number of addresses,
+// including those in use. It asks the masters for more addresses shortly before they run out, so most calls don't wait.
 func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.Prefix, error) {
 	if err := g.Validate(); err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)

@@ -21,9 +21,8 @@ const (
 	leastFallbackMetric = 1 << 24
 )
 
-// routes manages an agent's fallback route, which makes the range unreachable. It's there even while the tunnel works.
-// When wireguard-go dies, its device and its route vanish, and packets for containers would otherwise take the default
-// route in clear text.
+// routes manages an agent's fallback route, which makes the range unreachable. When wireguard-go dies, its device and its route vanish.
+// Without the fallback, packets for containers would then take the default route in clear text. So the fallback exists at all times.
 type routes struct {
 	// metric comes from the instance name, so each agent on a machine has a route of its own.
 	metric int

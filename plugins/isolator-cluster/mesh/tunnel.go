@@ -34,7 +34,7 @@ type tunnel struct {
 	settings settings
 	client   *wgctrl.Client // nil until it's needed
 	link     netlink.Link   // nil while there is no device
-	// endpoints has the endpoints that were set last. The device's can differ, because WireGuard follows a peer behind NAT.
+	// endpoints holds the endpoints that were set last. The device may have other endpoints, because WireGuard follows a peer behind NAT.
 	endpoints  map[wgtypes.Key]netip.AddrPort
 	handshakes *handshakes
 }
@@ -107,7 +107,7 @@ func (t *tunnel) startUserspace(ctx context.Context) error {
 	return fmt.Errorf("the kernel has no WireGuard, and %s doesn't start: %s", path, cmp.Or(reason, err.Error()))
 }
 
-// FindUserspace returns the path of wireguard-go. configured is the setting wireguard_go.
+// FindUserspace returns the path of wireguard-go. Its argument is the wireguard_go setting.
 func FindUserspace(configured string) (string, error) {
 	places := []string{"wireguard-go", "/usr/local/bin/wireguard-go", "/usr/bin/wireguard-go", "/usr/bin/wireguard"} // some packages use the last name
 	if configured != "" {
@@ -150,8 +150,7 @@ func (t *tunnel) configure(id identity, peers []peer) (err error) {
 	return portErr
 }
 
-// listen moves the device to the configured port. It binds the port itself first, because wireguard-go may not report
-// that the port is taken.
+// listen moves the device to the configured port. It test-binds the port first, because wireguard-go may not report that a port is taken.
 func (t *tunnel) listen(current int) error {
 	port := int(t.settings.port)
 	if current == port {

@@ -115,7 +115,7 @@ func (u *underlay) readMTU(index int, way netlink.Route) {
 	}
 }
 
-// tunnelMTU returns the MTU to use, which is the configured MTU if it fits the interface. If not, it also returns a warning.
+// tunnelMTU returns the MTU to use: the configured MTU if it fits the interface, or else the largest that fits. The error is a warning.
 func (u underlay) tunnelMTU(configured int) (int, error) {
 	fits := min(u.mtu-overhead, maxMTU)
 	switch {
@@ -133,8 +133,8 @@ func (u underlay) endpoint(port uint16) netip.AddrPort { return netip.AddrPortFr
 // has reports whether an address is this machine's.
 func (u underlay) has(a netip.Addr) bool { return a.IsLoopback() || u.links[a] != 0 }
 
-// overlaps compares the range with the machine's network. conflict reports a network inside the range. hidden reports a
-// route that covers more than the range, which is fine if the operator has set the range aside.
+// overlaps compares the range with the machine's network. The conflict result reports a network inside the range. The
+// hidden result reports a route that covers more than the range, which is fine if the operator has set the range aside.
 func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	const advice = "set another range in the masters' plugin cluster"
 	if addresses.Contains(u.address) {

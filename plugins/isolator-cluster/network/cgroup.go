@@ -54,7 +54,7 @@ func (i *Isolator) containersWithCgroups(instance string) (all []isolator.Contai
 	return all
 }
 
-// removeCgroups removes a container's cgroups, and only logs errors. A frozen process doesn't exit until
+// removeCgroups removes a container's cgroups. It only logs errors, because a frozen process blocks the removal until
 // isolator-cgroups cleans up, which may happen after this call. The next Recover finds any leftovers.
 func (i *Isolator) removeCgroups(c isolator.Container) {
 	for _, parent := range i.cgroupParents() {

@@ -102,7 +102,7 @@ func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record)
 	return link.start(path)
 }
 
-// addressFor returns a container's address. If an earlier attempt has reserved one, it removes everything else that the attempt made.
+// addressFor returns a container's address. If an earlier attempt reserved an address, it reuses that, and undoes the rest of the attempt.
 func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *record) (netip.Addr, error) {
 	if address, ok := i.addresses.of(c.ID); ok {
 		return address, i.disconnect(c, address)
@@ -145,8 +145,8 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 
 // disconnect removes a container's state from the kernel.
 func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
-	// Remove the veth first, so that no new flow starts after the filter has ended the old ones. The veth would also go
-	// with the namespace, but a socket that the task has passed on can keep the namespace alive.
+	// Remove the veth first, so that no new flow starts after the filter has ended the old flows. Removing the namespace isn't
+	// enough, because a socket that the task has passed to another process can keep the namespace, and so the veth, alive.
 	if err := vethOf(c, address).remove(); err != nil {
 		return err
 	}

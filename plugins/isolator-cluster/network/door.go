@@ -21,7 +21,7 @@ func checkDoorPorts(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkForwards returns an error if a program on the machine or a front door uses a task's port. Offers don't know about such ports.
+// checkForwards returns an error if a program on the machine or a front door uses a task's port. Offers can include such ports.
 func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	open := f.opened()
 	for _, p := range ports {
@@ -35,7 +35,7 @@ func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkReserved returns an error if a container asks for a reserved port. The port may only be free because its daemon is restarting.
+// checkReserved returns an error if a container asks for a reserved port, even an unused one, since its daemon may just be restarting.
 func checkReserved(ports []clusternet.Forward, reserved []int) error {
 	for _, p := range ports {
 		if slices.Contains(reserved, int(p.MachinePort)) {

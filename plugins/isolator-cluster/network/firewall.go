@@ -36,7 +36,7 @@ type recovered struct {
 	ended []netip.Addr
 }
 
-// expect stores the arguments for opening the filter later. report receives the problems that the filter finds on the machine.
+// expect stores the arguments for opening the filter later. The reporter will receive the problems that the filter finds on the machine.
 func (f *firewall) expect(config filter.Config, earlier recovered, report reporter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -95,8 +95,8 @@ func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error
 // UpdateRights lets the plugin ask the masters for addresses.
 func (i *Isolator) UpdateRights(r document.Rights) { i.mesh.UpdateRights(r) }
 
-// Recover reserves the addresses of the containers that have a record, joins the network, and returns the containers that the agent
-// doesn't know. If the network doesn't work, only the tasks that ask for it fail.
+// Recover reserves the addresses of the containers that have a record, joins the network, and returns the containers
+// that the agent doesn't know. Failing to join isn't an error here, so only the tasks that ask for the network fail.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	recorded, err := i.store.containers(r.Instance)
 	if err != nil {

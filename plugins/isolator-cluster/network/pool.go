@@ -74,7 +74,7 @@ func (p *pool) reserve(id string, group lease.Group, address netip.Addr) {
 	p.holders[id], p.taken[address] = holder{group, address}, true
 }
 
-// recoverReleased notes when earlier processes have released addresses.
+// recoverReleased records the times at which earlier plugin processes released addresses.
 func (p *pool) recoverReleased(times map[netip.Addr]time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

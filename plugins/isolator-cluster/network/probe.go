@@ -16,7 +16,7 @@ type Lacks struct {
 	WireGuard string `json:"wireguard"`
 }
 
-// Probe returns what this machine lacks. wireguardGo is the wireguard_go setting. Probe changes nothing, but the kernel may load modules.
+// Probe returns what this machine lacks, given the wireguard_go setting. It changes nothing, but may cause the kernel to load modules.
 func Probe(wireguardGo string) (lacks Lacks) {
 	if err := checkMachine(); err != nil {
 		lacks.NFTables = err.Error()

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Remove undoes all changes to the machine by the plugin that uses dataDir. The plugin must not be running. Containers
-// that are still running lose their network.
+// Remove undoes all changes that the plugin with this dataDir has made to the machine. The plugin must not be running.
+// Containers that are still running lose their network.
 func Remove(dataDir string) error {
 	s := store{dataDir}
 	instances, err := s.instances()

@@ -21,7 +21,7 @@ import (
 //	containers/INSTANCE/ID/   a container's record, and the files that it gets in /etc
 //	released/ADDRESS          an empty file that was written when the address was last released
 //
-// Nothing is synced. It describes only what is in the kernel, and a power failure takes that away, too.
+// Nothing is synced, because the files describe only kernel state, which a power failure loses too.
 type store struct{ dir string }
 
 const (

@@ -23,8 +23,8 @@ const containerInterface = "eth0"
 
 // gateway is the address of the machine's end of every veth. It's link-local, so it takes no address from the range.
 //
-// It's a local route rather than an interface address, because programs such as Open MPI and NCCL advertise the
-// addresses of all interfaces. A peer that connected to this address would reach its own machine.
+// The machine has it as a local route rather than as an interface address. Programs such as Open MPI and NCCL advertise
+// the addresses of all interfaces, and a peer that connected to this address would reach its own machine.
 var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
@@ -59,8 +59,8 @@ func (v veth) create(path string, mtu int) error {
 
 // remove deletes the pair. It succeeds if the pair doesn't exist.
 //
-// For each request to delete interfaces, the kernel waits several times for all CPUs, while it holds the lock that every launch needs. So
-// remove moves the veth into an interface group, and deletes the group. One request then deletes the veths of all waiting callers.
+// Each request to delete interfaces is slow: the kernel waits several times for all CPUs, and holds a lock that every launch needs.
+// So remove moves the veth into an interface group, and deletes the group. One request then deletes the veths of all waiting callers.
 func (v veth) remove() error {
 	number := 1<<30 | crc32.ChecksumIEEE([]byte(v.instance))>>2 // far above the numbers that people give to their groups
 	group := nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(number))

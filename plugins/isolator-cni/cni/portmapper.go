@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// mesosPortMapper is a CNI plugin that runs another one, its delegate, and takes port mappings from the task's network_info.
+	// mesosPortMapper is a CNI plugin that runs another plugin (its delegate), and takes port mappings from the task's network_info.
 	mesosPortMapper = "mesos-cni-port-mapper"
 	// dockerBridge is the network of tasks in bridge mode, and mesosBridge is its usual name in a Mesos cluster.
 	dockerBridge, mesosBridge = "bridge", "mesos-bridge"
@@ -21,7 +21,7 @@ const (
 	chainingVersion = "0.3.1"
 )
 
-// replacePortMapper replaces mesosPortMapper by its delegate and portmap, unless the folders have mesosPortMapper but lack portmap.
+// replacePortMapper replaces mesosPortMapper with its delegate plus portmap. It does nothing if only mesosPortMapper is installed.
 func (n *network) replacePortMapper(pluginDirs []string) error {
 	at := slices.IndexFunc(n.list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type == mesosPortMapper })
 	if at < 0 {
@@ -42,7 +42,7 @@ func (n *network) replacePortMapper(pluginDirs []string) error {
 	return nil
 }
 
-// portMapperChain returns the plugins that do what a configuration of mesosPortMapper says, and the delegate's version of CNI.
+// portMapperChain returns the plugins that are equivalent to a mesosPortMapper configuration, and the delegate's CNI version.
 func portMapperChain(config []byte) ([]*libcni.PluginConfig, string, error) {
 	var mapper struct {
 		Delegate map[string]json.RawMessage `json:"delegate"`

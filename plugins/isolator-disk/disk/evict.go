@@ -27,7 +27,7 @@ const (
 	worthwhile = 16 << 20
 )
 
-// supply is how much of a disk's space or inodes is free, and how much to keep free. As in requests, an inode counts as leastFileSize.
+// supply tracks a disk's space or inodes: how much is free, and how much to keep free. An inode counts as leastFileSize bytes.
 type supply struct {
 	kind       supplyKind
 	free, kept uint64
@@ -42,7 +42,7 @@ const (
 
 func (s supply) short() bool { return s.free < s.kept }
 
-// critical reports whether there is no time left to wait for slow measurements, or to spare tasks that are within their requests.
+// critical reports whether the supply is so low that the evictor must skip slow measurements, and may evict tasks within their requests.
 func (s supply) critical() bool { return s.free < s.kept/2 }
 
 // exhausted reports whether the daemons on the disk are about to run out of space. Volumes stop growing before that.
@@ -111,7 +111,7 @@ func (e *evictor) step(ctx context.Context) {
 	}
 }
 
-// refresh forgets the sandboxes that the agent should have deleted by now. It returns a sandbox in use, to identify the disk, or "".
+// refresh forgets the sandboxes that the agent should have deleted by now. To identify the disk, it returns any sandbox in use, or "".
 func (e *evictor) refresh() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -135,13 +135,13 @@ func (e *evictor) supplies(folder string) [2]supply {
 	}
 }
 
-// choose returns the user that is furthest above its request. As a last resort, it returns the largest user, because
-// the agent may have promised more space than is left after the system, images and volumes.
+// choose returns the user that is furthest above its request. As a last resort, it returns the largest user even if that
+// is within its request, because the agent may have promised more space than the system, images and volumes leave free.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
 	}
-	// Volumes take no more data soon after this point, and what they hold matters more than a sandbox.
+	// Volumes stop accepting data soon after this point, and their data matters more than a sandbox.
 	worst := largest(s, users, func(u *user) uint64 { return u.used.Load() })
 	if worst != nil && (s.free+worst.used.Load() >= s.kept || s.exhausted()) {
 		return worst
@@ -149,8 +149,8 @@ func choose(s supply, users []*user) *user {
 	return nil
 }
 
-// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil if the amounts add
-// up to less than half of the free space, since something else is filling the disk. A task that keeps writing reaches that mark in time.
+// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil if the amounts add up
+// to less than half of the free space, since something else must be filling the disk. A task that keeps writing will pass that threshold.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// How long a survey may take, normally and when the disk is almost full. After that, it uses what it has counted so far.
+// A survey may take surveyTime, or hastyTime when the disk is almost full. After that, it uses what it has counted so far.
 const surveyTime, hastyTime = 30 * time.Second, time.Second
 
 // unmeasurable is the size that is assumed for a container whose folders can't be measured.
@@ -118,7 +118,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	}
 }
 
-// keptRemains returns the overdue sandboxes of a container's ended children that had no disk request. The agent should have deleted them.
+// keptRemains returns the sandboxes that the agent should have deleted by now, for a container's ended children without a disk request.
 func (e *evictor) keptRemains(c *container) (folders []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -130,8 +130,8 @@ func (e *evictor) keptRemains(c *container) (folders []string) {
 	return folders
 }
 
-// addDeleted adds the deleted files that containers keep open, which no walk finds. It finds a container's processes by
-// their cgroups, whose names contain the container's ID.
+// addDeleted counts the deleted files that containers keep open, because a walk can't find them. It recognizes a
+// container's processes by their cgroups, whose names contain the container's ID.
 func (e *evictor) addDeleted(ctx context.Context, kind supplyKind, folder string, byID map[string]*user) {
 	var disk unix.Statfs_t
 	if unix.Statfs(folder, &disk) != nil {

@@ -16,8 +16,8 @@ import (
 // modelWord matches the parts of a model's name that Mesos allows in an attribute's text.
 var modelWord = regexp.MustCompile(`[\w.-]+`)
 
-// attributes describe GPUs for constraints. A task can get any of the GPUs, so gpu_model lists all models, and gpu_memory is the
-// smallest memory, in MB. An attribute is left out if it's unknown for one of the GPUs.
+// attributes returns the agent attributes that describe the GPUs for constraints. A task can get any of the GPUs, so gpu_model
+// lists all models, and gpu_memory is the smallest memory, in MB. An attribute is left out if it's unknown for one of the GPUs.
 func attributes(gpus []GPU) map[string]string {
 	if len(gpus) == 0 {
 		return nil

@@ -24,7 +24,7 @@ const (
 // isMIG reports whether a GPU is a MIG device.
 func (g GPU) isMIG() bool { return strings.HasPrefix(g.UUID, "MIG-") }
 
-// nameOf returns the name of a task that has the same owner as a container.
+// nameOf returns the holderName of a task that has the same principal, framework and role as the container s.
 func nameOf(task string, s isolator.Spec) holderName {
 	name := holderName{Principal: s.Principal, Framework: s.Framework, Task: task}
 	for r := range s.Resources.All() {
@@ -79,8 +79,8 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	return nil
 }
 
-// apportion turns the measurements of a shared GPU into those of one part. The driver measures only the whole GPU, so the parts split
-// its use by their fractions, whose sum is given.
+// apportion turns the measurements of a shared GPU into those of one part. The driver measures only the whole GPU, so
+// each part is charged in proportion to its fraction. The sum argument is the total of all parts' fractions.
 func (p part) apportion(u isolator.GPUUsage, sum float64) isolator.GPUUsage {
 	share := p.Fraction / max(sum, p.Fraction) // the sum lacks a part that has just been cleaned up
 	if u.Utilization != nil {

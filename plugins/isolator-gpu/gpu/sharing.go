@@ -52,7 +52,7 @@ func (l *ledger) addHolder(container string, name *holderName) {
 	l.holders[container] = name
 }
 
-// endHolder ends a holder's parts, and admits no further ones. It does nothing for other containers.
+// endHolder ends a holder's parts, and keeps new parts from joining. It does nothing if the container isn't a holder.
 func (l *ledger) endHolder(container string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +60,7 @@ func (l *ledger) endHolder(container string) {
 	l.endOrphans()
 }
 
-// join gives a container the GPU of a holder, and reports whether that holder is running, with a GPU that the machine still has.
+// join gives a container a holder's GPU. It returns false if the holder isn't running, or if the machine no longer has its GPU.
 func (l *ledger) join(container string, name holderName, fraction float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,11 +14,11 @@ type Topology map[string]map[string]int
 // mostCompared is the largest number of GPUs for which closest tries all combinations.
 const mostCompared = 16
 
-// closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the one with the weakest ties to
-// the other free GPUs, which keeps groups whole for larger tasks, and then the first.
+// closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the set with the
+// weakest ties to the other free GPUs, which keeps groups whole for larger tasks. If sets are still equal, the first wins.
 //
-// The policy of go-gpuallocator isn't used. It tries all partitions of the free GPUs, which are millions for 16, it can return nil
-// in place of a GPU if n doesn't divide their number, and it breaks up a whole group while a broken one has room.
+// The policy of go-gpuallocator isn't used, for three reasons. It tries all partitions of the free GPUs, and 16 GPUs have millions. It
+// can return nil in place of a GPU if the number of GPUs isn't a multiple of n. And it splits a whole group while a split group has room.
 func (t Topology) closest(free []string, n int) []string {
 	if t == nil {
 		return free[:n]
@@ -59,7 +59,7 @@ func (t Topology) narrow(gpus []string, n int) []string {
 	return gpus
 }
 
-// ties returns how close each of the GPUs is to all of them.
+// ties returns, for each of the GPUs, the sum of its closeness to the others.
 func (t Topology) ties(gpus []string) []int {
 	all := make([]int, len(gpus))
 	for i, g := range gpus {
@@ -76,7 +76,7 @@ func (t Topology) to(gpu string, others []string) (sum int) {
 	return sum
 }
 
-// learnTopology asks the driver in the background, because it can hang. The channel is closed when it has answered.
+// learnTopology asks the driver in the background, because the driver can hang. The channel is closed when the driver has answered.
 func (i *Isolator) learnTopology() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {

@@ -21,7 +21,7 @@ const modprobeTimeout = 10 * time.Second
 // programFolders are where a driver can have nvidia-modprobe.
 var programFolders = []string{"/usr/bin", "/usr/sbin", "/bin", "/sbin", "/usr/local/bin"}
 
-// modprobeCommand returns what an operator would type to do the same as modprobe.
+// modprobeCommand returns the shell command that is equivalent to d.modprobe(args).
 func (d *Driver) modprobeCommand(args string) string {
 	if d.root == "/" {
 		return "nvidia-modprobe " + args

@@ -7,8 +7,8 @@ import (
 	"github.com/containerd/platforms"
 )
 
-// Runs reports whether a machine can run an image with process isolation, by the rule that the agent chooses images
-// with. Both versions look like 10.0.20348. If the image's version has another form, the check is left to Windows.
+// Runs reports whether a machine can run an image with process isolation. It applies the same rule that the agent uses to choose images.
+// Both versions look like 10.0.20348. If the image's version has another form, Runs returns true and leaves the check to Windows.
 func Runs(machine, image string) bool {
 	if _, err := fmt.Sscanf(image, "%d.%d.%d", new(uint8), new(uint8), new(uint16)); err != nil {
 		return true

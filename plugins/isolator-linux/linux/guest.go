@@ -46,7 +46,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	rest := l.Plan.Note
 	l.Plan.Note = ""
 	message := initproto.AppendPlan(nil, l.Plan)
-	// A host that an earlier runtime has started may be of another release, and can't read the plan.
+	// A host that an earlier runtime started may come from another release, and may be unable to read the plan.
 	if root.Own() && closesRanges() && isSimple(l) && len(message) <= maxForked {
 		request.Program, rest, message = "", string(message)+rest, nil
 		// Processes that share memory also share their oom_score_adj, and the kernel kills them together.
@@ -93,7 +93,7 @@ func staysUndumpable() bool {
 	return err == nil && string(setting) != "1\n"
 }
 
-// askHost sends the host a request to start a guest with these file descriptors, followed by rest.
+// askHost asks the host to start a guest. It attaches the files to the request, and then sends the text in rest.
 func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, rest string, files []*os.File) error {
 	for _, path := range []string{"/proc/self/ns/mnt", l.Heritage.Sandbox, l.Cgroup} {
 		if path == "" {
@@ -136,7 +136,7 @@ func findGuest(socket *os.File) (*proc.Process, error) {
 	return proc.Open(pid)
 }
 
-// FindGuest returns a guest that an earlier runtime has started, unless it has ended and its host has recorded that.
+// FindGuest returns a guest that an earlier runtime started. It returns nil if the host has already recorded the guest's exit.
 func (s *system) FindGuest(c *initclient.Container) (initclient.Process, error) {
 	p, err := findCommand(c)
 	if g := (&guest{system: s, c: c, command: p}); err == nil && (p != nil || g.unrecorded()) {
@@ -174,7 +174,7 @@ func (g *guest) Signal(_ context.Context, s syscall.Signal) error {
 	return nil
 }
 
-// Stop has the host start the grace period. Older hosts don't support that.
+// Stop has the host start the grace period. Older hosts don't support that, so Stop then sends the signal itself.
 func (g *guest) Stop(ctx context.Context, s initproto.Stopping) error {
 	if s.Guest = g.c.ID; g.c.Root().Ask(ctx, initproto.StopRequest(s)) == nil || s.Told {
 		return nil
@@ -190,7 +190,7 @@ func (g *guest) Kill() {
 	}
 }
 
-// Wait returns when the command has ended and the host has recorded that, or takes too long.
+// Wait returns once the command has ended and the host has recorded the exit. It stops waiting for a host that takes too long.
 func (g *guest) Wait(ctx context.Context) error {
 	if g.command != nil {
 		if err := g.command.Wait(ctx); err != nil {
@@ -217,7 +217,7 @@ func (g *guest) Wait(ctx context.Context) error {
 	return nil
 }
 
-// unrecorded reports whether the host has yet to kill what the command leaves behind, and to record its end.
+// unrecorded reports whether the host still has to kill the command's leftover processes and record the command's exit.
 func (g *guest) unrecorded() bool {
 	s, _ := initclient.ReadStatus(g.c.Status)
 	return s.Released && !s.Exited && !s.Newer && proc.Runs(g.c.HostPid, g.c.HostStart)

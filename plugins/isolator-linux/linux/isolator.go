@@ -44,7 +44,7 @@ type Isolator struct {
 	*image.Service
 	system *system
 	names  *resolver.Service
-	// masters are for the resolvers that an agent of 0.1.0 asks for.
+	// masters is used to build the resolvers that a 0.1.0 agent asks for.
 	masters  []string
 	programs string // the folder of mezzo-init and mezzo-sshd
 }
@@ -106,8 +106,8 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	return i.names.Remove(r.Container.ID)
 }
 
-// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise the score if
-// a container can exceed its request. Without the score, the kernel would kill other containers' processes first.
+// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise that score for a
+// container that can exceed its request. If the new process kept a lower score, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
 	if c.Guest && c.Parent == c.Root() { // it already has its host's score
 		return nil

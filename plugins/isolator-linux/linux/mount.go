@@ -61,9 +61,9 @@ func hideSockets(p *initproto.Plan, sockets []string) {
 	}
 }
 
-// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. It only does so if any user
-// can register for the hierarchy's events, as on older kernels. Those kernels don't charge anyone for a registration, so a task could use
-// up the machine's memory.
+// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. That's
+// only needed on older kernels, which let any user register for the hierarchy's events. They don't charge anyone for a
+// registration, so a task could use up the machine's memory.
 func protectCgroups(p *initproto.Plan, hierarchy string) {
 	if !p.SwitchUser || p.Root != nil {
 		return
@@ -179,8 +179,8 @@ func addCovers(l *initclient.Launch) error {
 	return nil
 }
 
-// limitCoreDumps turns off core dumps for a user that several teams share, because the machine's dump collector would let every team
-// read them. Linux pipes a dump to the collector unless the limit is exactly 1. A task's own limit is applied later, so it wins.
+// limitCoreDumps turns off core dumps for a user that several teams share, because the machine's dump collector would let every team read
+// the dumps. The limit is 1 because any other limit, even 0, makes Linux pipe the dump to the collector. A task can set its own limit.
 func limitCoreDumps(l *initclient.Launch) error {
 	var own unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &own); err != nil || !l.Plan.ReadOnlyMachine {

@@ -81,7 +81,7 @@ func hasNamespace(l *initclient.Launch, kind isolator.NamespaceType) bool {
 	return slices.ContainsFunc(l.Request.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Type == kind })
 }
 
-// addNesting decides a container's place among others: whether it's a guest, and which namespaces it shares with its parent.
+// addNesting decides how a container nests: whether it's a guest, and which namespaces it shares with its parent.
 func addNesting(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	if l.Parent == nil {
@@ -89,7 +89,7 @@ func addNesting(l *initclient.Launch) error {
 		return nil
 	}
 	asked := c.PIDNamespace == isolator.ParentPID
-	// Only a new process can have a user namespace, and a command's input needs a process that holds it.
+	// A user namespace, input and a terminal each need a mezzo-init of the container's own, which a guest doesn't have.
 	l.Guest = l.Root().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
 	l.Guest = l.Guest && (!c.Apart || asked) // its host's /proc shows a guest, even one with its own pid namespace
 	possible := l.Guest && l.Parent.Heritage.Hosts && !c.Traces
@@ -149,11 +149,11 @@ func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.Na
 // namespaceFiles are the namespaces whose names in /proc differ from their OCI names.
 var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
 
-// namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command,
-// whose first thread may have exited, so another thread may be used.
+// namespaceFolder returns the folder in /proc that shows a container's namespaces. For a guest, that's the folder of
+// any live thread of its command, because the first thread may have exited.
 //
-// It never uses mezzo-init's other threads, because they can be outside the container. That matters for guests too: a
-// guest runs mezzo-init until its command starts, and if it's killed, its first thread can exit just before the others.
+// For mezzo-init, it only uses the first thread, because the other threads can be outside the container. That matters for guests
+// too: a guest runs mezzo-init until its command starts, and if it's killed, its first thread can exit just before the others.
 func namespaceFolder(r *initclient.Container) string {
 	if r.Guest {
 		thread := kernel.ProcFolder(r.Pid)
@@ -186,8 +186,8 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 	return nil, err
 }
 
-// keepUsers returns a path to the user namespace of a session's parent, which its mezzo-init holds. An older mezzo-init
-// doesn't hold it, so the path is empty. Call joinParent afterward, which checks that the process was still the container's.
+// keepUsers returns a path to the user namespace of a session's parent, which the parent's mezzo-init keeps open. With an older
+// mezzo-init, the path is empty. Call joinParent afterward, because it checks that the parent's pid wasn't reused meanwhile.
 func keepUsers(session *initclient.Container) string {
 	folder := fmt.Sprintf("/proc/%d/fd/", session.Parent.Pid)
 	all, _ := os.ReadDir(folder)

@@ -21,7 +21,7 @@ import (
 
 const ownNetwork = "/proc/self/ns/net"
 
-// openNetwork opens the network namespace of a container. c is nil if another launcher has started it.
+// openNetwork opens the network namespace of a container. Pass nil for c if another launcher started the container.
 func openNetwork(c *initclient.Container, at isolator.NetworkProcess) (*os.File, error) {
 	folder := fmt.Sprint("/proc/", at.PID)
 	if c != nil {
@@ -85,8 +85,8 @@ func inNetwork(namespace *os.File, f func() error) error {
 	return <-done
 }
 
-// OpenNetwork lets every user in a container's own network ping, as Docker does, and perhaps use ports below 1024. In a user namespace,
-// even root needs that, because its capabilities have no effect on a network namespace that belongs to the machine.
+// OpenNetwork lets every user in a container's own network ping, as Docker does. With r.LowPorts, it also lets them bind ports below 1024.
+// In a user namespace, even root needs these settings, because its capabilities don't apply to a network namespace that the machine owns.
 func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest) error {
 	c, _ := i.Find(r.Container.ID) // nil if another launcher has it
 	namespace, err := openNetwork(c, r.Network)

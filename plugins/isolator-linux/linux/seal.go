@@ -50,7 +50,7 @@ func openOnOwnMount(path string, flags int, fill func(top int) error) (int, erro
 	if err := fill(top); err != nil {
 		return -1, err
 	}
-	// A child that was forked meanwhile has fill's files open until it runs its program.
+	// A child that was forked during fill keeps the new files open until it calls exec, which makes the mount busy. So retry.
 	const patience = 10 * time.Second
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		err := unix.MountSetattr(top, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})

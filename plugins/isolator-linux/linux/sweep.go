@@ -15,18 +15,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// The kernel kills a container's other processes only after the first process has closed its files. Those processes can block that
-// forever: splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime kills the others itself.
+// The kernel waits for a container's first process to close its files before it kills the rest of the container. The rest can block that
+// forever, because splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime kills the rest itself.
 
 // scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most
 // are gone before their turn comes.
 var scanning sync.Mutex
 
-// longestSweepPause is the maximum time between sweeps. It's long because another executor can keep hundreds of
+// longestSweepPause is the maximum time between sweeps. It's long because an executor can keep hundreds of other
 // containers from ending. Sweeps don't help then, and each sweep uses CPU time that nobody is charged for.
 const longestSweepPause = 5 * time.Minute
 
-// Sweep keeps killing the other processes of a killed container until its first one ends.
+// Sweep waits for a killed container's first process to end. Until then, it keeps killing the container's remaining processes.
 func (s *system) Sweep(c *initclient.Container, first *proc.Process) {
 	s.sweepAfter(initclient.Patience, c, first)
 }
@@ -46,13 +46,13 @@ func (s *system) sweepAfter(pause time.Duration, c *initclient.Container, first 
 	})
 }
 
-// killStrays kills what doesn't descend from a container's first process: nested containers, and whatever sessions and checks have left in its
-// pid namespace.
+// killStrays kills the processes that don't descend from a container's first process: nested containers, and whatever
+// sessions and checks have left in the container's pid namespace.
 func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	for _, child := range s.runtime.Children(c) {
 		child.Kill()
 	}
-	// Don't enter a container that can use ptrace, since it could take over our process. That's also why it has no sessions or checks.
+	// Don't enter a container that can use ptrace, since it could take over our process. For that reason, it has no sessions or checks.
 	if c.Heritage.Sandbox != "" && !c.Heritage.Traces {
 		if err := s.emptyNamespace(first); err != nil && !proc.IsGone(err) {
 			s.runtime.Log.Warn("could not kill the remaining processes of a container", "container", c.ID, "error", err)
@@ -63,7 +63,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	}
 }
 
-// emptyNamespace kills all other processes in the pid namespace of first. It does nothing unless first is process 1 there.
+// emptyNamespace kills every process in a pid namespace except process 1. It does nothing unless first is that process 1.
 func (s *system) emptyNamespace(first *proc.Process) error {
 	folder := fmt.Sprint("/proc/", first.PID)
 	status, err := os.ReadFile(folder + "/status")

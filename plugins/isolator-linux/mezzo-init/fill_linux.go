@@ -32,8 +32,8 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	return nil
 }
 
-// seedVolume fills volume i from its seed, which is the folder or file of the sandbox that it covers. A seed that is a file must be alone
-// in its folder. The container then gets only the volume's copy of that file.
+// seedVolume fills volume i from its seed, which is the sandbox folder or file that the volume covers. If the seed is a
+// file, it must be the only file in its folder, and the container gets only the volume's copy of that file.
 func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	seed, v := plan.Volumes[i-1], plan.Volumes[i]
 	isFolder, err := volumes[i-1].isFolder()
@@ -81,7 +81,7 @@ func fillFromSeed(plan *initproto.Plan, v initproto.Mount, volume, seed tree, fi
 	return err
 }
 
-// keepFolder makes a folder if it's missing. As a mount of its own, it stays writable in a read-only root.
+// keepFolder makes a folder if it's missing. If ownMount is set, it mounts the folder on itself, to keep it writable in a read-only root.
 func (r root) keepFolder(path string, ownMount bool) error {
 	folder, err := r.target(path, true)
 	if err != nil {

@@ -43,7 +43,7 @@ type pipeMaker func(stream int) (r, w int, err error)
 func anonymousPipe(int) (r, w int, err error) { return newPipe() }
 
 // divert replaces the file descriptors of a sandbox's stdout and stderr with pipes that are copied to those files. If
-// there's a limit, the sandbox must stay open until release has returned.
+// the files have a size limit, the sandbox descriptor must stay open until release has returned.
 func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
 	for i, name := range [...]string{"stdout", "stderr"} {
 		r, w, err := pipe(i + 1)

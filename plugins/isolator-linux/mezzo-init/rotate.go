@@ -23,7 +23,7 @@ func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {
 	}}}
 }
 
-// owned returns a file descriptor for something that the sandbox's owner owns.
+// owned returns a file descriptor that has the same owner as the sandbox.
 func (r *rotator) owned() int {
 	if r.Sandbox < 0 {
 		return r.File

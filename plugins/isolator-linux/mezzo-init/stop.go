@@ -20,7 +20,7 @@ type grace struct {
 	killed chan struct{}  // made by begin, and closed by cut
 }
 
-// begin starts the grace period and signals the processes, unless it has already started or it's too late.
+// begin starts the grace period and signals the processes. It does nothing if the period has already started, or if g.late is set.
 func (g *grace) begin(request initproto.Stopping, command int, image bool, orphans func() []int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -43,7 +43,7 @@ func (g *grace) cut() {
 	g.late, g.killed = true, nil
 }
 
-// commandEnded returns a function that waits for the other processes, or nil outside a grace period. For look, see stopping.Stop.Await.
+// commandEnded returns a function that waits for the remaining processes, or nil outside a grace period. See stopping.Stop.Await for look.
 func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *server) stop(body []byte) error {
 // reporter is a callback for a child's exit.
 type reporter func(pid int, status syscall.WaitStatus)
 
-// await waits for the command. During a grace period, it also waits for the other processes, and reports their exits to other.
+// await waits for the command. In a grace period, it also waits for the remaining processes, and passes their exits to the reporter.
 func (s *server) await(status *os.File, other reporter) syscall.WaitStatus {
 	ended := reapAll(s.command.pid, other, s.plan.Visit)
 	wait := s.command.grace.commandEnded(func() ([]int, bool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// tailPatience is the timeout for the end of a probe's output. A process that the probe left behind can keep the pipe open.
+// tailPatience is how long to wait for EOF on a probe's output. A process that the probe left behind can keep the pipe open.
 const tailPatience = 200 * time.Millisecond
 
 // tail keeps the end of a probe's output.
@@ -59,7 +59,7 @@ func (t *tail) add(b []byte) {
 	}
 }
 
-// await returns the end of the output of a probe that has ended.
+// await returns the last part of a probe's output. Call it after the probe has ended.
 func (t *tail) await() []byte {
 	select {
 	case <-t.ended:

@@ -51,7 +51,7 @@ func serveSession(c ssh.NewChannel) {
 	}
 }
 
-// handle carries out a request. If the request starts something, finish serves that until it ends, and returns the exit code.
+// handle carries out a request. If that starts a command or SFTP, the finish function serves it to the end and returns its exit code.
 func (s *session) handle(r *ssh.Request) (finish func() int, err error) {
 	var first struct { // most requests start with a string
 		Text string
@@ -82,7 +82,7 @@ func (s *session) handle(r *ssh.Request) (finish func() int, err error) {
 	return nil, err
 }
 
-// start starts the shell. It isn't a login shell, because many an /etc/profile replaces the PATH that the image has set.
+// start starts the shell. It isn't a login shell, because /etc/profile often replaces the PATH that the image has set.
 func (s *session) start(arguments ...string) (finish func() int, err error) {
 	bash, _ := exec.LookPath("bash")
 	shell := cmp.Or(os.Getenv("SHELL"), bash, "/bin/sh")

@@ -41,8 +41,8 @@ func (t *terminal) resize(payload []byte) error {
 	return unix.IoctlSetWinsize(t.fd, unix.TIOCSWINSZ, &window)
 }
 
-// connect copies between the terminal and the client. Call flush when the shell has ended. It sends what the terminal still holds,
-// and doesn't wait for background processes that keep the terminal open.
+// connect copies between the terminal and the client. Call flush when the shell has ended, to send what the terminal
+// still holds. The flush doesn't wait for background processes that keep the terminal open.
 func (t *terminal) connect(client io.ReadWriter) (flush func()) {
 	go func() { _, _ = io.Copy(t.master, client) }()
 	stopped := make(chan struct{})
@@ -58,7 +58,7 @@ func (t *terminal) connect(client io.ReadWriter) (flush func()) {
 	}
 }
 
-// Read returns output that the terminal holds, and an error instead of waiting for more.
+// Read returns the output that the terminal holds. If there is none, it returns io.EOF instead of waiting.
 func (t *terminal) Read(p []byte) (n int, err error) {
 	raw, _ := t.master.SyscallConn() // it fails only for a nil file
 	_ = raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), p) })

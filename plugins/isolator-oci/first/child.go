@@ -60,7 +60,7 @@ func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err err
 	return files[1], c.connect(nil, append(files, nil)[2], files[0], files[1])
 }
 
-// connect creates the streams. input may be nil. If stderr and size are both nil, the command inherits this process's output.
+// connect creates the streams. The input may be nil. If stderr and size are both nil, the command inherits this process's output.
 func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io.Writer) error {
 	if size != nil {
 		return c.connectTerminal(size, input, stdout)

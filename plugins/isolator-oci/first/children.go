@@ -107,7 +107,7 @@ func (all *children) remaining() (orphans []int, left bool) {
 	return slices.DeleteFunc(stopping.Children(os.Getpid()), func(pid int) bool { return all.running[pid] != nil }), left
 }
 
-// serve runs the visits that the holder asks for, and returns its other messages.
+// serve runs the visits that the holder asks for, and passes the holder's other messages to the returned channel.
 func (all *children) serve(holder *Conn) <-chan Message {
 	others := make(chan Message, 1)
 	go func() {

@@ -32,8 +32,8 @@ type Command struct {
 
 	// Idle says that there is no command. Any signal ends the process.
 	Idle bool
-	// GuessGrace is for agents that don't say which signal starts a grace period. SIGTERM then starts it, as does any
-	// signal that kills the command.
+	// GuessGrace is for agents that don't say which signal starts a grace period. If it's set, the grace period starts on
+	// SIGTERM, or on any signal that kills the command.
 	GuessGrace bool
 	// Visit is set if the runtime has started this process in a running container, only for that visit.
 	Visit *Visit

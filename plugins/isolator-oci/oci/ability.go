@@ -18,8 +18,8 @@ import (
 
 // Abilities returns the abilities that the isolator declares.
 //
-// The isolator can't deny root its capabilities, because OCI has no securebits. It creates no user namespaces: the runtime would own
-// them, and only new runtimes support ID-mapped mounts. The agent has fallbacks for the other missing abilities.
+// The isolator can't deny root its capabilities, because OCI has no securebits. It creates no user namespaces: the runtime would
+// own them, and only new runtimes support ID-mapped mounts. For every other ability that is missing here, the agent has a fallback.
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
@@ -146,7 +146,7 @@ func (i *Isolator) Check(ctx context.Context, r isolator.CheckRequest) (isolator
 	})
 }
 
-// run runs a command in a container. The first process kills it if the connection closes, for example because this process ends.
+// run runs a command in a container. If the connection closes, as when the plugin exits, the container's first process kills the command.
 func (i *Isolator) run(ctx context.Context, c isolator.Container, v visit, files []first.Socket, started func(*call)) (isolator.ExitStatus, error) {
 	folder, err := i.Folder(c)
 	if err != nil {

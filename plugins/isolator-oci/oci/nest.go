@@ -23,7 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A nested container is a separate container in the runtime, with its own holder. That holder gets the parent's
+// To the runtime, a nested container is a separate container, with its own holder. That holder gets the parent's
 // namespaces from the parent's holder, and keeps the connection open to learn when the parent ends.
 
 // heritage is what a nested container needs to know about its parent.
@@ -51,7 +51,7 @@ func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err
 	return r, folder, err
 }
 
-// nestedRuntime returns the runtime of a nested container. name is the runtime that the configuration has chosen, or "".
+// nestedRuntime returns the runtime of a nested container. The name argument is the runtime that the configuration chose, or "".
 func (i *Isolator) nestedRuntime(c isolator.Container, name string) (runtime, error) {
 	r, folder, err := i.parentOf(c)
 	if parent := filepath.Base(r.Root); err == nil && name != "" && (folder == "" || name != parent) {
@@ -100,8 +100,8 @@ func (c *Container) bequeath(nested *first.Conn) {
 	}
 }
 
-// joinParent adds the parent's namespaces to the bundle. It returns a connection that closes when the parent ends, and
-// the parent's mount namespace.
+// joinParent adds the parent's namespaces to the bundle. It returns the parent's mount namespace, and a connection that
+// ends with the parent.
 func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	ctx := context.Background()
 	if parent, err = send(ctx, c.Parent, request{Nest: true}); err != nil {

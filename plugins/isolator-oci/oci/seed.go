@@ -23,8 +23,8 @@ type seed struct {
 	Syncs  bool // see fill.User
 }
 
-// noteSeed records the last mount in earlier as the volume's seed, if that mount comes from the sandbox and has the
-// same destination as the volume. It returns the mount to use for the volume.
+// noteSeed checks whether the last of the earlier mounts comes from the sandbox and has the same destination as the
+// volume. If so, it records that mount as the volume's seed. It returns the mount to use for the volume.
 func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, syncs bool) isolator.Mount {
 	last := len(earlier) - 1
 	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {

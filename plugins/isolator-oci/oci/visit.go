@@ -34,8 +34,8 @@ type visit struct {
 	Identity *isolator.Identity
 }
 
-// visit starts another command, and gives it the files; see [first.Visit]. The first process starts it, unless the
-// command needs other rights.
+// visit starts an additional command with the given files; see [first.Visit]. The container's first process starts the
+// command if both need the same rights. Otherwise, the runtime does.
 func (c *Container) visit(v visit, files []first.Socket) error {
 	if v.Check {
 		if int(v.Index) >= len(c.Checks) || c.Checks[v.Index].Path == "" {

@@ -1,4 +1,4 @@
-// Package jobs is the container runtime of Windows. A container is a job object. The runtime starts the command in the
-// job, suspended, and a mezzo-init outside the job; see initproto.Keep. Neither waits for the other. The package is
-// empty on other systems.
+// Package jobs is the container runtime of Windows. A container is a job object. The runtime starts two processes: the
+// suspended command inside the job, and a mezzo-init outside it (see initproto.Keep). Neither process waits for the
+// other. On other systems, the package is empty.
 package jobs

@@ -40,7 +40,7 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 	})
 }
 
-// run runs a command in a new job, nested in the container's job. The new job ends with this process, which holds its only handle.
+// run runs a command in a new job, nested in the container's job. Only the plugin has a handle to the new job, so the two end together.
 func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, request isolator.EnterRequest, files [3]*os.File, started func(int)) (none isolator.ExitStatus, err error) {
 	s := &container{instance: c.instance, id: request.ID, parent: c}
 	s.Job.Nested = true
@@ -123,7 +123,7 @@ func (r *Runtime) Check(ctx context.Context, request isolator.CheckRequest) (iso
 	})
 }
 
-// pipeToStderr returns a pipe whose content is appended to the container's stderr. What can't be written there is dropped.
+// pipeToStderr returns a pipe whose content is appended to the container's stderr. Output that can't be written there is dropped.
 func pipeToStderr(c *container) (*os.File, error) {
 	from, to, err := os.Pipe()
 	if err != nil {
@@ -157,7 +157,7 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 }
 
 // borrowInput duplicates the handle of the command's input. If last is set, it also closes mezzo-init's handle. It
-// records that in the status file first, because mezzo-init may then reuse the handle's number.
+// first marks the input as ended in the status file, because mezzo-init may reuse the handle's number once it's closed.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()
 	defer c.input.Unlock()

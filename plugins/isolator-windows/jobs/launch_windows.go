@@ -151,7 +151,7 @@ func (s *start) startInit(job winjob.Job, command *winjob.Process) (*winjob.Proc
 	return p, os.NewSyscallError("start mezzo-init", err)
 }
 
-// openDesktop returns the desktop that all commands share. If Windows refuses, they use the agent's desktop.
+// openDesktop returns the desktop that all commands share. If Windows refuses to open it, the commands use the agent's desktop.
 func (r *Runtime) openDesktop(c *container) winjob.Desktop {
 	d, err := winjob.OpenDesktop("mezzo-" + c.instance)
 	if err != nil {
@@ -160,8 +160,8 @@ func (r *Runtime) openDesktop(c *container) winjob.Desktop {
 	return d
 }
 
-// startCommand starts a suspended command in the container's job, and puts that job inside the jobs whose limits it
-// shares. The command gets its own console, so that Ctrl-C reaches nothing else.
+// startCommand starts a suspended command in the container's job. If the container shares its ancestors' limits, its
+// job is nested in their jobs. The command gets its own console, so that Ctrl-C reaches nothing else.
 func (c *container) startCommand(on winjob.Desktop, command isolator.Command, dir string, streams []windows.Handle) (*winjob.Process, error) {
 	jobs := []winjob.Job{c.job}
 	for inner := c; inner.Job.Nested && inner.parent != nil; inner = inner.parent {

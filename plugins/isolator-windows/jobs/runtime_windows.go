@@ -208,8 +208,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: 1, Data: data}
 }
 
-// State reports each container's launch progress; see isolator.Stater. It also resumes their commands, in case the last
-// runtime ended right after it recorded the release.
+// State reports each container's launch progress; see isolator.Stater. It also resumes released commands, in case the
+// previous runtime died after recording a release but before resuming the command.
 func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]isolator.State, error) {
 	states := make([]isolator.State, len(request.Containers))
 	for i, known := range request.Containers {

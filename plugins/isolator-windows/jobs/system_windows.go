@@ -50,7 +50,7 @@ func (r *Runtime) ownProgram(args ...string) winjob.Command {
 	}
 }
 
-// outlive takes a new process out of the plugin's own job object, which the host ends along with the plugin.
+// outlive is the flag that takes a new process out of the plugin's own job object, which the host kills along with the plugin.
 const outlive = windows.CREATE_BREAKAWAY_FROM_JOB
 
 // final adds the code FailedPrecondition to an error that has none, so that the agent reports the error instead of retrying.
@@ -80,7 +80,7 @@ func storeNote(text string) (*os.File, error) {
 	return os.NewFile(uintptr(memory), "note"), copyNote(memory, data, windows.WriteProcessMemory)
 }
 
-// copyNote copies between a note's shared memory and data. move is ReadProcessMemory or WriteProcessMemory.
+// copyNote copies between a note's shared memory and data. For move, pass ReadProcessMemory or WriteProcessMemory.
 func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uintptr, *byte, uintptr, *uintptr) error) error {
 	view, err := windows.MapViewOfFile(memory, windows.FILE_MAP_WRITE, 0, 0, uintptr(len(data)))
 	if err != nil {
@@ -89,7 +89,7 @@ func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uint
 	return errors.Join(move(windows.CurrentProcess(), view, &data[0], uintptr(len(data)), nil), windows.UnmapViewOfFile(view))
 }
 
-// openOutput opens stdout or stderr in a sandbox. It doesn't follow links out of the sandbox, which a task may have planted.
+// openOutput opens stdout or stderr in a sandbox. It doesn't follow links out of the sandbox, because a task may have planted them.
 func openOutput(sandbox, name string) (*os.File, error) {
 	folder, err := os.OpenRoot(sandbox)
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package otlp is a logger that sends each line of a task's output as a log record.
 //
-// It has no queue. Write returns when the receiver has accepted the lines, and otherwise the agent retries, so the
-// sandbox is the buffer. OpenTelemetry's batch processor would drop lines instead.
+// It has no queue. Write succeeds only once the receiver has accepted the lines. After an error, the agent retries, so
+// the sandbox acts as the buffer. OpenTelemetry's batch processor would drop lines instead.
 //
 // The package imports the SDK, OpenTelemetry, and the packages remote and team.
 package otlp
@@ -101,8 +101,8 @@ var errTooLarge = errors.New("the request is too large")
 
 // send returns nil if the lines were accepted or must not be retried.
 //
-// OTLP also forbids retrying after a status such as 401, 404 or 500, but send returns an error anyway. Those statuses point
-// to the settings or the receiver, not the lines. Otherwise, an expired token would lose all output until somebody notices.
+// OTLP also forbids retrying after a status such as 401, 404 or 500, but send returns an error, so the agent retries anyway.
+// Those statuses aren't the lines' fault. Without retries, an expired token would lose all output until somebody noticed.
 func (l *Logger) send(ctx context.Context, b batch) error {
 	if len(b.lines) == 0 {
 		return nil
@@ -116,7 +116,7 @@ func (l *Logger) send(ctx context.Context, b batch) error {
 		return errTooLarge
 	case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity,
 		strings.Contains(err.Error(), "OTLP partial success"): // the exporter doesn't export the error's type
-		// The receiver would refuse the same lines again, and it may have kept the others.
+		// Don't retry: the receiver would refuse the same lines again, and it may already have stored the rest of the batch.
 		l.warning.Do(func() { l.log.Warn("the receiver has refused some lines", "task", b.container.Task, "error", err) })
 		return nil
 	default:

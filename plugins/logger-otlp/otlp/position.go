@@ -34,8 +34,8 @@ type position struct {
 	Tried time.Time `json:"tried,omitzero"`
 }
 
-// nextTime returns the timestamp for the next lines. The receiver may have kept some lines of a failed request, and it
-// can only recognize duplicates by their timestamps.
+// nextTime returns the timestamp for the next lines. A retry reuses the failed request's timestamp, because the
+// receiver may have kept some of the lines, and can only recognize duplicates by their timestamps.
 func (p *position) nextTime() time.Time {
 	if time.Since(p.Tried).Abs() < maxTimeAge {
 		return p.Tried
@@ -63,8 +63,8 @@ func loadPosition(file string) (position, error) {
 	return p, nil
 }
 
-// saveAfter saves the position if send succeeds. It writes the file first, so that a full disk can't make the plugin
-// resend lines forever.
+// saveAfter calls send, and saves the position if that succeeds. It writes a temporary file before sending, and renames
+// the file afterward, so that a full disk can't make the plugin resend lines forever.
 func (p *position) saveAfter(file string, send func() error) error {
 	data, err := json.Marshal(p)
 	next := file + ".new"

@@ -38,7 +38,7 @@ func (l *Logger) records(ctx context.Context, b batch) []sdklog.Record {
 	return made.records
 }
 
-// source describes whose output it is. Log stores index the attributes that begin with "service".
+// source describes the task that wrote the output. Log stores index the attributes that begin with "service".
 func (l *Logger) source(c logger.Container) *resource.Resource {
 	teamName, job := c.Labels[team.TeamLabel], c.Labels[team.JobLabel]
 	all := map[string]string{

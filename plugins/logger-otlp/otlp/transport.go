@@ -22,7 +22,7 @@ type transport struct {
 
 type statusKey struct{}
 
-// withStatus returns a context whose request stores the status of its response.
+// withStatus returns a context that makes RoundTrip store the response's status code in *status.
 func withStatus(ctx context.Context, status *int) context.Context {
 	return context.WithValue(ctx, statusKey{}, status)
 }

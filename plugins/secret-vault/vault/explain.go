@@ -58,7 +58,7 @@ func diagnoseRefusal(e *api.ResponseError) (sdk.Code, string) {
 	case e.StatusCode >= http.StatusInternalServerError, e.StatusCode == http.StatusTooManyRequests, e.StatusCode == http.StatusPreconditionFailed:
 		return sdk.Unavailable, text // 412 is from a standby that hasn't caught up
 	case strings.Contains(reason, "signature"):
-		// Vault says this, too, if the master from which it fetches the keys is down.
+		// Vault also reports a bad signature if it can't fetch the keys because the master is down.
 		return sdk.Unavailable, text + "; check that Vault can reach the masters"
 	case e.StatusCode == http.StatusForbidden:
 		return sdk.FailedPrecondition, text + "; check auth_path, namespace and the role"

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// Resolver reads secrets as the tasks that ask for them. It is safe for concurrent use.
+// Resolver reads each secret with the identity of the task that asks for it. It is safe for concurrent use.
 type Resolver struct {
 	config Config
 	client *api.Client
@@ -127,7 +127,7 @@ func valueOf(fields map[string]any, key string) ([]byte, error) {
 	}
 	field, found := fields[key]
 	if !found {
-		// The framework sees this error, and so do people who may see the task but not its secrets. So it doesn't list the keys.
+		// Don't list the keys in the error. It's shown to the framework, and to people who may see the task but not its secrets.
 		if key == "" {
 			return nil, sdk.Errorf(sdk.InvalidArgument, "the secret has %d fields; choose one with a key", len(keys))
 		}

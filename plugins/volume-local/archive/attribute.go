@@ -22,7 +22,7 @@ const (
 	defaultACL = "system.posix_acl_default"
 )
 
-// A key can't have an equals sign. GNU tar escapes it in the same way.
+// A PAX key can't contain an equals sign, so these replacers escape it the way GNU tar does.
 var (
 	escapeKey   = strings.NewReplacer("%", "%25", "=", "%3D")
 	unescapeKey = strings.NewReplacer("%25", "%", "%3D", "=")

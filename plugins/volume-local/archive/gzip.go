@@ -28,8 +28,8 @@ func beginsGzip(r *bufio.Reader) bool {
 	return string(start) == "\x1f\x8b\x08"
 }
 
-// paddedGzip reads gzip members, and ignores zero padding after the last. bsdtar pads its output to a pipe, and package
-// gzip rejects that.
+// paddedGzip reads gzip members, and ignores zero padding after the last member. It's needed because bsdtar pads its
+// output when it writes to a pipe, and package gzip rejects the padding.
 type paddedGzip struct {
 	member       *gzip.Reader
 	from         *bufio.Reader

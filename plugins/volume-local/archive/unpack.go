@@ -109,7 +109,7 @@ func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
 	if err := u.create(ctx, folder, path.Base(name), h); err != nil {
 		return err
 	}
-	// A new entry changes its folder's mtime. Restoring the mtime each time needs no memory, and works for entries in any order.
+	// Creating an entry changes its folder's mtime. Restoring that after each entry needs no bookkeeping, and works for entries in any order.
 	if err := setTime(folder, ".", before.Mtim); err != nil || h.Typeflag == tar.TypeLink {
 		return err
 	}

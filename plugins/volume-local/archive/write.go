@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package archive turns the files of a volume into a tar archive, and back. It runs as root, and trusts neither the archive nor the tasks
-// that change the files meanwhile: it follows no symbolic link, and never leaves the top folder.
+// Package archive turns the files of a volume into a tar archive, and back. It runs as root, and trusts neither the
+// archive nor the tasks that may be changing the files. So it follows no symbolic links, and never leaves the top folder.
 //
 // It imports only the standard library and golang.org/x/sys.
 package archive
@@ -41,7 +41,7 @@ func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // it's sm
 // pathOf returns a path to an open file that works even if the file is renamed or deleted.
 func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descriptor(f)) }
 
-// Write writes what is in the folder top as an archive. The same files always give the same bytes. It leaves out sockets and device nodes.
+// Write writes the contents of the top folder as an archive. The same files always give the same bytes. It skips sockets and device nodes.
 func Write(ctx context.Context, to io.Writer, top *os.File) error {
 	w := writer{tar: tar.NewWriter(to), linked: map[uint64]string{}, buffer: make([]byte, 256<<10)}
 	if err := w.add(ctx, top, ".", "."); err != nil {

@@ -131,8 +131,8 @@ func (v *Volumes) checkDisk(bytes int64) error {
 	return err
 }
 
-// watchDisk returns a function that stops a copy before it fills the disk. If the copy goes into an image, pass a file
-// inside the image, because writes there take disk space only when they're synced.
+// watchDisk returns a function that stops a copy before it fills the disk. If the copy goes into an image, pass any file inside the
+// image. The function then syncs the image before it measures, because writes there take up disk space only once they're synced.
 func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	var allowed int64 // until the next check
 	return func(bytes int64) error {

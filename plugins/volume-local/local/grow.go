@@ -30,7 +30,7 @@ func sizeOf(image string, info os.FileInfo) int64 {
 }
 
 // grow makes an image at least size bytes large. If the image isn't mounted, grow also finishes an interrupted resize.
-// at is this agent's mount point for the image.
+// The at argument is this agent's mount point for the image.
 func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error {
 	info, err := os.Stat(image)
 	if err != nil {
@@ -144,7 +144,7 @@ func loopDevice(ctx context.Context, image string) (string, error) {
 // detachTimeout is how long the kernel may take to release an image after it's unmounted.
 const detachTimeout = 10 * time.Second
 
-// awaitDetached returns an error if the kernel keeps using an image, for another agent or for a process that has one of its files open.
+// awaitDetached waits until the kernel releases an image. It fails if another agent or an open file keeps the image in use.
 func awaitDetached(ctx context.Context, image string) error {
 	waiting, stop := context.WithTimeout(ctx, detachTimeout)
 	defer stop()

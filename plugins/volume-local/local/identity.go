@@ -23,7 +23,7 @@ var errMissing = sdk.Errorf(sdk.NotFound, "this machine has no such volume")
 // idOf returns a volume's ID, or "" if it can't have one.
 //
 // The ID of an image is the UUID of its file system. So every image has an ID, even on a full disk, and keeps it when
-// somebody copies the file to a new disk. A folder gets its ID when it's first asked for.
+// somebody copies the file to a new disk. A folder gets its ID in the first call to idOf.
 func idOf(path string, info os.FileInfo) string {
 	if !info.IsDir() {
 		return imageID(path)
@@ -53,8 +53,8 @@ func formatUUID(b []byte) string {
 
 // renewID gives a copied image a new ID.
 func renewID(ctx context.Context, image string) error {
-	// Without this feature, checksums depend on the UUID, so changing the UUID takes a full check. A file system
-	// without checksums refuses the feature.
+	// Without metadata_csum_seed, checksums depend on the UUID, so changing the UUID takes a full check. The error is
+	// ignored, because a file system without checksums refuses that feature.
 	_ = run(ctx, "tune2fs", "-O", "metadata_csum_seed", image)
 	return run(ctx, "tune2fs", "-U", "random", image)
 }

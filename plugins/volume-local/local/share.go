@@ -18,11 +18,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// team_share limits the data in volumes, not their sizes. Most volumes have the default size and stay nearly empty, so a limit on
-// sizes would allow only a few volumes. The plugin periodically divides the team's remaining space among its mounted volumes, and
-// has ext4 reserve the rest of each volume's free space. So writes fail cleanly, and the limit holds even if the next round is late.
+// team_share limits the data in volumes, not their sizes. Most volumes have the default size and stay nearly empty, so a limit on sizes
+// would allow only a few volumes. The plugin periodically divides the team's remaining space among the team's mounted volumes, and has
+// ext4 reserve the rest of each volume's free space. So writes fail cleanly, and the limit holds even if the next division is late.
 
-// rationInterval is the shortest pause between two divisions.
+// rationInterval is the shortest pause between two calls to ration.
 const rationInterval = 250 * time.Millisecond
 
 // overhead returns the maximum size of an image's journal and inodes. ext4's reserve doesn't limit those.
@@ -85,8 +85,8 @@ func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
 
-// leftFree returns how many bytes of a disk the volumes leave free for other programs, such as a master. Copies and
-// isolator-disk keep more space free, so copies and sandboxes run out of space before a volume does.
+// leftFree returns how many bytes of a disk the volumes must leave free for other programs, such as a master. That's
+// less than copies and isolator-disk leave free, so copies and sandboxes run out of space before a volume does.
 func leftFree(disk int64) int64 { return headroom(disk) / 2 }
 
 // checkShare returns an error if more bytes would put a payer's volumes over its share.
@@ -167,7 +167,7 @@ func divide(room int64, claims []*claim) {
 	}
 }
 
-// withhold keeps everybody, even root, from using more of a volume's free space than the claim allows, until the volume is unmounted.
+// withhold has ext4 reserve the part of a volume's free space that the claim wasn't given. Even root can't use it until the next unmount.
 func (c *claim) withhold() error {
 	top, err := unix.Open(filepath.Join(c.at, contents), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -75,7 +75,7 @@ func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) er
 	return err
 }
 
-// copyImage copies an image to draft. top is the image's mounted top folder.
+// copyImage copies an image to draft. The top argument is the image's mounted top folder.
 func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, draft string) (paused time.Duration, _ error) {
 	if err := syncAll(top); err != nil { // this shortens the pause, and shows how much room the copy needs
 		return 0, err
@@ -110,8 +110,8 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	if err := unix.Fstat(source, &file); err != nil {
 		return nil, err
 	}
-	// Shared blocks need new space when they're overwritten, so reserved volumes don't share any. Cloning the first
-	// block tests for reflinks.
+	// Reserved volumes don't use reflinks, because a shared block needs new space when it's overwritten. For other
+	// volumes, clone the first block to find out whether reflinks work.
 	reflinks := !v.config.Reserve && unix.IoctlFileCloneRange(target, &unix.FileCloneRange{Src_fd: int64(source), Src_length: 64 << 10}) == nil
 	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+overhead(file.Size)); err != nil {
 		return nil, err // or the copy would take space that the original needs

@@ -50,7 +50,7 @@ const (
 	exportedIdle             // tasks may not mount it
 )
 
-// exports are the running exports. They don't hold their volumes' locks, because they can take hours.
+// exports tracks the running exports. An export doesn't hold its volume's lock, because it can take hours.
 type exports struct {
 	mu      sync.Mutex
 	running []*volume.ExportVolumeRequest

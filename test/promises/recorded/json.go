@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Format checks a type that is stored as JSON. When recording, it saves value with every field filled in. Otherwise, it checks that
-// read (json.Unmarshal if nil) preserves every recorded field. unused lists fields that may be dropped, such as ".Outer.Inner".
+// Format checks a type that is stored as JSON. When recording, it saves the value with every field filled in. Otherwise, it checks
+// that the read function (json.Unmarshal if nil) preserves every recorded field, except the unused fields, given as in ".Outer.Inner".
 func Format[T any](t *testing.T, name string, value T, read func([]byte) (T, error), unused ...string) {
 	t.Helper()
 	Value(t, name, Filled(value), read, unused...)
@@ -92,7 +92,7 @@ func Filled[T any](value T) T {
 	return value
 }
 
-// fill fills v. outer lists the struct types that enclose v, to stop the recursion on recursive types.
+// fill fills v. The outer list has the struct types that enclose v, to stop the recursion on recursive types.
 func fill(v reflect.Value, name string, outer []reflect.Type) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Programs returns the folder with a release's programs. It builds them the first time, unless MEZZO_RELEASE_BIN names a folder that has them.
+// Programs returns the folder with a release's programs. Unless MEZZO_RELEASE_BIN has them, the first call builds them.
 func Programs(t *testing.T, release string) string {
 	t.Helper()
 	if given := os.Getenv("MEZZO_RELEASE_BIN"); given != "" {
