@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -79,10 +80,32 @@ func TestInstancesThatCloseIdleConnectionsLoseNoRequest(t *testing.T) {
 	}
 }
 
+// reservePort binds a port without listening. The test can then listen on it again and again, and the kernel gives it to nobody else.
+func reservePort(t *testing.T) int {
+	t.Helper()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	must(t, err)
+	t.Cleanup(func() { syscall.Close(fd) })
+	must(t, syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
+	must(t, syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
+	address, err := syscall.Getsockname(fd)
+	must(t, err)
+	return address.(*syscall.SockaddrInet4).Port
+}
+
 // Each attempt to connect to an instance behind a broken path would cost a client over a second.
 func TestDoorAvoidsInstanceUntilItConnectsAgain(t *testing.T) {
 	t.Parallel()
-	gone, port := serve(t, http.NotFoundHandler())
+	port := reservePort(t)
+	start := func(text string) *http.Server {
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint("127.0.0.1:", port))
+		must(t, err)
+		answer := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
+		server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: time.Minute}
+		go func() { _ = server.Serve(l) }() // it ends when it's closed
+		return server
+	}
+	gone := start("gone")
 	s := site{}
 	s.run(t, "shop", "web", []string{"plain.test"}, answering(t, "a"), answering(t, "b"), port)
 	p := startProxy(t, New(s, func([]Route) TLS { return TLS{} }))
@@ -102,10 +125,7 @@ func TestDoorAvoidsInstanceUntilItConnectsAgain(t *testing.T) {
 	}
 	awaitAnswer("the door avoids it", func(string) bool { return p.markedDown.Load() > 0 })
 
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint(":", port))
-	must(t, err)
-	back := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "back") }), ReadHeaderTimeout: time.Minute}
-	go func() { _ = back.Serve(l) }() // it ends when it's closed
+	back := start("back")
 	defer back.Close()
 	awaitAnswer("the door uses it again", func(answer string) bool { return answer == "200 back" })
 }
