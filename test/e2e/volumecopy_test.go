@@ -179,9 +179,21 @@ func TestFailedVolumeTransfers(t *testing.T) {
 	for request, want := range map[string]string{
 		"name=web-db": "exists already", "name=web-x&size=16MiB": "don't fit", "name=web-x&size=300MiB": "truncated",
 	} {
-		archive := s.export("name=web-db")
-		s.expect("PUT import?"+request, io.LimitReader(archive, 50<<20), http.StatusConflict, want)
-		_ = archive.Close()
+		// A refusal comes while the client is still sending, so the connection's reset can overtake the answer.
+		cluster.Eventually(t, "the import is refused", func() error {
+			archive := s.export("name=web-db")
+			defer archive.Close()
+			response, err := s.send(t.Context(), "PUT import?"+request, io.LimitReader(archive, 50<<20))
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
+			if err == nil && (response.StatusCode != http.StatusConflict || !strings.Contains(string(text), want)) {
+				t.Fatalf("%s: got %d, %.300q; want %q", request, response.StatusCode, text, want)
+			}
+			return err
+		})
 	}
 
 	// The caller hangs up in the middle of both streams.

@@ -18,8 +18,12 @@ func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func
 	cleaned, _ := i.cleanups.LoadOrStore(r.Container.ID, make(chan struct{}))
 	gpus := i.ledger.of(r.Container.ID)
 	_, p := i.ledger.sharing(r.Container.ID)
-	if len(gpus) == 0 && p == nil {
-		i.endWatch(r.Container.ID)
+	if len(gpus) == 0 && p == nil { // there is nothing to report, but the stream must last as long as the container
+		select {
+		case <-cleaned.(chan struct{}):
+		case <-ctx.Done():
+			i.endWatch(r.Container.ID)
+		}
 		return nil
 	}
 	for isCleaned := false; !isCleaned; {
