@@ -105,9 +105,8 @@ func (a *app) listGroup(ctx context.Context, group string, filter ownerFilter) e
 		}
 	}
 	return a.show(members, func() {
-		table("JOB TYPE STATUS PORTS OWNER", members, func(s api.Status) []any {
-			return []any{s.Name, s.Type, listedSummary(s), portsOf(s), s.Owner}
-		})
+		// Scripts take an address from the end of the line, so the ports must stay last.
+		table("JOB TYPE STATUS PORTS", members, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), portsOf(s)} })
 	})
 }
 
