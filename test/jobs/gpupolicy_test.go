@@ -14,7 +14,7 @@ func TestPoliciesSeePartsOfAGPU(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
 	const part = sleeps + ";gpus = 0.25"
-	says(t, s.as("alice", "job", "run", s.file("part", part)), 1, "may not use GPUs")
+	says(t, s.as("alice", "job", "plan", s.file("part", part)), 1, "may not use GPUs")
 
 	cluster.Write(t, s.Site.Policies, "site.rego", `package mezzo.authz
 deny contains "no GPUs for this image" if {
