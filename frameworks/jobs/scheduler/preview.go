@@ -21,6 +21,9 @@ const firstPreviewPort = 31000
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task
+	if task.GPUFraction > 0 { // the label with the holder tells the master that the task uses a GPU
+		l.Instance.GPU.Holder = "plan"
+	}
 	l.Version.Secrets = map[string][]byte{}
 	for _, s := range task.AllSecrets() {
 		l.Version.Secrets[s.Name] = []byte("{}") // a task isn't valid without a value, and a secret for an image must be JSON
