@@ -122,10 +122,10 @@ func TestDiskFull(t *testing.T) {
 	f.Kill("fills", 0)
 	f.End("fills", "STARTING RUNNING KILLED")
 	fillers, err := filepath.Glob(filepath.Join(a.WorkDir(), "slaves/*/frameworks/*/executors/fills/runs/*/filler"))
-	if err != nil || len(fillers) == 0 {
-		t.Fatal(fillers, err)
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, path := range fillers { // latest is a link
+	for _, path := range fillers { // the agent may have removed the sandbox already, because its disk is full
 		_ = os.Remove(path)
 	}
 	mustBeHealthy(t, a, 200, "")
