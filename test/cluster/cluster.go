@@ -87,7 +87,8 @@ func (c *Cluster) Wait() {
 	c.T.Helper()
 	r := c.Mezzo("wait", "--timeout", Timeout.String(), "--agents", fmt.Sprint(len(c.Agents)), "--process", fmt.Sprint(c.Master.PID()))
 	if r.Status != 0 {
-		c.T.Fatalf("the cluster did not come up: %s", r)
+		// Each daemon's log is printed when the test ends, but the summary of a test run has only the first lines of this message.
+		c.T.Fatalf("the cluster did not come up: %s; the master has logged:\n%s", strings.TrimSpace(r.Stderr), tail(c.Master.Output(), 500))
 	}
 }
 
@@ -223,7 +224,8 @@ func (c *Cluster) End() {
 		if cmd, _ := a.process(); cmd == nil {
 			continue
 		}
-		if !a.Running() { // it may have left tasks behind
+		restarted := !a.Running()
+		if restarted { // it may have left tasks behind
 			a.Start()
 		}
 		_, done := a.process()
@@ -235,7 +237,12 @@ func (c *Cluster) End() {
 				return GetJSON(a.Address, "/state", nil, c.Site.Operator.Header()...)
 			}
 		})
-		if a.Running() {
+		switch {
+		case a.Running() && restarted: // it exits with an error if the master has marked it gone
+			cmd, _ := a.process()
+			_ = cmd.Process.Signal(syscall.SIGUSR1)
+			a.Wait()
+		case a.Running():
 			a.End(syscall.SIGUSR1)
 		}
 	}

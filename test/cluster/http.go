@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -126,12 +127,19 @@ func FreeAddress(t *testing.T) string {
 			continue
 		}
 		t.Cleanup(func() { _ = claim.Close() })
-		address := fmt.Sprintf("127.0.0.1:%d", port)
-		if l, err := net.Listen("tcp", address); err == nil {
-			_ = l.Close()
+		if address := fmt.Sprintf("127.0.0.1:%d", port); isFree(address) {
 			return address
 		}
 	}
 	t.Fatal("there is no free port")
 	return ""
+}
+
+// isFree reports whether a program could listen at an address. No test may start a process meanwhile: until its exec, the child
+// would keep a copy of the listener open, and a daemon would then refuse the address as taken.
+func isFree(address string) bool {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	l, err := net.Listen("tcp", address)
+	return err == nil && l.Close() == nil
 }
