@@ -26,7 +26,7 @@ func TestClusterInForeground(t *testing.T) {
 		if sed -n '/Name:/,$p' screen | sed '1s/.*Name://' | grep 'working for'; then false; fi
 
 		for words in 'team list' 'user list' 'cluster token'; do refused "mezzo $words. is for administrators" on 2 mezzo $words; done
-		refused 'members of a team run jobs' on 2 mezzo run -- 'echo hi'
+		test "$(on 2 mezzo run -- 'echo hi')" = hi
 		refused 'same ports.*--port 5050' on 2 timeout 100 mezzo cluster join $(on 1 mezzo cluster token --master) --dir $dir --foreground --port 6050
 		on 2 mezzo cluster leave --yes
 
