@@ -31,9 +31,9 @@ type Agent struct {
 	frameworks map[string]*framework
 	quota      *Quota
 	refusals   loop.Complaints
-	sandboxes  map[string][]*sandbox // of ended tasks, by principal, oldest first
-	sandboxAt  map[string]*sandbox   // by directory: those, and the ones that are being removed
-	undeleted  map[string]int        // by principal: how many of sandboxAt it has
+	sandboxes  map[string][]sandbox // by principal, in the order in which their tasks were forgotten
+	removals   map[string]removal   // by directory
+	undeleted  map[string]int       // by principal: how many it has in sandboxes and removals
 	containers map[string]*container
 	undecided  map[string]*group     // by the id of each Authorize effect that is about one of their tasks
 	questions  map[string]*question  // by the id of each Authorize effect
@@ -88,7 +88,7 @@ func New(cfg Config, rec Recovered, t loop.Time) *Agent {
 		agentID:    rec.AgentID,
 		epoch:      rec.Contents.Epoch,
 		frameworks: map[string]*framework{},
-		quota:      cfg.Quota, sandboxes: map[string][]*sandbox{}, sandboxAt: map[string]*sandbox{}, undeleted: map[string]int{},
+		quota:      cfg.Quota, sandboxes: map[string][]sandbox{}, removals: map[string]removal{}, undeleted: map[string]int{},
 		containers: map[string]*container{},
 		undecided:  map[string]*group{}, unpaid: map[string]int{}, keepers: map[string]*keepers{},
 		questions: map[string]*question{}, askedWith: map[sharedBytes]int{},
@@ -284,7 +284,9 @@ func (a *Agent) timerFired(id TimerID) {
 	case TimerRegister:
 		a.register()
 	case TimerSandbox:
-		a.removeSandbox(id.Key)
+		a.expireSandboxes(id.Key, a.cfg.GCDelay)
+	case TimerRemoval:
+		a.tryRemoval(id.Key)
 	case TimerCleanup:
 		a.cleanupLate(id.Key)
 	case TimerExit:

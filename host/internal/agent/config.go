@@ -57,6 +57,8 @@ type Config struct {
 	GCDiskHeadroom float64
 	// MaxSandboxes is how many sandboxes of ended tasks are kept for each principal. Zero means 10,000.
 	MaxSandboxes int
+	// ReadRecord returns a value from the run store, or nil. Only readers of State call it, so it may wait for the disk.
+	ReadRecord func(key string) []byte
 	// Quota limits the memory for each principal's frameworks, tasks and containers. The daemon's other parts charge it too, so, like the
 	// time, it can change between steps. Don't pass it to a second Agent. If it's nil, the Agent has its own, of 48 MiB.
 	Quota *Quota

@@ -107,7 +107,7 @@ func (c *container) message() *mesos.ContainerID {
 	return id
 }
 
-// maxDescription is the most bytes that a container's record has for policies. Kept sandboxes don't count toward their principal's memory.
+// maxDescription is the most bytes that a container's record has for policies. Records of ended containers don't count toward any quota.
 const maxDescription = 2 << 10
 
 func (c *container) record() record.Container {

@@ -17,20 +17,9 @@ func (DiskUsed) event() {}
 // diskUsed removes sandboxes early. The fuller the disk, the shorter they're kept, and not at all once only the headroom is free.
 func (a *Agent) diskUsed(share float64) {
 	a.view.maxAge = time.Duration(float64(a.cfg.GCDelay) * max(0, 1-a.cfg.GCDiskHeadroom-share))
-	before, principals := a.now.Wall.Add(-a.view.maxAge), slices.Sorted(maps.Keys(a.sandboxes))
-	a.budget.Do(func() bool {
-		if len(principals) == 0 {
-			return true
-		}
-		if kept := a.sandboxes[principals[0]]; len(kept) > 0 && !kept[0].ended.After(before) {
-			a.sandboxes[principals[0]] = kept[1:]
-			a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].directory})
-			a.removeSandbox(kept[0].directory)
-		} else {
-			principals = principals[1:]
-		}
-		return false
-	})
+	for _, principal := range sortedKeys(a.sandboxes) {
+		a.expireSandboxes(principal, a.view.maxAge)
+	}
 	if a.view.maxAge == 0 {
 		a.freeUnacknowledged()
 	}

@@ -54,7 +54,9 @@ func TestFullDiskDoesNotWaitForAcknowledgements(t *testing.T) {
 	}
 	r.ack("ended")
 	r.step(SandboxRemoved{Directory: removed[0]})
-	if len(r.a.sandboxes) > 0 {
-		t.Errorf("the agent still lists %v", r.a.sandboxes)
+	r.step(DiskUsed{Share: 0.95})
+	r.step(SandboxRemoved{Directory: removed[0]})
+	if pending := r.a.counts.removals; pending > 0 || len(r.a.sandboxes) > 0 {
+		t.Errorf("the agent still has %d sandboxes to remove", pending)
 	}
 }

@@ -126,7 +126,7 @@ const (
 	TimerCompletion
 	// TimerCleanup fires when an ended container wasn't cleaned up in time. Key: its id.
 	TimerCleanup
-	// TimerSandbox fires when it's time to remove a sandbox. Key: its directory.
+	// TimerSandbox fires when it's time to remove a principal's oldest sandbox. Key: the principal.
 	TimerSandbox
 	// TimerExit fires when an agent that shuts down has waited long enough for its tasks. No key.
 	TimerExit
@@ -150,13 +150,15 @@ const (
 	TimerResume
 	// TimerForget fires when the agent may forget more ended tasks of removed frameworks. Key: their principal.
 	TimerForget
+	// TimerRemoval fires when it's time to repeat a RemoveSandbox that has failed. Key: the directory.
+	TimerRemoval
 )
 
 var timerNames = []string{
 	TimerPing: "ping", TimerRegister: "register", TimerUpdate: "update", TimerKill: "kill",
 	TimerCompletion: "completion", TimerCleanup: "cleanup", TimerSandbox: "sandbox", TimerExit: "exit",
 	TimerWork: "work", TimerOperation: "operation", TimerCheck: "check", TimerHealth: "health", TimerReport: "report",
-	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold", TimerResume: "resume", TimerForget: "forget",
+	TimerExecutor: "executor", TimerResize: "resize", TimerHold: "hold", TimerResume: "resume", TimerForget: "forget", TimerRemoval: "removal",
 }
 
 // String returns the kind's name.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"hash/crc32"
 	"iter"
 	"slices"
 	"strings"
@@ -9,32 +10,35 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// keptKey returns the index key for the sandbox of an ended container, or nil if the record lacks what policies need to
-// authorize access. A nested container needs only its task, because access is authorized for its executor.
-func keptKey(c record.Container) []byte {
-	if c.Task == "" && len(c.FrameworkInfo) == 0 {
-		return nil
-	}
-	return []byte(c.Framework + "/" + c.Executor + "/" + c.ID)
-}
+// ownerHash lets readers find an executor's sandboxes without reading all records. Two executors can have the same hash.
+func ownerHash(framework, id string) uint32 { return crc32.ChecksumIEEE([]byte(framework + "/" + id)) }
 
-// keptBelow returns the ended containers whose keys have a prefix, oldest first.
-func (s *State) keptBelow(prefix string) (found []*record.Container) {
-	s.kept.Root().WalkPrefix([]byte(prefix), func(_ []byte, c *record.Container) bool {
-		found = append(found, c)
-		return false
-	})
-	slices.SortStableFunc(found, func(a, b *record.Container) int { return a.Ended.Compare(b.Ended) })
-	return found
+// kept reads the records of an executor's ended containers from disk, newest first. It skips those whose ids aren't wanted.
+func (s *State) kept(framework, executor string, wanted func(id string) bool) iter.Seq[record.Container] {
+	owner := ownerHash(framework, executor)
+	return func(yield func(record.Container) bool) {
+		for _, principal := range slices.Backward(sortedKeys(s.sandboxes)) { // the oldest records have no principal
+			for _, box := range slices.Backward(s.sandboxes[principal]) {
+				id := strings.TrimPrefix(box.key, record.ContainerKey(""))
+				if box.owner != owner || !wanted(id) {
+					continue
+				}
+				read, _ := record.Read(map[string][]byte{box.key: s.readRecord(box.key)}) // it may have been deleted by now
+				if c, found := read.Containers[id]; found && c.Framework == framework && c.Executor == executor && !yield(c) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // KeptExecutors yields an executor's ended runs whose sandboxes still exist, newest first. Unlike completed executors,
 // these runs survive an agent restart. Only the sandbox and the fields that policies need are set.
 func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, *Executor] {
 	return func(yield func(*Framework, *Executor) bool) {
-		for _, c := range slices.Backward(s.keptBelow(framework + "/" + executor + "/")) {
+		for c := range s.kept(framework, executor, func(id string) bool { return !strings.Contains(id, ".") }) {
 			labels, err := decode[mesos.Labels]("labels of executor", c.Executor, c.Labels)
-			if err != nil || strings.Contains(c.ID, ".") {
+			if err != nil || len(c.FrameworkInfo) == 0 { // policies couldn't decide who may read it
 				continue
 			}
 			x := &Executor{
@@ -50,8 +54,9 @@ func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, 
 
 // KeptTasks returns an executor's ended tasks whose own sandboxes still exist, oldest first. Only the IDs and the sandbox are set.
 func (s *State) KeptTasks(x *Executor) (tasks []*Task) {
-	for _, c := range s.keptBelow(x.Framework + "/" + x.ID + "/" + x.Container + ".") {
+	for c := range s.kept(x.Framework, x.ID, func(id string) bool { return strings.HasPrefix(id, x.Container+".") }) {
 		tasks = append(tasks, &Task{ID: c.Task, Container: c.ID, Directory: c.Directory})
 	}
+	slices.Reverse(tasks)
 	return tasks
 }

@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,4 +40,67 @@ func TestKeptSandboxHasItsLabels(t *testing.T) {
 	if labels("small") != "" {
 		t.Error("a sandbox that is being removed can still be found")
 	}
+}
+
+// Readers get an executor's own runs, newest first, even if another executor has the same hash.
+func TestKeptSandboxesWithTheSameHash(t *testing.T) {
+	t.Parallel()
+	const ours, theirs = "plumless", "buckeroo"
+	if ownerHash("f1", ours) != ownerHash("f1", theirs) {
+		t.Fatal("the hashes differ")
+	}
+	r := newRig(t)
+	r.register()
+	var want []string
+	for _, id := range []string{ours, theirs, ours} {
+		c := r.run(id)
+		r.exited(c, 0)
+		r.ack(id)
+		r.pass(time.Second)
+		if id == ours {
+			want = append([]string{c}, want...)
+		}
+	}
+	r.start()
+	var found []string
+	for _, x := range r.a.State().KeptExecutors("f1", ours) {
+		found = append(found, x.Container)
+	}
+	if !slices.Equal(found, want) {
+		t.Errorf("found %q, want %q", found, want)
+	}
+}
+
+// A principal whose completed frameworks had many executors loses its own oldest ones. Their sandboxes can still be found.
+func TestHistoryOfBusyFrameworks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	complete := func(principal, framework string) {
+		for n := range maxCompletedExecutors {
+			r.say(runMessage(framework, fmt.Sprint("t", n), func(fi *mesos.FrameworkInfo, _ *mesos.TaskInfo) { fi.Principal = &principal }))
+			id := r.a.task(framework, fmt.Sprint("t", n)).own.id
+			r.container(containerizer.Failed{ID: id, Message: "x"})
+			r.container(containerizer.Cleaned{ID: id})
+		}
+		for _, task := range r.a.frameworks[framework].sortedTasks() {
+			r.a.forget(task)
+		}
+		r.step(Started{})
+	}
+	complete("shop", "other")
+	for n := range 5 {
+		complete("lab", fmt.Sprint("g", n))
+	}
+	var done []string
+	for _, f := range r.a.State().CompletedFrameworks() {
+		done = append(done, f.ID)
+	}
+	if got := fmt.Sprint(done); got != "[other g2 g3 g4]" {
+		t.Errorf("the completed frameworks are %s", got)
+	}
+	for range r.a.State().KeptExecutors("g0", "t0") {
+		return
+	}
+	t.Error("a sandbox of a forgotten framework can't be found")
 }

@@ -248,7 +248,7 @@ func TestShutdownFramework(t *testing.T) {
 	r.expect("update t4 TASK_DROPPED REASON_EXECUTOR_TERMINATED")
 	r.container(containerizer.Exited{ID: running, WaitStatus: 15, Known: true})
 	r.container(containerizer.Cleaned{ID: running})
-	r.expect("append", "cancel cleanup", "update t1 TASK_KILLED", "destroy", "timer sandbox 168h0m0s")
+	r.expect("append", "cancel cleanup", "update t1 TASK_KILLED", "destroy")
 	if r.a.frameworks["f1"] == nil {
 		t.Fatal("the framework is gone before its last task has ended")
 	}

@@ -11,6 +11,8 @@ import (
 const (
 	// maxHistoryBytes limits the memory for the completed tasks of all frameworks.
 	maxHistoryBytes = 8 << 20
+	// maxRetiredExecutors limits the executors in one principal's completed frameworks. Their sandboxes outlive the history.
+	maxRetiredExecutors = 500
 	// removalBytes is charged for each sandbox beyond Config.MaxSandboxes, until it's removed.
 	removalBytes = 8 << 10
 	// containerBytes estimates the memory for a task's container, most of which is in the containerizer.

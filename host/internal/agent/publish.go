@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -25,7 +26,6 @@ type view struct {
 	history    int         // the memory that completed tasks and frameworks take
 	refused    [][2]string // the last completed tasks without a container, by framework and id; readers don't see them
 	operations *iradix.Tree[*record.Operation]
-	kept       *iradix.Tree[*record.Container]
 
 	recording bool
 	changes   []Change // for the next call of Changes
@@ -46,12 +46,11 @@ type frameworkView struct {
 func (v *view) init(cfg Config, started time.Time) {
 	v.fixed = State{
 		Instance: cfg.Instance, Version: cfg.Version, Address: cfg.Address, Capabilities: cfg.Capabilities,
-		TaskUser: cfg.TaskUser, Started: started,
+		TaskUser: cfg.TaskUser, Started: started, readRecord: cfg.ReadRecord,
 	}
 	v.maxAge = cfg.GCDelay
 	v.frameworks = iradix.New[*Framework]()
 	v.operations = iradix.New[*record.Operation]()
-	v.kept = iradix.New[*record.Container]()
 }
 
 // touch makes publish update what readers see of an executor and its tasks.
@@ -105,6 +104,15 @@ func (v *view) completeFramework(f *framework) {
 	seen.history = f.view.history + len(f.info)
 	v.history += len(f.info)
 	v.completed = append(v.completed, seen)
+	executors := 0
+	for i, done := range slices.Backward(v.completed) {
+		if done.Principal == f.principal {
+			executors += len(done.Completed)
+			if executors > maxRetiredExecutors {
+				v.dropFramework(i)
+			}
+		}
+	}
 	v.trimFrameworks()
 }
 
@@ -153,7 +161,7 @@ func (a *Agent) publish() {
 	s.Lacking, s.RefusalCause = a.unfit.Reason, a.unfit.Cause
 	s.ShuttingDown = a.exit != nil
 	s.frameworks, s.completed = v.frameworks, slices.Clip(v.completed)
-	s.counts, s.operations, s.kept = a.counts, v.operations, v.kept
+	s.counts, s.operations, s.sandboxes = a.counts, v.operations, maps.Clone(a.sandboxes)
 	v.state = &s
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -281,15 +282,17 @@ func (a *Agent) dropAll(dropped []record.TaskContents, contents record.Contents)
 			a.write(record.ExecutorKey(id.Framework, id.ID), nil)
 		}
 	})
-	loop.Each(a.budget, sortedKeys(contents.Containers), func(id string) {
-		c := contents.Containers[id]
+	oldestFirst := slices.SortedFunc(maps.Values(contents.Containers), func(x, y record.Container) int {
+		return cmp.Or(cmp.Or(x.Ended, a.now.Wall).Compare(cmp.Or(y.Ended, a.now.Wall)), cmp.Compare(x.ID, y.ID))
+	})
+	loop.Each(a.budget, oldestFirst, func(c record.Container) {
 		switch {
-		case a.containers[id] != nil:
+		case a.containers[c.ID] != nil:
 		case c.Ended.IsZero():
 			c.Ended = a.now.Wall
 			a.keepSandbox(c)
 		default:
-			a.scheduleRemoval(c)
+			a.scheduleRemoval(record.ContainerKey(c.ID), c)
 		}
 	})
 	loop.Each(a.budget, sortedKeys(contents.Frameworks), func(id string) {

@@ -66,6 +66,7 @@ func newRig(t failer, change ...func(*Config)) *rig {
 		c(&cfg)
 	}
 	r := &rig{t: t, cfg: cfg, now: loop.Time{Wall: testStart, Mono: time.Hour}, values: map[string][]byte{}}
+	r.cfg.ReadRecord = func(key string) []byte { return r.values[key] }
 	r.start()
 	return r
 }

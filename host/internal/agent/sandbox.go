@@ -5,50 +5,70 @@ import (
 	"log/slog"
 	"path/filepath"
 	"runtime"
-	"slices"
-	"sort"
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 )
 
 // sandbox is the directory of an ended container. A principal can have thousands, and they don't count toward its memory, so keep this small.
+// Readers get the rest from the container's record, which is on disk.
 type sandbox struct {
-	container, directory, principal string
-	ended                           time.Time
-	key                             []byte // in State.kept; nil if readers can't find it
+	key    string                // of the record
+	parent unique.Handle[string] // the start of the directory, which a framework's sandboxes share
+	rest   string                // of the directory
+	ended  time.Duration         // on the monotonic clock
+	owner  uint32                // see ownerHash
 }
+
+// removal is a sandbox that is being removed.
+type removal struct{ principal, key string }
 
 // keepSandbox records that a container has ended, and schedules the removal of its sandbox.
 func (a *Agent) keepSandbox(c record.Container) {
-	if keptKey(c) == nil {
-		c.Framework, c.Executor = "", "" // nothing needs them any more, and the run store keeps records in memory
-	}
-	a.write(record.ContainerKey(c.ID), c.Encode())
-	a.scheduleRemoval(c)
+	key := record.ContainerKey(c.ID)
+	a.write(key, c.Encode())
+	a.scheduleRemoval(key, c)
 }
 
-func (a *Agent) scheduleRemoval(c record.Container) {
-	s := &sandbox{container: c.ID, directory: c.Directory, principal: c.Principal, ended: c.Ended, key: keptKey(c)}
-	if s.key != nil {
-		a.view.kept, _, _ = a.view.kept.Insert(s.key, &c)
+// scheduleRemoval adds a sandbox to its principal's queue. Readers share the queue's array, so its entries must never change.
+func (a *Agent) scheduleRemoval(key string, c record.Container) {
+	split := max(strings.LastIndex(c.Directory, "executors"), 0)
+	s := sandbox{
+		key: key, parent: unique.Make(c.Directory[:split]), rest: strings.Clone(c.Directory[split:]),
+		ended: a.now.Mono - max(a.now.Wall.Sub(c.Ended), 0), owner: ownerHash(c.Framework, c.Executor),
 	}
-	a.counts.removals++
-	a.countUndeleted(s.principal, 1)
-	a.sandboxAt[s.directory] = s
-	a.setTimer(TimerID{Kind: TimerSandbox, Key: s.directory}, s.ended.Add(a.cfg.GCDelay).Sub(a.now.Wall))
-	kept := a.sandboxes[s.principal]
-	kept = slices.Insert(kept, sort.Search(len(kept), func(i int) bool { return kept[i].ended.After(s.ended) }), s)
-	if a.sandboxes[s.principal] = kept; len(kept) > a.cfg.MaxSandboxes {
-		a.cancelTimer(TimerID{Kind: TimerSandbox, Key: kept[0].directory})
-		a.removeSandbox(kept[0].directory)
+	a.countUndeleted(c.Principal, 1)
+	a.sandboxes[c.Principal] = append(a.sandboxes[c.Principal], s)
+	switch n := len(a.sandboxes[c.Principal]); {
+	case n > a.cfg.MaxSandboxes:
+		a.removeOldest(c.Principal)
+	case n == 1:
+		a.setTimer(TimerID{Kind: TimerSandbox, Key: c.Principal}, s.ended+a.cfg.GCDelay-a.now.Mono)
 	}
+}
+
+// expireSandboxes removes sandboxes from a principal's queue until it finds one that is younger than maxAge.
+func (a *Agent) expireSandboxes(principal string, maxAge time.Duration) {
+	a.budget.Do(func() bool {
+		queue := a.sandboxes[principal]
+		if len(queue) == 0 {
+			return true
+		}
+		if a.now.Mono-queue[0].ended < maxAge {
+			a.setTimer(TimerID{Kind: TimerSandbox, Key: principal}, queue[0].ended+a.cfg.GCDelay-a.now.Mono)
+			return true
+		}
+		a.removeOldest(principal)
+		return false
+	})
 }
 
 // countUndeleted changes how many sandboxes a principal has, and charges it for those beyond MaxSandboxes. A task can make the removal of a
 // sandbox take any time, and others then pile up behind it.
 func (a *Agent) countUndeleted(principal string, more int) {
+	a.counts.removals += int64(more)
 	before := a.excessSandboxes(principal)
 	if a.undeleted[principal] += more; a.undeleted[principal] == 0 {
 		delete(a.undeleted, principal)
@@ -60,23 +80,22 @@ func (a *Agent) excessSandboxes(principal string) int {
 	return max(a.undeleted[principal]-a.cfg.MaxSandboxes, 0)
 }
 
-// removeSandbox starts to remove a sandbox. From then on, it doesn't count against MaxSandboxes.
-func (a *Agent) removeSandbox(directory string) {
-	s := a.sandboxAt[directory]
-	if s == nil {
-		return
+// removeOldest starts to remove the first sandbox in a principal's queue. From then on, it doesn't count against MaxSandboxes.
+func (a *Agent) removeOldest(principal string) {
+	queue := a.sandboxes[principal]
+	a.sandboxes[principal] = queue[1:]
+	if len(queue) == 1 {
+		delete(a.sandboxes, principal)
+		a.cancelTimer(TimerID{Kind: TimerSandbox, Key: principal})
 	}
-	a.unlist(s)
-	a.emit(RemoveSandbox{Principal: s.principal, Directory: directory})
+	directory := queue[0].parent.Value() + queue[0].rest
+	a.removals[directory] = removal{principal: principal, key: queue[0].key}
+	a.tryRemoval(directory)
 }
 
-func (a *Agent) unlist(s *sandbox) {
-	a.view.kept, _, _ = a.view.kept.Delete(s.key)
-	if i := slices.Index(a.sandboxes[s.principal], s); i >= 0 {
-		a.sandboxes[s.principal] = slices.Delete(a.sandboxes[s.principal], i, i+1)
-	}
-	if len(a.sandboxes[s.principal]) == 0 {
-		delete(a.sandboxes, s.principal)
+func (a *Agent) tryRemoval(directory string) {
+	if r, ok := a.removals[directory]; ok {
+		a.emit(RemoveSandbox{Principal: r.principal, Directory: directory})
 	}
 }
 
@@ -89,16 +108,14 @@ func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 		a.counts.removalsFailed++
 		a.log(slog.LevelError, "sandbox not removed; trying again later", slog.String("directory", e.Directory),
 			slog.Duration("after", removalRetry), slog.String("error", e.Err))
-		a.setTimer(TimerID{Kind: TimerSandbox, Key: e.Directory}, removalRetry)
+		a.setTimer(TimerID{Kind: TimerRemoval, Key: e.Directory}, removalRetry)
 		return
 	}
-	if s := a.sandboxAt[e.Directory]; s != nil {
-		a.unlist(s) // it may have been listed during an early removal
-		delete(a.sandboxAt, e.Directory)
-		a.countUndeleted(s.principal, -1)
-		a.counts.removals--
+	if r, ok := a.removals[e.Directory]; ok { // otherwise it was freed early, and leaves the queue later
+		delete(a.removals, e.Directory)
+		a.countUndeleted(r.principal, -1)
 		a.counts.removalsSucceeded++
-		a.write(record.ContainerKey(s.container), nil)
+		a.write(r.key, nil)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestSandboxIsNotForgotten(t *testing.T) {
 	}
 	removedAfter(7 * 24 * time.Hour)
 	r.step(SandboxRemoved{Directory: directory, Err: "device or resource busy"})
-	r.expect("timer sandbox 10m0s")
+	r.expect("timer removal 10m0s")
 	metrics(1, 1, 0)
 	if len(r.values) == 0 {
 		t.Error("the sandbox is no longer recorded")
@@ -127,20 +127,57 @@ func TestSandboxesDontPileUp(t *testing.T) {
 	}
 }
 
+// Each sandbox goes when its own time is over, although a principal's sandboxes share a timer. A restart changes nothing.
+func TestSandboxesExpireInTurn(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		r := newRig(t, func(c *Config) { c.GCDelay = 10 * time.Second })
+		r.register()
+		ids := []string{"a", "b", "c", "d", "e"}
+		for _, id := range ids {
+			r.exited(r.run(id), 0)
+			r.ack(id)
+			r.pass(time.Second)
+		}
+		if restart {
+			r.start()
+		}
+		r.pass(4 * time.Second)
+		for _, id := range ids {
+			r.log = nil
+			r.pass(time.Second)
+			var removed []string
+			for _, e := range r.log {
+				if e, ok := e.(RemoveSandbox); ok {
+					removed = append(removed, strings.Split(e.Directory, "/")[7])
+				}
+			}
+			if !slices.Equal(removed, []string{id}) {
+				t.Errorf("restart %t: removed %q, want %q", restart, removed, id)
+			}
+		}
+	}
+}
+
 // Kept sandboxes don't count toward their principal's memory, so they must be small, even with the longest IDs.
 func TestSandboxesAreSmall(t *testing.T) { //nolint:paralleltest // it measures the heap
-	const sandboxes, most = 2000, 2500
-	r := newRig(t)
-	r.register()
-	before, records := liveHeap(), make([]record.Op, 0, sandboxes)
-	for n := range sandboxes {
-		c := record.Container{Framework: fmt.Sprintf("%0255d", 0), Executor: fmt.Sprintf("%0255d", n), ID: r.a.randomID(), Ended: r.now.Wall}
-		c.Directory = "/w/slaves/" + testAgent + "/frameworks/" + c.Framework + "/executors/" + c.Executor + "/runs/" + c.ID
-		r.a.keepSandbox(c)
-		records, r.a.ops, r.a.effects = append(records, r.a.ops...), nil, nil
+	const sandboxes = 5000
+	for length, most := range map[int]int{40: 280, 255: 520} {
+		r := newRig(t)
+		r.register()
+		before := liveHeap()
+		for n := range sandboxes {
+			c := record.Container{
+				Framework: fmt.Sprintf("%0*d", length, 0), Executor: fmt.Sprintf("%0*d", length, n), ID: r.a.randomID(), Ended: r.now.Wall,
+				FrameworkInfo: make([]byte, maxDescription),
+			}
+			c.Directory = "/w/slaves/" + testAgent + "/frameworks/" + c.Framework + "/executors/" + c.Executor + "/runs/" + c.ID
+			r.a.keepSandbox(c)
+			r.a.ops, r.a.effects = nil, nil
+		}
+		if each := (liveHeap() - before) / sandboxes; each > most {
+			t.Errorf("with IDs of %d bytes, a sandbox takes %d bytes, want at most %d", length, each, most)
+		}
+		runtime.KeepAlive(r)
 	}
-	if each := (liveHeap() - before) / len(records); each > most {
-		t.Errorf("a sandbox and its record take %d bytes, want at most %d", each, most)
-	}
-	runtime.KeepAlive([]any{r, records})
 }

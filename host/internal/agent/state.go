@@ -60,7 +60,8 @@ type State struct {
 	frameworks *iradix.Tree[*Framework]
 	completed  []*Framework
 	operations *iradix.Tree[*record.Operation]
-	kept       *iradix.Tree[*record.Container] // the sandboxes of ended containers, by keptKey
+	sandboxes  map[string][]sandbox
+	readRecord func(key string) []byte
 	counts     counts
 }
 

@@ -56,7 +56,7 @@ func TestStateFollowsATask(t *testing.T) {
 	if len(done) != 1 || len(done[0].Completed) != 1 || len(done[0].Completed[0].Completed) != 1 || s.Framework("f1") != nil {
 		t.Fatalf("completed %+v", done)
 	}
-	if box := r.a.sandboxAt; len(box) != 1 || box[e.Directory] == nil {
+	if box := r.a.sandboxes[e.Principal]; len(box) != 1 || box[0].parent.Value()+box[0].rest != e.Directory {
 		t.Errorf("sandboxes %+v", box)
 	}
 	m, err := done[0].Completed[0].Completed[0].Message()

@@ -228,6 +228,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		GCDiskHeadroom: a.conf.GCDiskHeadroom,
 		KillGrace:      a.conf.KillGracePeriod,
 		Quota:          a.quota,
+		ReadRecord:     a.runs.Get,
 		Contributed:    a.inventory.ContributedAttributes(),
 		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.inventory.Isolators()),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),

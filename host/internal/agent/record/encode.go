@@ -49,8 +49,8 @@ func (w writer) time(n protofield.Number, t time.Time) writer {
 	return protofield.AppendSigned(w, n, t.UnixNano())
 }
 
-// Last returns the last n bytes of a value. The run store keeps each value in memory, so whoever needs a value's last
-// field can use that instead of another copy.
+// Last returns the last n bytes of a value. The run store keeps all values but those of containers in memory, so whoever needs a
+// value's last field can use that instead of another copy.
 func Last(value []byte, n int) []byte { return value[len(value)-n:] }
 
 // read decodes a value into targets, which are keyed by field number and may share the value's memory. A target is a

@@ -1,8 +1,10 @@
 package runstore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
 	"os"
@@ -60,7 +62,10 @@ func (s *Store) compact(inSpare bool) error {
 		if old != nil {
 			_ = old.Close() // the snapshot replaces it
 		}
-		err := writeSnapshot(snapshot, live)
+		err := s.writeSnapshot(snapshot, size, live) // it has the same header as the log
+		if err == nil {
+			err = s.useSnapshot(strings.TrimSuffix(snapshot.Name(), partSuffix), live)
+		}
 		if err == nil {
 			err = s.removeBefore(next-1, inSpare)
 		}
@@ -104,8 +109,8 @@ func (s *Store) createFiles(n int, inSpare bool) (log, snapshot *os.File, err er
 
 func discard(f *os.File) error { return errors.Join(f.Close(), os.Remove(f.Name())) }
 
-// writeSnapshot fills an unfinished snapshot, and gives it its final name once it's on disk.
-func writeSnapshot(f *os.File, live map[string][]byte) error {
+// writeSnapshot fills an unfinished snapshot, notes each value's offset in live, and gives the file its final name once it's on disk.
+func (s *Store) writeSnapshot(f *os.File, written int64, live map[string]value) error {
 	defer func() {
 		_ = f.Close()
 		_ = os.Remove(f.Name()) // in case it didn't get its final name
@@ -115,12 +120,19 @@ func writeSnapshot(f *os.File, live map[string][]byte) error {
 		if len(payload) == 0 {
 			return nil
 		}
-		_, err := f.Write(appendFrame(nil, payload))
-		payload = payload[:0]
+		n, err := f.Write(appendFrame(nil, payload))
+		payload, written = payload[:0], written+int64(n)
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(live)) {
-		payload = appendOps(payload, []record.Op{{Key: key, Value: live[key]}})
+		v := live[key]
+		data := s.load(key, v)
+		if data == nil { // failing would keep the logs from ever being replaced
+			continue
+		}
+		payload = appendOps(payload, []record.Op{{Key: key, Value: data}})
+		v.offset, v.sum = written+int64(frameHeader+len(payload)-len(data)), crc32.Checksum(data, castagnoli)
+		live[key] = v
 		if len(payload) < batchBytes {
 			continue
 		}
@@ -141,6 +153,29 @@ func writeSnapshot(f *os.File, live map[string][]byte) error {
 		return nil
 	}
 	return syncDir(filepath.Dir(f.Name()))
+}
+
+// useSnapshot switches to a new snapshot, and drops the records of containers from memory if they haven't changed since it was written.
+// Those records stay as long as their sandboxes, so there can be tens of thousands.
+func (s *Store) useSnapshot(path string, written map[string]value) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	_ = s.snapshot.Close() // only read
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.snapshot = f
+	for key, v := range written {
+		current, found := s.live[key]
+		if found && current.size == v.size && bytes.Equal(current.data, v.data) && strings.HasPrefix(key, record.ContainerKey("")) {
+			v.data = nil
+			s.live[key] = v
+		}
+	}
+	return nil
 }
 
 // removeBefore removes the files that snapshot n replaces, and unfinished snapshots from before a crash. A snapshot in the spare folder

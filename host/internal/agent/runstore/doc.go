@@ -18,6 +18,7 @@
 // the payload: a batch of operations, which is valid as a whole or not at all. If the end of a log is cut off,
 // everything before it is still valid. When the logs have become much larger than the current values, the store starts
 // a new log, and writes a snapshot of the values in the background. The snapshot gets its final name once it's synced.
+// The store keeps the values in memory, except for the records of containers, which it reads from the snapshot.
 //
 // The package imports the standard library and package record.
 package runstore

@@ -78,15 +78,7 @@ func (f folder) path(n int, suffix string) string {
 }
 
 // last returns the highest number in use, or 0.
-func (f folder) last() int {
-	n := 0
-	for _, list := range [][]int{f.logs, f.snapshots} {
-		if len(list) > 0 {
-			n = max(n, list[len(list)-1])
-		}
-	}
-	return n
-}
+func (f folder) last() int { return slices.Max(slices.Concat([]int{0}, f.logs, f.snapshots)) }
 
 // read reads the newest snapshot and then the logs after it.
 func (f folder) read(opts Options) (Recovered, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -46,15 +47,18 @@ type Store struct {
 	opts Options
 	dir  string
 
+	reading  sync.RWMutex // held while Get reads the snapshot; take it before mu
+	snapshot *os.File     // the latest one that this Store has written, or nil; it changes under both locks
+
 	mu      sync.Mutex
 	log     *os.File
-	number  int               // of the log
-	size    int64             // of the log, in bytes
-	live    map[string][]byte // the current value of every key
-	liveLen int               // bytes in live
-	written int               // bytes in the logs since the last snapshot
-	broken  error             // once set, nothing can be written anymore
-	timer   *time.Timer       // for the next sync; nil if none is needed
+	number  int              // of the log
+	size    int64            // of the log, in bytes
+	live    map[string]value // the current value of every key
+	liveLen int              // bytes in live
+	written int              // bytes in the logs since the last snapshot
+	broken  error            // once set, nothing can be written anymore
+	timer   *time.Timer      // for the next sync; nil if none is needed
 	buf     []byte
 
 	inSpare  bool      // the log is in the spare folder
@@ -64,6 +68,13 @@ type Store struct {
 	busy      bool           // a snapshot is being written
 	snapshots sync.WaitGroup // snapshots that are being written
 	syncs     sync.WaitGroup // syncs that are waiting or running
+}
+
+// value is the current value of a key. If data is nil, the value is only in the snapshot, at offset and with the checksum sum.
+type value struct {
+	data      []byte
+	offset    int64
+	size, sum uint32
 }
 
 // Open reads the store in a folder and starts a new log. If the folder doesn't exist, Open creates it.
@@ -83,7 +94,7 @@ func Open(dir string, opts Options) (*Store, Recovered, error) {
 	if err != nil {
 		return nil, Recovered{}, fmt.Errorf("open run store: %w", err)
 	}
-	s := &Store{opts: opts, dir: dir, number: f.last(), live: make(map[string][]byte, len(rec.Values))}
+	s := &Store{opts: opts, dir: dir, number: f.last(), live: make(map[string]value, len(rec.Values))}
 	for k, v := range rec.Values {
 		s.keep(record.Op{Key: k, Value: v})
 	}
@@ -139,6 +150,32 @@ func (s *Store) Append(ops ...record.Op) error {
 	return nil
 }
 
+// Get returns the value of a key, or nil if there is none or it can't be read. It doesn't delay Append while it waits for the disk.
+func (s *Store) Get(key string) []byte {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	s.mu.Lock()
+	v, found := s.live[key]
+	s.mu.Unlock()
+	if !found {
+		return nil
+	}
+	return s.load(key, v)
+}
+
+// load returns a value's bytes, or nil if they can't be read.
+func (s *Store) load(key string, v value) []byte {
+	if v.data != nil {
+		return v.data
+	}
+	data := make([]byte, v.size)
+	if _, err := s.snapshot.ReadAt(data, v.offset); err != nil || crc32.Checksum(data, castagnoli) != v.sum {
+		s.opts.Log.Error("could not read a record of the run store", "key", key, "error", cmp.Or(err, errCorrupt))
+		return nil
+	}
+	return data
+}
+
 // write appends the buffer to the log.
 func (s *Store) write() error {
 	if _, err := s.log.Write(s.buf); err != nil {
@@ -152,13 +189,13 @@ func (s *Store) write() error {
 func (s *Store) keep(op record.Op) {
 	old, had := s.live[op.Key]
 	if had {
-		s.liveLen -= len(op.Key) + len(old)
+		s.liveLen -= len(op.Key) + int(old.size)
 	}
 	if op.Value == nil {
 		delete(s.live, op.Key)
 		return
 	}
-	s.live[op.Key] = op.Value
+	s.live[op.Key] = value{data: op.Value, size: uint32(len(op.Value))}
 	s.liveLen += len(op.Key) + len(op.Value)
 }
 
@@ -205,6 +242,7 @@ func (s *Store) Close() error {
 	log := s.log
 	s.mu.Unlock()
 	s.snapshots.Wait()
+	_ = s.snapshot.Close() // only read
 	err := log.Sync()
 	return errors.Join(err, log.Close())
 }

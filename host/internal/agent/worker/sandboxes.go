@@ -27,7 +27,7 @@ const removalsAtOnce = 4
 
 // NewSandboxes returns a worker for the sandboxes in workDir.
 func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
-	return &Sandboxes{post: post, remove: func(dir string) error {
+	return &Sandboxes{post: post, waiting: map[string][]string{}, workers: map[string]int{}, remove: func(dir string) error {
 		unlinked := launcher.UnlinkLatest(dir) // first, or the link would keep the empty folders above it
 		return errors.Join(unlinked, trash.Remove(workDir, dir))
 	}}
@@ -38,9 +38,6 @@ func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
 func (p *Sandboxes) Remove(principal, dir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiting == nil {
-		p.waiting, p.workers = map[string][]string{}, map[string]int{}
-	}
 	p.waiting[principal] = append(p.waiting[principal], dir)
 	if p.workers[principal] < removalsAtOnce {
 		p.workers[principal]++

@@ -15,12 +15,13 @@ func TestSlowRemovalsDelayOnlyTheirPrincipal(t *testing.T) {
 		const slow = 2 * removalsAtOnce
 		begun, end, removed := make(chan string, slow+1), make(chan struct{}), make(chan agent.Event, slow+1)
 		defer close(end)
-		p := &Sandboxes{post: func(e agent.Event) { removed <- e }, remove: func(dir string) error {
+		p := NewSandboxes("", func(e agent.Event) { removed <- e })
+		p.remove = func(dir string) error {
 			if begun <- dir; dir == "slow" {
 				<-end
 			}
 			return nil
-		}}
+		}
 		for range slow {
 			p.Remove("batch", "slow")
 		}
@@ -38,7 +39,8 @@ func TestWaitingRemovalsHaveNoGoroutines(t *testing.T) { //nolint:paralleltest /
 	synctest.Test(t, func(t *testing.T) {
 		const due = 1000
 		before, end, removed := runtime.NumGoroutine(), make(chan struct{}), make(chan agent.Event, due)
-		p := &Sandboxes{post: func(e agent.Event) { removed <- e }, remove: func(string) error { <-end; return nil }}
+		p := NewSandboxes("", func(e agent.Event) { removed <- e })
+		p.remove = func(string) error { <-end; return nil }
 		for range due {
 			p.Remove("batch", "slow")
 		}
