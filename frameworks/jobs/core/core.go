@@ -2,11 +2,12 @@
 // note what has happened, and Step returns what to store and what to tell the cluster.
 //
 // This package takes requests and statuses, and makes the steps. The packages below it decide. Each may import only those before it in this
-// list, the packages job, gang and packing, and the SDK's types: step, fleet, volume, placement, cache, queue, and then batch, rollout,
-// autoscale and transfer.
+// list, the packages job, gang and packing, and the SDK's types: step, fleet, volume, placement, cache, pull, queue, and then batch,
+// rollout, autoscale and transfer.
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/autoscale"
@@ -109,7 +110,8 @@ func (c *Core) Step() Output {
 		c.review(c.cache.Next())
 	}
 	answers, done := c.Queue.Schedule()
-	request, wanting, borrowing := c.Queue.Pieces(), c.volumes.WantsOffers() || c.Queue.Delivering(), false
+	request, borrowing := c.Queue.Pieces(), false
+	wanting := c.volumes.WantsOffers() || c.Queue.Delivering() || len(c.Queue.Pulls.Pending()) > 0
 	for _, e := range c.cache.Jobs {
 		wanting, borrowing = wanting || e.Wanting(), borrowing || mayBorrow(e)
 		c.WakeAt(e.Wake)
@@ -167,6 +169,7 @@ func (c *Core) review(e *cache.Entry) {
 	c.Rollouts.ReviewReplacements(e)
 	c.Queue.ExplainPreemption(e)
 	c.Queue.ExplainRequest(e)
+	c.Queue.Pulls.Review(e)
 	c.cache.WatchInstances(e)
 	c.Fleet.ChargeMatches()
 	c.Budget -= 1 + len(e.Instances)/step.LooksPerChange
@@ -202,6 +205,10 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 	c.Queue.FindOthers()
 	c.placers.Workload = queue.Workload(c.cache)
 	c.placers.GPUUsers = queue.GPUUsers(c.cache)
+	clear(c.placers.Images)
+	for _, e := range c.cache.Jobs {
+		c.placers.Images.Add(&e.Job, slices.Concat(e.Instances, e.LatestEnded()))
+	}
 	c.volumes.WatchReleased(c.cache.Instances)
 	for _, e := range c.cache.Find(func(e *cache.Entry) bool { return first && !e.Settled }) {
 		c.settleOld(e)
@@ -236,7 +243,7 @@ func (c *Core) Disconnected() {
 
 // WantedPools returns the pools that offers must describe, without the zero Pool.
 func (c *Core) WantedPools() []fleet.Pool {
-	var specs []*job.Spec
+	specs := c.Queue.Pulls.Pending()
 	for _, e := range c.cache.Jobs {
 		if e.InReview || e.Wanting() {
 			specs = append(specs, e.Spec())

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/pull"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -18,6 +20,10 @@ import (
 func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
+	}
+	if job.IsPull(s.GetTaskId().GetValue()) {
+		updatePull(c.Queue.Pulls, s)
+		return
 	}
 	if done := c.noteHolders(s); done {
 		return
@@ -63,6 +69,21 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 		c.cache.Enter(i, phase)
 		c.observe(i, s)
 		explainChecks(i, s.GetCheckStatus())
+	}
+}
+
+// updatePull applies the status of a task that only pulls an image.
+func updatePull(pulls *pull.Pulls, s *mesos.TaskStatus) {
+	id, phase := s.GetTaskId().GetValue(), phaseOf(s)
+	_, cause, noImage := strings.Cut(s.GetMessage(), pullonly.Failed)
+	switch {
+	case phase.Active() && phase != job.Unreachable:
+	case phase == job.Failed && noImage:
+		pulls.Ended(id, job.Failed, cause)
+	case phase == job.Lost, phase == job.Unreachable, s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION: // the result isn't known
+		pulls.Ended(id, job.Lost, "")
+	default:
+		pulls.Ended(id, job.Stopped, "")
 	}
 }
 

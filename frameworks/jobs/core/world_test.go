@@ -34,6 +34,7 @@ type world struct {
 	// full agents refuse all tasks.
 	full map[string]bool
 	agentVolumes
+	registry registry
 	launches int
 	restarts int
 	last     Output
@@ -141,7 +142,7 @@ func (w *world) step() {
 		for _, a := range w.last.Answers {
 			for _, l := range a.Launches {
 				w.tasks[l.Instance.ID] = &process{Launch: l}
-				w.launches++
+				w.launches += step.Rank(!job.IsPull(l.Instance.ID))
 			}
 		}
 		for _, k := range w.last.Kill {
@@ -213,6 +214,8 @@ func (w *world) pass(seconds int) {
 				w.report(id, mesos.TaskState_TASK_KILLED, nil)
 			case w.full[p.Instance.Agent] && p.age == 1:
 				w.refuse(p)
+			case job.IsPull(id):
+				w.pull(p)
 			case p.age == 1 && !w.mount(p):
 			case command == "only on "+p.Instance.Agent && p.age > 1:
 				w.report(id, mesos.TaskState_TASK_FINISHED, nil)

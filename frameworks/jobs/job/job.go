@@ -42,6 +42,8 @@ type Job struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Queued is set while a batch job, or a service with a priority, waits for room.
 	Queued bool `json:"queued,omitempty"`
+	// Pulling is the oldest pull that an update or a gang waits for.
+	Pulling Pull `json:"pulling,omitzero"`
 	// Scaling is set if the job autoscales.
 	Scaling Scaling `json:"scaling,omitzero"`
 	// Deployment is that of the current version. Batch jobs have Runs instead, the latest one last.

@@ -258,7 +258,7 @@ func (a *Agent) cleanupLate(id string) {
 func (a *Agent) finish(c *container) {
 	if c.nested() && c.phase == phaseLaunching && c.executor.container.end.failed != nil {
 		c.end.failed = &containerizer.Failed{Message: c.executor.container.end.failed.Message} // that counts as one error
-	} else if c.end.failed != nil && !c.stopped() {
+	} else if c.end.failed != nil && c.end.failed.Reason != containerizer.Pulled && !c.stopped() {
 		a.counts.launchErrors++
 	}
 	a.cancelTimer(c.cleanupTimer())

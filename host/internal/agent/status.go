@@ -147,6 +147,11 @@ func launchFailure(c *container) *mesos.TaskStatus {
 	if c.end.restarted {
 		return c.task.framework().restarted()
 	}
+	if c.end.failed.Reason == containerizer.Pulled {
+		s := agentStatus(mesos.TaskState_TASK_FINISHED, 0, "Pulled the image")
+		s.Reason = nil
+		return s
+	}
 	return launchFailed(c.end.failed.Message)
 }
 

@@ -129,6 +129,11 @@ func (c *Cache) Due(e *Entry, t time.Time) bool {
 	return !t.After(c.Now)
 }
 
+// Overdue is like Due for the end of a timeout. The timeout doesn't run without a master, and starts over with each new connection.
+func (c *Cache) Overdue(e *Entry, start time.Time, timeout time.Duration) bool {
+	return !c.fleet.Connected.IsZero() && c.Due(e, c.fleet.Connected.Add(timeout)) && c.Due(e, start.Add(timeout))
+}
+
 // Spend takes one change from the step's budget. If the budget is used up, it requeues the job and returns false.
 func (c *Cache) Spend(e *Entry) bool {
 	if c.Budget--; c.Budget < 0 {

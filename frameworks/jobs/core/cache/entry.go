@@ -106,6 +106,9 @@ func (e *Entry) CanGoBack() bool {
 // ForgetFailures resets the job's failure count and launch backoff.
 func (e *Entry) ForgetFailures() { e.Failures, e.NotBefore = 0, time.Time{} }
 
+// Pausing says why a job launches nothing until NotBefore.
+func (e *Entry) Pausing() string { return "pausing after repeated failures: " + e.LastFailure.Message }
+
 // Unrendered returns why a version's templates keep its instances from launching, or "" if they don't.
 func (e *Entry) Unrendered(v *job.Version) string {
 	r := e.Rendering(v.Revision)

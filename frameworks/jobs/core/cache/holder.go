@@ -22,7 +22,7 @@ func (c *Cache) DismissParts(h *fleet.Holder, why string) {
 		if job.Live(i) {
 			e := c.Jobs[i.Job]
 			c.DismissNow(i, why)
-			c.backOff(e, i)
+			c.BackOff(e, i)
 			e.LastFailure = new(*i)
 		}
 	}

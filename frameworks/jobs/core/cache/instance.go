@@ -156,7 +156,7 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
 		refused := c.fleet.HasRefused(i.Agent)
 		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost && !refused || phase == job.Failed && !e.InArray(i)) {
-			c.backOff(e, i)
+			c.BackOff(e, i)
 		}
 	}
 	if phase == job.Failed && !early && i.Revision == e.Current().Revision && e.Deployment.Phase.Active() {
@@ -165,8 +165,8 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	c.OnEnd(e, i)
 }
 
-// backOff delays the job's next launch after repeated failures. Instances that were launched together count as one failure.
-func (c *Cache) backOff(e *Entry, i *job.Instance) {
+// BackOff delays the job's next launch after repeated failures. Instances that were launched together count as one failure.
+func (c *Cache) BackOff(e *Entry, i *job.Instance) {
 	if i.Launched.Before(e.NotBefore) {
 		return
 	}

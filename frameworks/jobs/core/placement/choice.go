@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // cost ranks a candidate; lower is better. In order, it prefers agents that match affinities, improve the spread, have
 // no replica of the service, have no GPUs if the task needs none, and run few of the job's instances. Gangs skip that
-// last test, as do batch jobs on GPU machines.
+// last test, as do batch jobs on GPU machines. Ties go to an agent that has pulled the images for this update.
 func (p *Placer) cost(at *Candidate) int64 {
 	cost := -int64(at.affinity) << 44
 	if !p.batch && *at.own > 0 {
@@ -30,7 +31,7 @@ func (p *Placer) cost(at *Candidate) int64 {
 			cost += int64(*at.counts[n]) << 20
 		}
 	}
-	return cost
+	return 2*cost - int64(step.Rank(at.pulled))
 }
 
 // prefers reports whether a is better than b. The caller passes in their costs, because recomputing them for each comparison is slow.
@@ -47,7 +48,7 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	if a.misses != b.misses {
 		return a.misses < b.misses
 	}
-	if order := p.comparePacking(a, b); order != 0 {
+	if order := cmp.Or(p.comparePacking(a, b), compareImages(a, b)); order != 0 {
 		return order < 0
 	}
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
@@ -64,7 +65,7 @@ func (p *Placer) objector(at *Candidate) *tally {
 }
 
 // best returns where the next instance should go, or nil. Ties go to the candidate that has the preferred ports, then
-// to the candidate where the instance packs best, and then to the candidate with the most CPUs left.
+// to the candidate where the instance packs best, then to one that has the images, and then to the one with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best, but considers only the given candidates. If the job has volume claims, they must also pass the allowed function.

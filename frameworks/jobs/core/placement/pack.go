@@ -56,9 +56,13 @@ type Awaited struct {
 	cost int64
 }
 
-// Await returns an Awaited for the candidate best. It returns nil if no candidate has GPUs, because then any offer is good enough.
+// Await returns an Awaited for the candidate best. It returns nil if any offer is good enough: no candidate has GPUs, and
+// best saves no pull.
 func (p *Placer) Await(best *Candidate) *Awaited {
-	if best == nil || p.system || !slices.ContainsFunc(p.candidates, func(at *Candidate) bool { return at.hasGPUs }) {
+	matters := func(at *Candidate) bool {
+		return at.hasGPUs || compareImages(best, at) < 0 || best.pulled && !at.pulled
+	}
+	if best == nil || p.system || !slices.ContainsFunc(p.candidates, matters) {
 		return nil
 	}
 	p.growthOn(best)
@@ -76,5 +80,5 @@ func (p *Placer) expect(a *Awaited, offers []*Site) {
 // awaitsBetter reports whether a candidate is worse than the awaited agent.
 func (p *Placer) awaitsBetter(at *Candidate) bool {
 	a := p.awaited
-	return a != nil && cmp.Or(cmp.Compare(p.cost(at), a.cost), p.comparePacking(at, a.at)) > 0
+	return a != nil && cmp.Or(cmp.Compare(p.cost(at), a.cost), p.comparePacking(at, a.at), compareImages(at, a.at)) > 0
 }

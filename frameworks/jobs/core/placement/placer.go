@@ -20,6 +20,7 @@ type Placers struct {
 	Workload packing.Workload
 	// GPUUsers tracks where instances use GPUs, to keep borrowers on separate machines. Ended instances count until the next agent list.
 	GPUUsers GPUUsers
+	Images   Images
 
 	fleet   *fleet.Fleet
 	volumes *volume.Volumes
@@ -27,7 +28,7 @@ type Placers struct {
 
 // New returns the placers for a fleet.
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes) *Placers {
-	return &Placers{State: s, fleet: fl, volumes: vs}
+	return &Placers{State: s, Images: Images{}, fleet: fl, volumes: vs}
 }
 
 // Placer chooses agents for the instances of a job.
@@ -88,6 +89,8 @@ type Candidate struct {
 	taken int
 	// misses counts the preferred ports that the candidate lacks.
 	misses int
+	// lacksImage is set unless Placers.Images has all of the job's images on the agent. pulled is the agent's entry in Demand.Pulled.
+	lacksImage, pulled bool
 	// growth is nil until Placer.growthOn needs it.
 	growth *float64
 	// Suspicion is the agent's rank in Demand.Suspects, or 0.
@@ -134,7 +137,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 	p.expect(d.Awaited, sites)
 	if !p.gang { // a gang avoids suspect agents when it chooses its group
 		for _, at := range p.candidates {
-			at.Suspicion = d.Suspects[at.Agent.ID]
+			at.Suspicion, at.pulled = d.Suspects[at.Agent.ID], d.Pulled[at.Agent.ID]
 		}
 	}
 	return p
@@ -172,6 +175,10 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 		default:
 			p.add(p.candidateAt(at), byAgent.of(at.Agent.ID), affinities, ps.fleet.Leaving(at.Agent.ID))
 		}
+	}
+	withImages := s.Task.WithImages()
+	for _, at := range p.candidates {
+		at.lacksImage = slices.ContainsFunc(withImages, func(t *job.Task) bool { return !ps.Images[imageOn{t.Image, at.Agent.ID}] })
 	}
 	ps.fleet.ChargeMatches()
 	return p

@@ -156,7 +156,9 @@ func (f Fit) Spare() *Allowance {
 func (f Fit) Counts() map[string]int {
 	counts := map[string]int{}
 	for _, at := range f.placer.candidates {
-		counts[at.Agent.ID] += at.taken
+		if at.taken > 0 {
+			counts[at.Agent.ID] += at.taken
+		}
 	}
 	return counts
 }
@@ -177,6 +179,7 @@ func (f Fit) Explain() string { return f.placer.ExplainFor(f.Missing[0]) }
 // arrange returns the groups of sites in which to try a gang. Each group is sorted in the order in which it should be filled.
 func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]*Site) {
 	var places []gang.Place[*Site]
+	slices.SortStableFunc(p.candidates, compareImages) // decides among equal rooms
 	for _, at := range p.candidates {
 		place := gang.Place[*Site]{Agent: at.Site, Room: p.capacity(at, allowed)}
 		for _, t := range p.tallies {

@@ -25,6 +25,8 @@ type Demand struct {
 	Awaited *Awaited
 	// Returns maps each index with Keep ports to the agent that it should return to.
 	Returns map[int]Return
+	// Pulled has the agents that have pulled images for these instances.
+	Pulled map[string]bool
 	// Admissibility is only for gangs.
 	Admissibility admissibility
 }

@@ -82,6 +82,7 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 	if !launched {
 		placement.WithLoans(loansFor(s, q.offers), func() { launched = q.launchGang(e, d, d.Acceptable(q.offers)) })
 	}
+	q.Pulls.Place(q.offers)
 	switch {
 	case e != g.next:
 	case launched:
@@ -101,8 +102,12 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 // launchGang places either all of a gang's instances on the sites or none, and reports whether it placed them.
 func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placement.Site) bool {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
-	f := q.placers.Try(d, d.Indexes, sites, allowed)
+	f := q.placers.Try(d, d.Indexes, q.Pulls.Chosen(e, sites), allowed)
 	if len(f.Missing) > 0 || q.Limiter.admits(e, d) == 0 || q.unsent+q.launched >= maxLaunched {
+		return false
+	}
+	agents := slices.Sorted(maps.Keys(f.Counts())) // on a single agent, the instances share their downloads, and start together anyway
+	if len(agents) > 1 && !q.Pulls.Ensure(e, d.Version, d.Version.Spec.Task.WithImages(), agents...) {
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
@@ -180,6 +185,9 @@ func (q *Queue) Delivering() bool { return q.admission.state == delivering }
 func (q *Queue) watchHold() (again bool) {
 	g := &q.admission
 	q.watchDelivery()
+	if g.next != nil && q.Pulls.Running(g.next) { // the gang must not lose its room while it waits for its images
+		g.hold = gang.Hold{}
+	}
 	chance := func() float64 { return float64(crc32.ChecksumIEEE([]byte(q.Seed+q.Now.String()))) / math.MaxUint32 }
 	switch {
 	case g.state == delivering:

@@ -78,6 +78,7 @@ func (q *Queue) useOffers() {
 		q.deliver()
 		q.turns = q.fairQueue()
 	}
+	q.Pulls.Place(q.offers)
 	addSharedGPUs(q.offers, &q.fleet.Holders)
 	for j := q.turns.First(); j != nil; j = q.turns.First() {
 		if e := q.cache.Jobs[j.Name]; e == nil || q.placeJob(e) {
@@ -112,7 +113,7 @@ func (q *Queue) answer(s *placement.Site) {
 	// Drop the launches that were killed meanwhile. They end when the master says that it doesn't know their tasks.
 	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool {
 		i := q.cache.Instances[l.Instance.ID]
-		return (i == nil || !job.Live(i)) && !q.fleet.Holders.ByID[l.Instance.ID].InUse()
+		return (i == nil || !job.Live(i)) && !q.fleet.Holders.ByID[l.Instance.ID].InUse() && !job.IsPull(l.Instance.ID)
 	})
 	s.Release = q.volumes.ReleasableIn(s.Stock)
 	q.answers = append(q.answers, s.Answer)

@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/pull"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -29,6 +30,7 @@ type Queue struct {
 
 	launch  Launcher
 	Limiter Limiter
+	Pulls   *pull.Pulls
 
 	offers  []*placement.Site
 	answers []placement.Answer
@@ -73,7 +75,7 @@ type Queue struct {
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, launch Launcher) *Queue {
 	return &Queue{
 		State: s, fleet: fl, volumes: vs, placers: ps, cache: c,
-		Limiter: Limiter{cache: c, limit: fleet.Unlimited()}, turns: job.NewFairQueue(nil),
+		Limiter: Limiter{cache: c, limit: fleet.Unlimited()}, turns: job.NewFairQueue(nil), Pulls: pull.New(s, fl, c),
 		launch: launch, guarantee: fleet.Unlimited(), debts: map[string]debt{},
 		limit: fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
 	}
@@ -111,14 +113,14 @@ func (q *Queue) NoteReviewed(e *cache.Entry) {
 
 // Request queues a job's missing instances, and records why they are waiting.
 func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
-	d.Suspects, d.Tolerated = suspects(e, d.Version, q.Now), math.MaxInt
+	d.Suspects, d.Tolerated, d.Pulled = suspects(e, d.Version, q.Now), math.MaxInt, q.Pulls.Agents(e)
 	switch {
 	case len(d.Indexes) == 0:
 		e.Returning, e.Packing = time.Time{}, cache.Packing{}
 	case e.Unrendered(d.Version) != "":
 		e.Waiting = e.Unrendered(d.Version)
 	case !q.cache.Due(e, e.NotBefore):
-		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
+		e.Waiting = e.Pausing()
 	case q.Limiter.admits(e, d) == 0:
 		e.Demands = append(e.Demands, d) // so that the job can start as soon as another instance ends, without a review
 		q.Limiter.holdBack(e, d)

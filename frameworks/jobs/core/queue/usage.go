@@ -65,6 +65,7 @@ func (q *Queue) FindOthers() {
 	for _, h := range q.fleet.Holders.ByID {
 		NoteHolderFreed(q, h)
 	}
+	q.Pulls.AddUsage(q.freed)
 	left := q.unused
 	for _, own := range q.freed {
 		left = left.Plus(own)

@@ -52,8 +52,10 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		ro.makeWay(e, g, old, staying, needed)
 	} else {
 		for n, i := range old {
-			if n >= needed || !i.Serving() {
+			if n >= enough(e, g.count)-healthy || !i.Serving() {
 				ro.cache.Dismiss(i, ro.outdated(e, i, g))
+			} else if n >= needed {
+				ro.stopFirst(e, i, g, staying)
 			}
 		}
 	}
@@ -206,18 +208,54 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 		if i.Serving() && serving <= needed && !early || !replaced[i.Index] && ro.awaitedPeer(e, i) >= 0 {
 			continue
 		}
-		if wanted := i.Index < g.first+g.count || g.version.Spec.Type == job.System; wanted && !replaced[i.Index] && !p.FitsInPlaceOf(i) {
+		wanted := i.Index < g.first+g.count || g.version.Spec.Type == job.System
+		if wanted && !replaced[i.Index] && !p.FitsInPlaceOf(i) {
 			e.Stall(p.ExplainOnce(i.Index))
 			continue
 		}
 		serving -= step.Rank(i.Serving())
-		ro.cache.Dismiss(i, ro.outdated(e, i, g))
+		if wanted && !slices.ContainsFunc(staying, func(next *job.Instance) bool { return next.Index == i.Index && next.Phase == job.Running }) {
+			ro.stopFirst(e, i, g, staying)
+		} else {
+			ro.cache.Dismiss(i, ro.outdated(e, i, g))
+		}
 	}
 	// If old instances share a volume that the new version doesn't share, they must all end before a new instance can start.
 	left, _ := job.Split(old, job.Live)
 	if vacant := job.FreeIndexes(slices.Concat(staying, left), g.first, g.count-len(staying)-len(left), nil); len(vacant) > 0 && g.version.Spec.Type != job.System {
-		ro.unblock(e, g, left, vacant, p)
+		ro.unblock(e, g, left, staying, vacant, p)
 	}
+}
+
+// stopFirst dismisses an old instance whose replacement isn't running yet. If the instance is running, it stays until the
+// replacement's agent has pulled the new images. staying has the new version's instances.
+func (ro *Rollouts) stopFirst(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) {
+	var tasks []*job.Task
+	if i.Phase == job.Running && i.Revision != g.version.Revision && !g.mixed {
+		tasks = withNewImages(e.TaskOf(i), &g.version.Spec.Task)
+	}
+	if len(tasks) == 0 || ro.queue.Pulls.Ensure(e, g.version, tasks, ro.nextAgent(e, i, g, staying)) {
+		ro.cache.Dismiss(i, ro.outdated(e, i, g))
+	}
+}
+
+// withNewImages returns the tasks of next whose images may differ from all of old's.
+func withNewImages(old, next *job.Task) []*job.Task {
+	return slices.DeleteFunc(next.WithImages(), func(t *job.Task) bool {
+		return !t.ForcePull && slices.ContainsFunc(old.WithImages(), func(o *job.Task) bool { return o.Image == t.Image })
+	})
+}
+
+// nextAgent returns the agent for an instance's replacement. If possible, that's the instance's own agent, where room will be free.
+func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
+	s := &g.version.Spec
+	if s.Type == job.System || ro.fleet.Usable(i.Agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[i.Agent]) == "" {
+		return i.Agent
+	}
+	if at := ro.placerWithout(e, g.version, staying).BestFor(i.Index); at != nil {
+		return at.Agent.ID
+	}
+	return i.Agent
 }
 
 // excludesReplacement reports whether an instance must end before its replacement starts, however much room there is.
@@ -240,7 +278,7 @@ func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job
 }
 
 // unblock dismisses the old instances that write to a volume that an index in vacant needs for its new instance.
-func (ro *Rollouts) unblock(e *cache.Entry, g goal, old []*job.Instance, vacant []int, p *placement.Placer) {
+func (ro *Rollouts) unblock(e *cache.Entry, g goal, old, staying []*job.Instance, vacant []int, p *placement.Placer) {
 	wanted := map[fleet.Machine]bool{}
 	for _, index := range vacant {
 		if _, pins := p.PinsOf(index); p.BestFor(index) != nil {
@@ -250,7 +288,7 @@ func (ro *Rollouts) unblock(e *cache.Entry, g goal, old []*job.Instance, vacant 
 	for _, i := range old {
 		v := volume.ClashAmong(e.VersionOf(i), g.version, func(v job.Volume) bool { return !v.Anonymous })
 		if v != nil && i.Revision != g.version.Revision && (wanted[ro.fleet.Locate(i.Home())] || !v.Local() && wanted[fleet.Machine{}]) {
-			ro.cache.Dismiss(i, ro.outdated(e, i, g))
+			ro.stopFirst(e, i, g, staying)
 		}
 	}
 }

@@ -193,7 +193,8 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 		why = e.GivenUp()
 	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:
 		why = "new instances keep failing: " + e.LastFailure.Message
-	case healthy < wanted && ro.overdue(e, u.Deadline.Value()):
+	case healthy < wanted && u.Deadline.Value() > 0 && ro.cache.Overdue(e, d.Progress, u.Deadline.Value()):
+		ro.queue.Pulls.Review(e) // a pull may be the reason
 		why = fmt.Sprintf("no progress for %s: %s", u.Deadline, cmp.Or(e.Waiting, whyUnhealthy(e)))
 	default:
 		return
@@ -207,10 +208,6 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	if back {
 		ro.rollBackFailed(e, why)
 	}
-}
-
-func (ro *Rollouts) overdue(e *cache.Entry, deadline time.Duration) bool {
-	return deadline > 0 && !ro.fleet.Connected.IsZero() && ro.cache.Due(e, ro.fleet.Connected.Add(deadline)) && ro.cache.Due(e, e.Deployment.Progress.Add(deadline))
 }
 
 // whyUnhealthy says why the current version's instances aren't healthy. If they have no check results yet, it uses the last failure.

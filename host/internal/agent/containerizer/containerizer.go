@@ -419,6 +419,8 @@ const (
 	FetchFailed
 	// Destroyed means that Destroy was called before the container started.
 	Destroyed
+	// Pulled is no error: the task has only asked for its image; see package pullonly.
+	Pulled
 )
 
 // Failed reports that no process of the container is running and none will be. If an isolator is down, it can take long

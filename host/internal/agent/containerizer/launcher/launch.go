@@ -179,6 +179,8 @@ func reasonOf(err error) containerizer.Reason {
 	switch {
 	case errors.Is(err, errDestroyed):
 		return containerizer.Destroyed
+	case errors.Is(err, errPulled):
+		return containerizer.Pulled
 	case errors.As(err, &fetch):
 		return containerizer.FetchFailed
 	default:

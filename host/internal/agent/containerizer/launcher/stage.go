@@ -37,6 +37,7 @@ func (l *Launcher) stages() []stage {
 		{name: "decorate", prepare: l.decorate, cleanUp: l.announceEnd},
 		{name: "prepare loggers", prepare: l.prepareLoggers, cleanUp: l.shippers.end, recover: l.recoverLoggers},
 		{name: "prepare temporary folder", prepare: l.prepareTemporary, cleanUp: l.removeTemporary},
+		{name: "pull only", prepare: l.pullOnly}, // the next stage cleans up after it
 		{name: "prepare image", prepare: l.prepareImage, cleanUp: l.releaseImages, unnoticed: true},
 		{name: "find uncovered paths", prepare: l.findUncovered},
 		{name: "find user", prepare: l.findUser},

@@ -1,0 +1,44 @@
+package placement
+
+import (
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Images records which agents probably have which images. It comes from the team's own instances, so it reveals nothing about other teams.
+type Images map[imageOn]bool
+
+type imageOn struct{ image, agent string }
+
+// Add notes the images of those of a job's instances that have started.
+func (im Images) Add(j *job.Job, instances []*job.Instance) {
+	for _, i := range instances {
+		if v := j.VersionOf(i); v != nil && !i.Started.IsZero() {
+			for _, t := range v.Spec.Task.WithImages() {
+				im[imageOn{t.Image, i.Agent}] = true
+			}
+		}
+	}
+}
+
+func compareImages(a, b *Candidate) int { return step.Rank(a.lacksImage) - step.Rank(b.lacksImage) }
+
+// AddPull launches the task of a job.Pull if it belongs on this site and fits. It returns the task's resources, or zero. The task starts
+// no process, so either CPUs or memory will do. That way, it also runs if the agent or the team's quota has run out of one of them.
+func (s *Site) AddPull(task *job.Instance, v *job.Version) fleet.Amounts {
+	if s.Agent.ID != task.Agent || s.Agent.Refusal != "" || len(s.Launches) >= maxLaunches {
+		return fleet.Amounts{}
+	}
+	t := &v.Spec.Task
+	for _, size := range [][2]float64{{job.MinExecutorCPUs, job.MinExecutorMem}, {0, job.MinExecutorMem}, {job.MinExecutorCPUs, 0}} {
+		t.CPUs, t.Mem, task.Address = size[0], size[1], s.Agent.Address
+		need := fleet.NeedOf(t)
+		if at := s.candidateIn(fleet.PoolsOf(&v.Spec), need); at.Room.Lacks(need) == "" {
+			at.Room.Take(need, task.ID)
+			s.Launches = append(s.Launches, Launch{Instance: *task, Version: v, Pool: at.Pool})
+			return need.Amounts
+		}
+	}
+	return fleet.Amounts{}
+}

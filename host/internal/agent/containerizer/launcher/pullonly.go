@@ -1,0 +1,22 @@
+package launcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
+)
+
+var errPulled = errors.New("its task only pulls the image")
+
+// pullOnly ends the launch of a task with pullonly.Label as soon as the agent has the image.
+func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) error {
+	if c.spec.Labels[pullonly.Label] != "true" {
+		return nil
+	}
+	if err := l.prepareImage(ctx, c, plan); err != nil {
+		return fmt.Errorf("%s%w", pullonly.Failed, err)
+	}
+	return errPulled
+}
