@@ -28,6 +28,13 @@ func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Du
 	return time.Since(began).Seconds(), err
 }
 
+// runTrue runs /bin/true so many times in a new batch job, and returns the seconds until all have succeeded.
+func (s jobScheduler) runTrue(ctx context.Context, spec job.Spec, count int) (float64, error) {
+	spec.Name, spec.Count = fmt.Sprint("true-", time.Now().UnixMilli()), &count
+	spec.Task.Args, spec.Task.CPUs, spec.Task.Mem = []string{"/bin/true"}, taskCPUs, taskMem
+	return s.runBatch(ctx, spec, batchPoll, func(s *api.Status) bool { return s.LastRun().Succeeded == count })
+}
+
 func newArray(r *report, bin *string) *cobra.Command {
 	b, count, parallel := &busyMaster{masters: masters{defaults: true}, frameworks: 10}, 0, 0
 	cmd := b.command(r, bin, "array", "Measure how fast the job scheduler runs an array, and compare with `master`", func(ctx context.Context) ([]figure, error) {

@@ -2,14 +2,16 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,67 +25,73 @@ import (
 var dockerScript string
 
 func newDocker(r *report, bin *string) *cobra.Command {
-	var containers int
+	c, containers := &defaultCluster{}, 0
 	cmd := &cobra.Command{
 		Use: "docker", Short: "Compare starting a container with a network with Docker", Args: cobra.NoArgs,
-		Long: `Runs containers that print their address, one at a time: by 'mezzo run' on the network cluster and on
-a CNI bridge, and by 'docker run' on Docker's bridge. The three take turns, and the figures are medians.
-The whole benchmark runs in its own network namespace. Requires root and 'scripts/deps benchmarks'.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if err := isolate(); err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), 20*time.Minute)
-			defer cancel()
-			return withNetworks(ctx, *bin, 1, func(c *cluster) (err error) {
-				docker, err := c.startPeer("docker.io/usr/bin/docker", dockerScript)
-				if err != nil {
-					return err
-				}
-				defer func() { err = docker.stop(err) }()
-				version, err := docker.await(ctx, "version", "--format", "{{.Server.Version}}")
-				if err != nil {
-					return err
-				}
-				figures, err := besideDocker(ctx, c, docker, containers)
-				if err != nil {
-					return err
-				}
-				return r.print(append(c.configuration(), bridgePlugins, "Docker "+version), figures)
-			})
+		Long: `Runs containers that print their address, one at a time, in four ways that take turns. A team's member
+uses 'mezzo run', which submits a job. The administrator uses 'mezzo run' on the network cluster, and
+on a CNI bridge. 'docker run' uses Docker's bridge. The figures are medians. Requires
+'scripts/deps benchmarks'.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.run(cmd.Context(), r, *bin, c.withDocker(func(ctx context.Context, docker *peer) ([]figure, error) {
+				return c.besideDocker(ctx, docker, containers)
+			}))
 		},
 	}
-	countFlag(cmd, &containers, "containers", 20, "how many containers to run on each network")
+	countFlag(cmd, &containers, "containers", 20, "how many containers to run in each way")
 	return cmd
 }
 
-func besideDocker(ctx context.Context, c *cluster, docker *peer, containers int) (figures []figure, err error) {
-	if err := writeImage(c.images()); err != nil {
-		return nil, err
-	}
-	if _, err := docker.await(ctx, "load", "--input", filepath.Join(c.images(), imageName+".tar")); err != nil {
-		return nil, err
-	}
-	networks := []string{clusternet.Name, bridgeName, "docker"}
-	starts, ends := map[string][]float64{}, map[string][]float64{}
-	for range containers + 1 { // round 0 unpacks the image and sets up each network
-		for _, network := range networks {
-			run := exec.CommandContext(ctx, filepath.Join(c.bin, "mezzo"),
-				"run", "--master", c.master, "--quiet", "--network", network, "--image", imageName, "--")
-			if network == "docker" { // with the limits that are Mezzo's defaults
-				run = docker.command(ctx, "run", "--rm", "--cpu-shares", "102", "--memory", "32m", imageName)
+// withDocker returns a measurement during which Docker runs.
+func (c *defaultCluster) withDocker(measure func(context.Context, *peer) ([]figure, error)) func(context.Context) ([]figure, error) {
+	return func(ctx context.Context) ([]figure, error) {
+		return c.withPeer("docker.io/usr/bin/docker", dockerScript, func(docker *peer) ([]figure, error) {
+			version, err := docker.await(ctx, "version", "--format", "{{.Server.Version}}")
+			if err != nil {
+				return nil, err
 			}
-			start, end, err := timeContainer(run)
+			c.notes = append(c.notes, "Docker "+version)
+			return measure(ctx, docker)
+		})
+	}
+}
+
+func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, containers int) (figures []figure, err error) {
+	_, bridgeErr := c.addBridge(ctx)
+	image, err := c.serveImage(ctx, imageSize{})
+	if err := cmp.Or(bridgeErr, err); err != nil {
+		return nil, err
+	}
+	mezzoRun := func(flags ...string) *exec.Cmd {
+		return c.command(ctx, slices.Concat([]string{"run", "--quiet", "--image", image}, flags, []string{"--"})...)
+	}
+	ways := map[string]func() *exec.Cmd{
+		"mezzo_job":     func() *exec.Cmd { return mezzoRun(c.asMember()...) },
+		"mezzo_cluster": func() *exec.Cmd { return mezzoRun("--network", clusternet.Name) },
+		"mezzo_bridge":  func() *exec.Cmd { return mezzoRun("--network", bridgeName) },
+		// Docker gets the limits that are Mezzo's defaults.
+		"docker": func() *exec.Cmd {
+			return docker.command(ctx, "run", "--rm", "--cpu-shares", "102", "--memory", "32m", image)
+		},
+	}
+	if out, _ := c.command(ctx, append(c.asMember(), "run", "/bin/true")...).CombinedOutput(); bytes.Contains(out, []byte("members of a team run jobs")) {
+		delete(ways, "mezzo_job") // Mezzo 0.2 has 'mezzo run' only for administrators
+	}
+	names := slices.Sorted(maps.Keys(ways))
+	starts, ends := map[string][]float64{}, map[string][]float64{}
+	for range containers + 1 { // round 0 pulls the image and sets up each network
+		for _, name := range names {
+			start, end, err := timeContainer(ways[name]())
 			if err := cmp.Or(err, c.awaitDisconnected(ctx), backoff.Sleep(ctx, 100*time.Millisecond)); err != nil {
 				return nil, err
 			}
-			starts[network], ends[network] = append(starts[network], start), append(ends[network], end)
+			starts[name], ends[name] = append(starts[name], start), append(ends[name], end)
 		}
 	}
-	for i, name := range []string{"mezzo_cluster", "mezzo_bridge", "docker"} {
+	for _, name := range names {
 		figures = append(figures,
-			figure{name + "_output_ms", "ms", median(starts[networks[i]][1:]), ""},
-			figure{name + "_exit_ms", "ms", median(ends[networks[i]][1:]), ""})
+			figure{name + "_output_ms", "ms", median(starts[name][1:]), ""},
+			figure{name + "_exit_ms", "ms", median(ends[name][1:]), ""})
 	}
 	return figures, nil
 }
@@ -103,32 +111,4 @@ func timeContainer(run *exec.Cmd) (output, exit float64, err error) {
 		return 0, 0, errors.Join(fmt.Errorf("%s failed, and printed %q", run, line), err)
 	}
 	return output, milliseconds(time.Since(began)), nil
-}
-
-// withNetworks calls measure with a running cluster that has the cluster network and a CNI bridge.
-func withNetworks(ctx context.Context, bin string, containers int, measure func(*cluster) error) (err error) {
-	dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if _, err := writeBridge(dir); err != nil {
-		return err
-	}
-	isolators := cniPlugin(dir) + `plugin "isolator" "cluster" {}` + "\n"
-	c, err := startClusterWith(ctx, bin, containers, `plugin "hook" "cluster" {}`+"\n", isolators)
-	if err != nil {
-		return err
-	}
-	return errors.Join(measure(c), c.stopWithNetwork())
-}
-
-// stopWithNetwork stops the cluster, and removes the network, which would outlive the agent.
-func (c *cluster) stopWithNetwork() error {
-	remove := exec.Command(filepath.Join(c.bin, "isolator-cluster"), "remove", filepath.Join(c.dir, "agent", "plugins", "isolator-cluster"))
-	out, err := remove.CombinedOutput()
-	if err != nil {
-		err = fmt.Errorf("remove the network: %w: %s", err, out)
-	}
-	return errors.Join(err, c.stop())
 }

@@ -2,60 +2,49 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// growthBatch is how many tasks are launched at once.
+// growthBatch is how many tasks run at once.
 const growthBatch = 200
 
 func newGrowth(r *report, bin *string) *cobra.Command {
-	tasks := 10_000
+	c, tasks := &defaultCluster{tasks: growthBatch}, 0
 	cmd := &cobra.Command{
 		Use: "growth", Short: "Measure how the agent's memory grows over many launches",
-		Long: `Launches short tasks in three rounds, and reads the agent's resident memory after each. An agent
-remembers 10,000 sandboxes of a principal, so it should stop growing after the first round.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			ctx, cancel := context.WithTimeout(cmd.Context(), 30*time.Minute)
-			defer cancel()
-			c, err := startCluster(ctx, *bin, 2*growthBatch)
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stop()) }()
-			figures, err := measureGrowth(ctx, c, tasks)
-			if err != nil {
-				return fmt.Errorf("%w%s", err, c.logTail())
-			}
-			return r.print(c.configuration(), figures)
+		Long: `Runs three arrays of short tasks without an image, as a team's jobs. It reads the agent's resident
+memory (RSS) and proportional set size (PSS) while the agent is idle, and right after each array.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) { return c.measureGrowth(ctx, tasks) })
 		},
 	}
-	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to launch in each round")
+	countFlag(cmd, &tasks, "tasks", 10_000, "how many tasks to launch in each round")
 	return cmd
 }
 
-func measureGrowth(ctx context.Context, c *cluster, tasks int) ([]figure, error) {
-	var figures []figure
+func (c *defaultCluster) measureGrowth(ctx context.Context, tasks int) ([]figure, error) {
+	time.Sleep(idle)
+	first, _, err := c.memory("agent")
+	if err != nil {
+		return nil, err
+	}
+	figures := []figure{{"agent_rss_mib_idle", "MiB", first.rss, ""}, {"agent_pss_mib_idle", "MiB", first.pss, ""}}
 	for round := 1; round <= 3; round++ {
-		for left := tasks; left > 0; left -= growthBatch {
-			// A new framework holds no offer from the batch before.
-			s, err := subscribe(ctx, c.master)
-			if err != nil {
-				return nil, err
-			}
-			_, err = launchMany(ctx, s, min(left, growthBatch))
-			if err = errors.Join(err, s.close(ctx)); err != nil {
-				return nil, err
-			}
+		if _, err := c.jobs.runTrue(ctx, job.Spec{MaxParallel: growthBatch}, tasks); err != nil {
+			return nil, err
 		}
-		agent, err := memoryOf(c.agentProcess.Process.Pid)
+		agent, _, err := c.memory("agent")
 		if err != nil {
 			return nil, err
 		}
-		figures = append(figures, figure{fmt.Sprintf("agent_rss_mib_after_%d", round*tasks), "MiB", agent.rss, "no growth"})
+		figures = append(figures,
+			figure{fmt.Sprintf("agent_rss_mib_after_%d", round*tasks), "MiB", agent.rss, fmt.Sprintf("%.2f", 1.5*first.rss)},
+			figure{fmt.Sprintf("agent_pss_mib_after_%d", round*tasks), "MiB", agent.pss, ""})
 	}
 	return figures, nil
 }

@@ -22,7 +22,7 @@ import (
 type jobScheduler struct {
 	*api.Client
 
-	process *exec.Cmd
+	process *exec.Cmd // nil in a default cluster
 }
 
 // withJobs runs a job scheduler while something is measured. With a secret, it signs in as the team.

@@ -1,92 +1,115 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// oneByOne is how many tasks are launched one after the other, for the latencies.
-const oneByOne = 200
+// oneByOne is the most tasks that are launched one after the other, for the latencies.
+const oneByOne = 100
 
 func newLaunch(r *report, bin *string) *cobra.Command {
-	tasks, user := 500, "root"
+	c := &defaultCluster{}
 	cmd := &cobra.Command{
-		Use: "launch", Short: "Measure task launches on one agent, over HTTP",
-		Long: `Launches /bin/true tasks on one agent through the scheduler API: all at once to measure throughput,
-and one at a time to measure latency. Latency is the time from sending ACCEPT to receiving
-TASK_RUNNING and TASK_FINISHED, and includes acknowledging TASK_STARTING. As a baseline, it also
-runs the same program in a bare fork/exec loop.
+		Use: "launch", Short: "Measure task launches on one agent",
+		Long: `Runs a team's batch job of /bin/true tasks, all at once, and measures their rate and the CPU time in
+all processes. It does that without an image, and then with a small image that the agent already has.
 
-Tasks run as root by default. Other users' tasks need more mounts, which hide parts of the machine
-from them, so pass --user to measure what a tenant's launch costs. Compare only runs with the same user.`,
+To measure latency, a framework launches tasks one at a time, without an image or a network. Latency
+is the time from sending ACCEPT to receiving TASK_RUNNING and TASK_FINISHED, and includes
+acknowledging TASK_STARTING. As a baseline, the same program also runs in a bare fork/exec loop.`,
 		Example: `  mezzo-bench launch
-  mezzo-bench launch --user nobody`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Minute)
-			defer cancel()
-			c, err := startCluster(ctx, *bin, tasks)
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stop()) }()
-			figures, err := measureLaunch(ctx, c, tasks, user)
-			if err != nil {
-				return fmt.Errorf("%w%s", err, c.logTail())
-			}
-			return r.print(append(c.configuration(), "tasks run as "+user), figures)
+  mezzo-bench launch --user root`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c.notes = []string{"tasks without an image run as " + c.user}
+			return c.run(cmd.Context(), r, *bin, c.measureLaunch)
 		},
 	}
-	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to launch at once; an agent has room for about 1,900")
-	cmd.Flags().StringVar(&user, "user", user, "run the tasks as this `USER`; try nobody to measure an ordinary task")
+	countFlag(cmd, &c.tasks, "tasks", 500, "how many tasks to launch at once; an agent has room for about 1,000")
+	cmd.Flags().StringVar(&c.user, "user", "nobody", "run the tasks without an image as this `USER`")
 	return cmd
 }
 
-func measureLaunch(ctx context.Context, c *cluster, tasks int, user string) ([]figure, error) {
-	s, err := subscribeAs(ctx, c.master, user)
+func (c *defaultCluster) measureLaunch(ctx context.Context) ([]figure, error) {
+	forks, err := forkExec(c.tasks)
 	if err != nil {
 		return nil, err
 	}
-	defer s.close(ctx)
-	forks, err := forkExec(tasks)
+	running, finished, err := c.launchOneByOne(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var running, finished []time.Duration
-	for i := range oneByOne {
-		r, f, err := launchOne(ctx, s, fmt.Sprintf("one-%d", i), unchanged)
-		if err != nil {
-			return nil, err
-		}
-		running, finished = append(running, r), append(finished, f)
-	}
-	before, err := c.cpuTime()
+	rate, cpu, err := c.launchAtOnce(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	rate, err := launchMany(ctx, s, tasks)
+	image, err := c.serveImage(ctx, imageSize{})
 	if err != nil {
 		return nil, err
 	}
-	after, err := c.cpuTime()
-	if err != nil {
-		return nil, err
-	}
+	imageRate, imageCPU, err := c.launchAtOnce(ctx, image)
 	return []figure{
-		{"tasks_per_second", "1/s", rate, "150"},
+		{"tasks_per_second", "1/s", rate, ""},
+		{"cpu_ms_per_task", "ms", cpu, ""},
+		{"image_tasks_per_second", "1/s", imageRate, ""},
+		{"image_cpu_ms_per_task", "ms", imageCPU, ""},
 		{"accept_to_running_ms", "ms", quantilesOf(running), ""},
 		{"accept_to_finished_ms", "ms", quantilesOf(finished), "p50 25"},
 		{"fork_exec_per_second", "1/s", forks, ""},
 		{"launches_per_fork_exec", "", rate / forks, ""},
-		{"cpu_ms_per_task", "ms", (after - before) * 1000 / float64(tasks), ""},
-	}, nil
+	}, err
+}
+
+// launchAtOnce runs a job with all tasks. It returns their rate, and the milliseconds of CPU time for each, including its cleanup.
+// The image may be empty.
+func (c *defaultCluster) launchAtOnce(ctx context.Context, image string) (perSecond, cpu float64, err error) {
+	spec := job.Spec{Task: job.Task{Image: image}}
+	if _, err := c.jobs.runTrue(ctx, spec, 1); err != nil { // pulls the image, and sets up the team's network
+		return 0, 0, err
+	}
+	before, err := c.settledCPU(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	took, err := c.jobs.runTrue(ctx, spec, c.tasks)
+	if err != nil {
+		return 0, 0, err
+	}
+	after, err := c.settledCPU(ctx)
+	return float64(c.tasks) / took, (after - before) * 1000 / float64(c.tasks), err
+}
+
+// settledCPU waits until the agent has cleaned up after its tasks, and returns the seconds of CPU time that the cluster has used.
+func (c *defaultCluster) settledCPU(ctx context.Context) (float64, error) {
+	if err := cmp.Or(c.awaitDisconnected(ctx), backoff.Sleep(ctx, 500*time.Millisecond)); err != nil {
+		return 0, err
+	}
+	return cpuOfOthers()
+}
+
+func (c *defaultCluster) launchOneByOne(ctx context.Context) (running, finished []time.Duration, err error) {
+	s, err := c.subscribe(ctx, c.user)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i := range min(oneByOne, c.tasks) {
+		r, f, err := launchOne(ctx, s, fmt.Sprintf("one-%d", i))
+		if err != nil {
+			return nil, nil, err
+		}
+		running, finished = append(running, r), append(finished, f)
+	}
+	return running, finished, s.close(ctx)
 }
 
 // forkExec runs the tasks' program in a bare loop.
@@ -100,16 +123,14 @@ func forkExec(n int) (perSecond float64, err error) {
 	return float64(n) / time.Since(start).Seconds(), nil
 }
 
-func unchanged(t *mesos.TaskInfo) *mesos.TaskInfo { return t }
-
-// launchOne launches a task, changed by change, and returns the times from ACCEPT to TASK_RUNNING and to TASK_FINISHED.
-func launchOne(ctx context.Context, s *testScheduler, id string, change func(*mesos.TaskInfo) *mesos.TaskInfo) (running, finished time.Duration, err error) {
+// launchOne launches a task, and returns the times from ACCEPT to TASK_RUNNING and to TASK_FINISHED.
+func launchOne(ctx context.Context, s *testScheduler, id string) (running, finished time.Duration, err error) {
 	offer, err := s.offer(ctx, taskCPUs)
 	if err != nil {
 		return 0, 0, err
 	}
 	sent := time.Now()
-	if err := s.launch(ctx, offer, []*mesos.TaskInfo{change(task(id, "/bin/true", offer))}); err != nil {
+	if err := s.launch(ctx, offer, []*mesos.TaskInfo{task(id, "/bin/true", offer)}); err != nil {
 		return 0, 0, err
 	}
 	for {
@@ -131,37 +152,4 @@ func launchOne(ctx context.Context, s *testScheduler, id string, change func(*me
 			return 0, 0, fmt.Errorf("task %s: %s: %s", id, status.GetState(), status.GetMessage())
 		}
 	}
-}
-
-func launchMany(ctx context.Context, s *testScheduler, n int) (perSecond float64, err error) {
-	offer, err := s.offer(ctx, float64(n)*taskCPUs)
-	if err != nil {
-		return 0, err
-	}
-	var infos []*mesos.TaskInfo
-	for i := range n {
-		infos = append(infos, task(fmt.Sprintf("many-%d", i), "/bin/true", offer))
-	}
-	start := time.Now()
-	if err := s.launch(ctx, offer, infos); err != nil {
-		return 0, err
-	}
-	for done := 0; done < n; {
-		e, err := s.next(ctx, scheduler.Event_UPDATE)
-		if err != nil {
-			return 0, fmt.Errorf("%d of %d tasks have finished: %w", done, n, err)
-		}
-		status := e.event.GetUpdate().GetStatus()
-		if err := s.acknowledge(ctx, status); err != nil {
-			return 0, err
-		}
-		switch status.GetState() {
-		case mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING:
-		case mesos.TaskState_TASK_FINISHED:
-			done++
-		default:
-			return 0, fmt.Errorf("task %s: %s: %s", status.GetTaskId().GetValue(), status.GetState(), status.GetMessage())
-		}
-	}
-	return float64(n) / time.Since(start).Seconds(), nil
 }

@@ -28,15 +28,17 @@ func main() {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use: "mezzo-bench", Short: "Measure Mezzo on this machine", SilenceErrors: true, SilenceUsage: true,
-		Long: `Measures Mezzo on this machine. Each benchmark starts its own cluster with the shipped plugins and
-policies, using free ports and a temporary folder, and removes it afterward. Baselines are measured
-in the same run.`,
+		Long: `Measures Mezzo on this machine. Each benchmark starts its own cluster in a temporary folder, and
+removes it afterward. Baselines are measured in the same run.
+
+Benchmarks with a real agent need root. They use what 'mezzo cluster init' sets up, in their own
+namespaces. The others configure masters by hand, and simulate the agents.`,
 	}
 	output := root.PersistentFlags().StringP("output", "o", "table", "output format: table or json (a single object)")
 	bin := root.PersistentFlags().String("bin", "bin", "folder that contains the Mezzo binaries")
 	r := &report{output: output, w: os.Stdout}
 	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin), newPull(r, bin))
-	root.AddCommand(newNomad(r, bin), newDocker(r, bin))
+	root.AddCommand(newNomad(r, bin), newDocker(r, bin), newCold(r, bin), newUpdate(r, bin))
 	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin), newAllocator(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
 	root.AddCommand(newSim(r))

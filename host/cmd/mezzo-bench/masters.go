@@ -97,7 +97,7 @@ func (m *masters) command(r *report, bin *string, name, short string, measure fu
 		progress("the leader is at %s", leader.master)
 		figures, err := measure(ctx)
 		if err := cmp.Or(context.Cause(ctx), err); err != nil {
-			return fmt.Errorf("%w%s", err, leader.logTail())
+			return fmt.Errorf("%w%s", err, logTail(leader.dir))
 		}
 		return r.print([]string{
 			fmt.Sprintf("masters: %d, on one disk; allocator drf; authorizer opa: %t; mutual TLS: %t", len(m.all), m.opa, m.secured),
@@ -223,7 +223,7 @@ func (m *masters) leader(ctx context.Context) (leader *cluster, err error) {
 			return m.all[slices.Index(m.agent.Masters, members[i].HTTP)], nil
 		}
 	}
-	return nil, errors.Join(err, errors.New("the masters did not come up"+m.all[0].logTail()))
+	return nil, errors.Join(err, errors.New("the masters did not come up"+logTail(m.all[0].dir)))
 }
 
 func (m *masters) stop() (err error) {

@@ -1,122 +1,56 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // idle is how long the cluster is left alone before its memory is read.
 const idle = 5 * time.Second
 
 func newMemory(r *report, bin *string) *cobra.Command {
-	tasks := 50
+	c := &defaultCluster{}
 	cmd := &cobra.Command{
 		Use: "memory", Short: "Measure memory used by the daemons, each task, and the master's state",
-		Long: `Measures the resident memory of an idle master and agent. Then it launches sleeping tasks and
-measures the growth in proportional set size (PSS) of Mezzo's processes: the agent, its plugins, and
-each task's mezzo-init, but not sleep itself. Finally, it loads 100,000 tasks into an in-process
-copy of the master's state machine.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
-			defer cancel()
-			c, err := startCluster(ctx, *bin, tasks)
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stop()) }()
-			figures, err := measureMemory(ctx, c, tasks)
-			if err != nil {
-				return fmt.Errorf("%w%s", err, c.logTail())
-			}
-			return r.print(c.configuration(), figures)
-		},
+		Long: `Measures the resident memory of an idle master, job scheduler and agent. Then it runs a team's
+service of sleeping tasks with an image, and measures the growth in proportional set size (PSS) of the
+agent, its plugins, and each task's mezzo-init, but not sleep itself. Finally, it loads 100,000
+tasks into an in-process copy of the master's state machine.`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context(), r, *bin, c.measureMemory) },
 	}
-	cmd.Flags().IntVar(&tasks, "tasks", tasks, "how many tasks to have running")
+	countFlag(cmd, &c.tasks, "tasks", 50, "how many tasks to have running")
 	return cmd
 }
 
-func measureMemory(ctx context.Context, c *cluster, tasks int) ([]figure, error) {
+func (c *defaultCluster) measureMemory(ctx context.Context) ([]figure, error) {
 	time.Sleep(idle)
-	master, err := memoryOf(c.masterProcess.Process.Pid)
-	if err != nil {
+	master, masterWithPlugins, masterErr := c.memory("master")
+	scheduler, _, schedulerErr := c.memory("jobs")
+	agent, before, agentErr := c.memory("agent")
+	image, err := c.serveImage(ctx, imageSize{})
+	if err := cmp.Or(masterErr, schedulerErr, agentErr, err); err != nil {
 		return nil, err
 	}
-	agent, err := memoryOf(c.agentProcess.Process.Pid)
-	if err != nil {
-		return nil, err
-	}
-	ours := func(pid int) bool { return !isSleep(pid) }
-	before, err := memoryBelow(c.agentProcess.Process.Pid, ours)
-	if err != nil {
-		return nil, err
-	}
-	s, err := subscribe(ctx, c.master)
-	if err != nil {
-		return nil, err
-	}
-	defer s.close(ctx)
-	if err := runSleepers(ctx, s, tasks); err != nil {
+	sleeper := job.Task{Image: image, Args: []string{"sleep", "100000"}, CPUs: taskCPUs, Mem: taskMem}
+	if _, err := c.jobs.deploy(ctx, job.Spec{Name: "sleep", Count: &c.tasks, Task: sleeper, Update: &job.Update{HealthyFor: "0s"}}); err != nil {
 		return nil, err
 	}
 	time.Sleep(idle)
-	after, err := memoryBelow(c.agentProcess.Process.Pid, ours)
-	if err != nil {
-		return nil, err
-	}
+	_, after, agentErr := c.memory("agent")
 	perTask, err := masterBytesPerTask(100_000)
-	if err != nil {
-		return nil, err
-	}
 	return []figure{
-		{"master_rss_mib", "MiB", master.rss, "40"},
-		{"agent_rss_mib", "MiB", agent.rss, "40"},
-		{"agent_with_plugins_rss_mib", "MiB", before.rss, "120"},
-		{"per_task_pss_mib", "MiB", (after.pss - before.pss) / float64(tasks), "4"},
+		{"master_rss_mib", "MiB", master.rss, ""},
+		{"master_with_plugins_rss_mib", "MiB", masterWithPlugins.rss, ""},
+		{"scheduler_rss_mib", "MiB", scheduler.rss, ""},
+		{"agent_rss_mib", "MiB", agent.rss, ""},
+		{"agent_with_plugins_rss_mib", "MiB", before.rss, ""},
+		{"agent_with_plugins_pss_mib", "MiB", before.pss, ""},
+		{"per_task_pss_mib", "MiB", (after.pss - before.pss) / float64(c.tasks), "4"},
 		{"master_bytes_per_task", "bytes", perTask, "1500"},
-	}, nil
-}
-
-// runSleepers launches tasks that sleep and waits until all are running.
-func runSleepers(ctx context.Context, s *testScheduler, n int) error {
-	offer, err := s.offer(ctx, float64(n)*taskCPUs)
-	if err != nil {
-		return err
-	}
-	var infos []*mesos.TaskInfo
-	for i := range n {
-		infos = append(infos, sleeper(fmt.Sprintf("sleep-%d", i), offer))
-	}
-	if err := s.launch(ctx, offer, infos); err != nil {
-		return err
-	}
-	return s.awaitRunning(ctx, n)
-}
-
-// awaitRunning waits until n more tasks are running.
-func (s *testScheduler) awaitRunning(ctx context.Context, n int) error {
-	for running := 0; running < n; {
-		e, err := s.next(ctx, scheduler.Event_UPDATE)
-		if err != nil {
-			return err
-		}
-		status := e.event.GetUpdate().GetStatus()
-		if err := s.acknowledge(ctx, status); err != nil {
-			return err
-		}
-		switch status.GetState() {
-		case mesos.TaskState_TASK_STARTING:
-		case mesos.TaskState_TASK_RUNNING:
-			running++
-		default:
-			return fmt.Errorf("task %s: %s: %s", status.GetTaskId().GetValue(), status.GetState(), status.GetMessage())
-		}
-	}
-	return nil
+	}, cmp.Or(agentErr, err)
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/containernetworking/cni/libcni"
@@ -15,60 +17,40 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
-	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
 // debianPlugins is where Debian's package containernetworking-plugins has the CNI plugins.
 const debianPlugins = "/usr/lib/cni"
 
 func newNetworks(r *report, bin *string) *cobra.Command {
-	containers := 250
+	c := &defaultCluster{}
 	cmd := &cobra.Command{
 		Use: "networks", Short: "Measure containers that each get an address on a CNI bridge",
 		Long: `Launches containers that join a bridge network, all at once, and kills them. As a baseline, it runs
-the network's CNI plugins directly on the same number of network namespaces. The whole benchmark
-runs in its own network namespace. Requires root and the Debian packages containernetworking-plugins
-and iptables.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			leak.OwnNetwork()
-			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Minute)
-			defer cancel()
-			dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-			network, err := writeBridge(dir)
-			if err != nil {
-				return err
-			}
-			add, del, err := callPlugins(ctx, dir, network, containers)
-			if err != nil {
-				return err
-			}
-			c, err := startCluster(ctx, *bin, containers, cniPlugin(dir))
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stop()) }()
-			launch, destroy, err := launchConnected(ctx, c, bridgeName, containers)
-			if err != nil {
-				return fmt.Errorf("%w%s", err, c.logTail())
-			}
-			return r.print(append(c.configuration(), bridgePlugins), []figure{
-				{"cni_add_seconds", "s", add, ""},
-				{"launch_seconds", "s", launch, fmt.Sprintf("%.2f", add*1.25)},
-				{"cni_del_seconds", "s", del, ""},
-				{"destroy_seconds", "s", destroy, fmt.Sprintf("%.2f", del*1.25)},
-			})
-		},
+the network's CNI plugins directly on the same number of network namespaces. Requires the Debian
+packages containernetworking-plugins and iptables.`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context(), r, *bin, c.measureBridge) },
 	}
-	cmd.Flags().IntVar(&containers, "containers", containers, "how many containers to launch at once")
+	countFlag(cmd, &c.tasks, "containers", 250, "how many containers to launch at once")
 	return cmd
 }
 
-func cniPlugin(configDir string) string {
-	return fmt.Sprintf("plugin \"isolator\" \"cni\" {\n  config {\n    config_dir = %q\n  }\n}\n", configDir)
+func (c *defaultCluster) measureBridge(ctx context.Context) ([]figure, error) {
+	network, err := c.addBridge(ctx)
+	if err != nil {
+		return nil, err
+	}
+	add, del, err := callPlugins(ctx, c.dir, network, c.tasks)
+	if err != nil {
+		return nil, err
+	}
+	launch, destroy, err := launchConnected(ctx, c, bridgeName, c.tasks)
+	return []figure{
+		{"cni_add_seconds", "s", add, ""},
+		{"launch_seconds", "s", launch, fmt.Sprintf("%.2f", add*1.25)},
+		{"cni_del_seconds", "s", del, ""},
+		{"destroy_seconds", "s", destroy, fmt.Sprintf("%.2f", del*1.25)},
+	}, err
 }
 
 // bridgeName is the name of bridgeNetwork.
@@ -83,12 +65,34 @@ const bridgeNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [
 	{"type": "firewall"}
 ]}`
 
-func writeBridge(dir string) (*libcni.NetworkConfigList, error) {
-	text := fmt.Appendf(nil, bridgeNetwork, filepath.Join(dir, "leases"))
-	if err := os.WriteFile(filepath.Join(dir, "bench.conflist"), text, 0o600); err != nil {
+// addBridge gives the agent bridgeNetwork, and waits until a task can join it.
+func (c *defaultCluster) addBridge(ctx context.Context) (*libcni.NetworkConfigList, error) {
+	c.notes = append(c.notes, bridgePlugins)
+	dir := filepath.Join(c.dir, "cni")
+	network := fmt.Appendf(nil, bridgeNetwork, filepath.Join(dir, "leases"))
+	config, readErr := os.ReadFile(c.path("agent.hcl"))
+	agent, err := c.pid("agent")
+	if err := cmp.Or(readErr, err, os.Mkdir(dir, 0o755), os.WriteFile(filepath.Join(dir, "bench.conflist"), network, 0o600)); err != nil {
 		return nil, err
 	}
-	return libcni.NetworkConfFromBytes(text)
+	config = fmt.Appendf(config, "plugin \"isolator\" \"cni\" {\n  config {\n    config_dir = %q\n  }\n}\n", dir)
+	if err := os.WriteFile(c.path("agent.hcl"), config, 0o600); err != nil {
+		return nil, err
+	}
+	if _, err := c.mezzo(ctx, "plugin", "lock", c.path("agent.hcl")); err != nil {
+		return nil, err
+	}
+	if err := syscall.Kill(agent, syscall.SIGKILL); err != nil { // init restarts it with the new plugin
+		return nil, err
+	}
+	err = retry(ctx, func() error {
+		_, err := c.mezzo(ctx, "run", "--network", bridgeName, "/bin/true")
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return libcni.NetworkConfFromBytes(network)
 }
 
 // callPlugins measures how long the CNI plugins take to connect and to disconnect network namespaces.
@@ -136,8 +140,8 @@ func together(containers []*libcni.RuntimeConf, f func(*libcni.RuntimeConf) erro
 
 // launchConnected launches and kills tasks, and returns how many seconds each of that took. Without a network's name, they use
 // the machine's.
-func launchConnected(ctx context.Context, c *cluster, network string, n int) (launch, destroy float64, err error) {
-	s, err := subscribe(ctx, c.master)
+func launchConnected(ctx context.Context, c *defaultCluster, network string, n int) (launch, destroy float64, err error) {
+	s, err := c.subscribe(ctx, "root")
 	if err != nil {
 		return 0, 0, err
 	}
@@ -177,8 +181,8 @@ func launchConnected(ctx context.Context, c *cluster, network string, n int) (la
 
 // awaitDisconnected waits until the isolators have no more records of containers. The agent doesn't wait that long before it reports the
 // end of a task.
-func (c *cluster) awaitDisconnected(ctx context.Context) error {
-	plugins := filepath.Join(c.dir, "agent", "plugins")
+func (c *defaultCluster) awaitDisconnected(ctx context.Context) error {
+	plugins := c.path("agent", "plugins")
 	onBridge, _ := filepath.Glob(filepath.Join(plugins, "isolator-cni", "*", "*", "record.json"))
 	left, err := filepath.Glob(filepath.Join(plugins, "isolator-cluster", "containers", "*", "*", "record.json"))
 	left = append(left, onBridge...)

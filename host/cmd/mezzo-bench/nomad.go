@@ -5,16 +5,13 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -34,42 +31,25 @@ const (
 )
 
 func newNomad(r *report, bin *string) *cobra.Command {
-	var tasks, rounds int
+	c, rounds := &defaultCluster{}, 0
 	cmd := &cobra.Command{
 		Use: "nomad", Short: "Compare a batch job of short tasks with Nomad", Args: cobra.NoArgs,
 		Long: `Runs a batch job of /bin/true tasks, timed from its submission until all have succeeded. Mezzo's job
-scheduler and Nomad take turns, and the figures are medians. The whole benchmark runs in its own
-network namespace. Requires root and 'scripts/deps benchmarks'.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if err := isolate(); err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), 20*time.Minute)
-			defer cancel()
-			c, err := startCluster(ctx, *bin, tasks)
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stop()) }()
-			nomad, err := c.startPeer("nomad/bin/nomad", nomadScript, strconv.Itoa(tasks))
-			if err != nil {
-				return err
-			}
-			defer func() { err = nomad.stop(err) }()
-			version, err := nomad.await(ctx, "node", "status", "-t", nomadVersion)
-			if err != nil {
-				return err
-			}
-			figures, err := c.withJobs(ctx, "", func(s jobScheduler) ([]figure, error) {
-				return s.besideNomad(ctx, tasks, rounds)
+scheduler and Nomad take turns, and the figures are medians. Requires 'scripts/deps benchmarks'.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) {
+				return c.withPeer("nomad/bin/nomad", nomadScript, func(nomad *peer) ([]figure, error) {
+					version, err := nomad.await(ctx, "node", "status", "-t", nomadVersion)
+					if err != nil {
+						return nil, err
+					}
+					c.notes = []string{"Nomad " + version + " with the driver raw_exec"}
+					return c.jobs.besideNomad(ctx, c.tasks, rounds)
+				})
 			})
-			if err != nil {
-				return err
-			}
-			return r.print(append(c.configuration(), "Nomad "+version+" with the driver raw_exec"), figures)
 		},
 	}
-	countFlag(cmd, &tasks, "tasks", 300, "number of tasks in the job")
+	countFlag(cmd, &c.tasks, "tasks", 300, "number of tasks in the job")
 	countFlag(cmd, &rounds, "rounds", 3, "how often each system runs the job")
 	return cmd
 }
@@ -81,9 +61,7 @@ func (s jobScheduler) besideNomad(ctx context.Context, tasks, rounds int) ([]fig
 		if round == 0 { // only warms up
 			count = 1
 		}
-		task := job.Task{Args: []string{"/bin/true"}, CPUs: taskCPUs, Mem: taskMem}
-		succeeded := func(s *api.Status) bool { return s.LastRun().Succeeded == count }
-		ours, err := s.runBatch(ctx, job.Spec{Name: name, Count: &count, Task: task}, batchPoll, succeeded)
+		ours, err := s.runTrue(ctx, job.Spec{}, count)
 		if err := cmp.Or(err, backoff.Sleep(ctx, time.Second)); err != nil { // the pause is for cleaning up
 			return nil, err
 		}

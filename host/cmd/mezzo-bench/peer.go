@@ -9,11 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
-	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
@@ -41,9 +40,19 @@ func isolate() error {
 	return err
 }
 
+// withPeer runs a peer while measure runs.
+func (c *defaultCluster) withPeer(program, script string, measure func(*peer) ([]figure, error)) ([]figure, error) {
+	p, err := c.startPeer(program, script)
+	if err != nil {
+		return nil, err
+	}
+	figures, err := measure(p)
+	return figures, p.stop(err)
+}
+
 // startPeer runs the script that starts a peer's daemons, in a new PID namespace with an empty /run. program is the
-// path of the peer's client, relative to the folder that scripts/deps fills. Call isolate first.
-func (c *cluster) startPeer(program, script string, args ...string) (*peer, error) {
+// path of the peer's client, relative to the folder that scripts/deps fills. The script's argument is how many tasks must fit.
+func (c *defaultCluster) startPeer(program, script string) (*peer, error) {
 	cache, err := os.UserCacheDir()
 	p := &peer{program: filepath.Join(cache, "mezzo-test", program), dir: filepath.Join(c.dir, "peer")}
 	if _, missing := os.Stat(p.program); cmp.Or(err, missing) != nil {
@@ -52,7 +61,7 @@ func (c *cluster) startPeer(program, script string, args ...string) (*peer, erro
 	path := fmt.Sprintf("PATH=%s:%[1]s/../sbin:%s", filepath.Dir(p.program), os.Getenv("PATH"))
 	p.env = []string{path, "HOME=" + p.dir, "TMPDIR=" + p.dir, "DOCKER_HOST=unix://" + p.dir + "/docker.sock"}
 	script = "exec >log 2>&1; mount -t proc proc /proc; mount -t tmpfs tmpfs /run\n" + script
-	p.daemon = exec.Command("sh", append([]string{"-ec", script, "peer"}, args...)...)
+	p.daemon = exec.Command("sh", "-ec", script, "peer", strconv.Itoa(c.tasks))
 	p.daemon.Dir, p.daemon.Env = p.dir, p.env
 	p.daemon.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	if err := os.Mkdir(p.dir, 0o755); err != nil {
@@ -78,14 +87,13 @@ func (p *peer) command(ctx context.Context, args ...string) *exec.Cmd {
 }
 
 // await retries a command of the peer's client until it succeeds and prints something. It returns the output.
-func (p *peer) await(ctx context.Context, args ...string) (string, error) {
-	for began := time.Now(); ; {
+func (p *peer) await(ctx context.Context, args ...string) (text string, err error) {
+	err = retry(ctx, func() error {
 		out, err := p.command(ctx, args...).CombinedOutput()
-		if text := strings.TrimSpace(string(out)); err == nil && text != "" {
-			return text, nil
+		if text = strings.TrimSpace(string(out)); err != nil || text == "" {
+			return fmt.Errorf("the peer isn't ready: %q printed %q", args, out)
 		}
-		if backoff.Sleep(ctx, 250*time.Millisecond) != nil || time.Since(began) > time.Minute {
-			return "", fmt.Errorf("the peer isn't ready: %q printed %q", args, out)
-		}
-	}
+		return nil
+	})
+	return text, err
 }

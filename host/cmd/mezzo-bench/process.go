@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/procfs"
 )
@@ -58,6 +59,14 @@ func cpuTime(pids ...int) (float64, error) {
 		}
 	}
 	return ticks / ticksPerSecond, nil
+}
+
+// cpuOfOthers returns how much CPU time all other processes in the PID namespace have used, in seconds.
+func cpuOfOthers() (float64, error) {
+	var self syscall.Rusage
+	all, err := cpuTime(1)
+	err = errors.Join(err, syscall.Getrusage(syscall.RUSAGE_SELF, &self))
+	return all - time.Duration(self.Utime.Nano()+self.Stime.Nano()).Seconds(), err
 }
 
 // memory is a process's resident set and its share of what it shares, in MiB.

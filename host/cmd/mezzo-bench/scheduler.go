@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +23,7 @@ import (
 
 // testScheduler is a framework that notes when what it sends and receives crosses the wire. It speaks protobuf.
 type testScheduler struct {
+	client *http.Client // or nil for keptAlive
 	url    string
 	stream string
 	// authorization is the header with its credentials, or empty.
@@ -43,23 +46,30 @@ type stamped struct {
 	err   error
 }
 
-// subscribe adds a framework whose tasks run as root.
-func subscribe(ctx context.Context, master string) (*testScheduler, error) {
-	return subscribeAs(ctx, master, "root")
-}
-
-// subscribeAs adds a framework whose tasks run as user.
-func subscribeAs(ctx context.Context, master, user string) (*testScheduler, error) {
-	return subscribeWith(ctx, master, "", &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
-		User: &user, Name: proto.String("bench"), FailoverTimeout: proto.Float64(60), Checkpoint: proto.Bool(true),
+// subscribe adds a framework of the administrator, whose tasks run as user.
+func (c *defaultCluster) subscribe(ctx context.Context, user string) (*testScheduler, error) {
+	secret, err := os.ReadFile(c.path("admin-secret"))
+	if err != nil {
+		return nil, err
+	}
+	s := &testScheduler{
+		client:        &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls.Clone()}},
+		url:           "https://" + defaultMaster + "/api/v1/scheduler",
+		authorization: basicAuth(clusterAdmin, string(bytes.TrimSpace(secret))),
+	}
+	return s.subscribe(ctx, &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
+		User: &user, Name: proto.String("bench"), Principal: proto.String(clusterAdmin), Checkpoint: proto.Bool(true),
 	}})
 }
 
 // subscribeWith subscribes any framework. authorization may be empty.
 func subscribeWith(ctx context.Context, master, authorization string, call *scheduler.Call_Subscribe) (*testScheduler, error) {
-	s := &testScheduler{
-		url: "http://" + master + "/api/v1/scheduler", authorization: authorization, id: call.GetFrameworkInfo().GetId(), events: make(chan stamped, 1<<16),
-	}
+	s := &testScheduler{url: "http://" + master + "/api/v1/scheduler", authorization: authorization}
+	return s.subscribe(ctx, call)
+}
+
+func (s *testScheduler) subscribe(ctx context.Context, call *scheduler.Call_Subscribe) (*testScheduler, error) {
+	s.id, s.events = call.GetFrameworkInfo().GetId(), make(chan stamped, 1<<16)
 	resp, err := s.post(ctx, &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: call})
 	if err != nil {
 		return nil, err
@@ -133,7 +143,7 @@ func (s *testScheduler) post(ctx context.Context, call *scheduler.Call) (*http.R
 	if s.authorization != "" {
 		req.Header.Set("Authorization", s.authorization)
 	}
-	return keptAlive.Do(req)
+	return cmp.Or(s.client, keptAlive).Do(req)
 }
 
 func (s *testScheduler) send(ctx context.Context, call *scheduler.Call) error {

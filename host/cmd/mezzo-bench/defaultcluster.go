@@ -1,0 +1,214 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// A default cluster has its own network namespace, so its ports are always free.
+const (
+	defaultMaster    = "127.0.0.1:5050"
+	defaultScheduler = "127.0.0.1:5055"
+)
+
+// The logins of a default cluster: its administrator, and the only member of the team "bench".
+const (
+	clusterAdmin = "admin"
+	member       = "dev"
+)
+
+// defaultCluster is one machine as `mezzo cluster init` sets it up, with one more team.
+type defaultCluster struct {
+	// tasks is how many tasks the agent has room for.
+	tasks int
+	// user runs the team's tasks that have no image. It may be empty.
+	user string
+	// notes say what else the figures depend on.
+	notes []string
+
+	bin, dir string
+	init     *exec.Cmd // runs the daemons
+	tls      *tls.Config
+	jobs     jobScheduler // signed in as the member
+}
+
+// resourcesFor are the resources of an agent that can run so many tasks at once.
+func resourcesFor(tasks int) string {
+	return fmt.Sprintf("cpus:%g;mem:%d;disk:100000;ports:[31000-32000]", max(64, math.Ceil(float64(tasks)*taskCPUs)), max(65536, tasks*taskMem))
+}
+
+// run sets the cluster up in new namespaces, prints what measure returns, and removes the cluster. It re-executes the program, so
+// call it first.
+func (c *defaultCluster) run(ctx context.Context, r *report, bin string, measure func(context.Context) ([]figure, error)) (err error) {
+	if err := isolate(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
+	defer cancel()
+	if c.bin, err = filepath.Abs(bin); err != nil {
+		return err
+	}
+	if c.dir, err = os.MkdirTemp("", "mezzo-bench-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.stop()) }()
+	if err := c.start(ctx); err != nil {
+		return fmt.Errorf("set up the cluster: %w%s", err, logTail(c.path("logs")))
+	}
+	figures, err := measure(ctx)
+	if err != nil {
+		return fmt.Errorf("%w%s", err, logTail(c.path("logs")))
+	}
+	configuration := []string{
+		"one machine from 'mezzo cluster init', with TLS, the job scheduler, the network cluster, the default policies and a team",
+		"agent resources: " + resourcesFor(c.tasks),
+	}
+	return r.print(append(configuration, c.notes...), figures)
+}
+
+// path returns the path of one of the machine's files.
+func (c *defaultCluster) path(names ...string) string {
+	return filepath.Join(c.dir, "machine", filepath.Join(names...))
+}
+
+// command returns a command line of mezzo. It sees none of the caller's logins or settings, and by default signs in as the administrator.
+func (c *defaultCluster) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "mezzo"), args...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(), "HOME=" + c.dir}
+	return cmd
+}
+
+// mezzo runs a command as the administrator, and returns its output.
+func (c *defaultCluster) mezzo(ctx context.Context, args ...string) ([]byte, error) {
+	var messages bytes.Buffer
+	cmd := c.command(ctx, args...)
+	cmd.Stderr = &messages
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("mezzo %s: %w: %s", strings.Join(args, " "), err, &messages)
+	}
+	return out, nil
+}
+
+func (c *defaultCluster) start(ctx context.Context) error {
+	cmd := c.command(context.WithoutCancel(ctx), "cluster", "init", "--dir", c.path(), "--foreground",
+		"--address", "127.0.0.1", "--resources", resourcesFor(c.tasks), "--output", "json")
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // after Ctrl-C, stop still needs the daemons
+	out, err := cmd.StdoutPipe()
+	if err := cmp.Or(err, os.Chmod(c.dir, 0o755), cmd.Start()); err != nil {
+		return fmt.Errorf("%w (build the programs by `make programs`, or pass --bin)", err)
+	}
+	c.init = cmd
+	if err := json.NewDecoder(out).Decode(new(any)); err != nil { // init reports when the machine is ready
+		return fmt.Errorf("read the report of mezzo cluster init: %w", err)
+	}
+	secret, err := c.addTeam(ctx)
+	if err != nil {
+		return err
+	}
+	return c.signIn(ctx, secret)
+}
+
+// addTeam adds the team and its member, and returns the member's secret.
+func (c *defaultCluster) addTeam(ctx context.Context) (string, error) {
+	file := filepath.Join(c.dir, "teams.hcl")
+	text := fmt.Appendf(nil, "team \"bench\" {\nmembers = [%q]\nusers = [%q]\n}\n", member, cmp.Or(c.user, "nobody"))
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return "", err
+	}
+	if _, err := c.mezzo(ctx, "team", "apply", "--yes", file); err != nil {
+		return "", err
+	}
+	var added struct{ Secret string }
+	out, err := c.mezzo(ctx, "user", "add", member, "--output", "json")
+	if err := cmp.Or(err, json.Unmarshal(out, &added)); err != nil {
+		return "", err
+	}
+	return added.Secret, os.WriteFile(filepath.Join(c.dir, member), []byte(added.Secret), 0o600)
+}
+
+// asMember returns the flags with which mezzo signs in as the team's member.
+func (c *defaultCluster) asMember() []string {
+	return []string{"--principal", member, "--secret-file", filepath.Join(c.dir, member)}
+}
+
+// signIn waits until the job scheduler knows the team and its member.
+func (c *defaultCluster) signIn(ctx context.Context, secret string) error {
+	ca, err := os.ReadFile(c.path("tls", "ca.pem"))
+	if err != nil {
+		return err
+	}
+	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	c.tls.RootCAs.AppendCertsFromPEM(ca)
+	login, err := leader.New(leader.Config{Masters: []string{defaultMaster}, Principal: member, Secret: secret, TLS: c.tls.Clone()})
+	if err != nil {
+		return err
+	}
+	if c.jobs.Client, err = api.NewClient(login, []string{defaultScheduler}, "bench"); err != nil {
+		return err
+	}
+	return retry(ctx, func() error { return c.jobs.Get(ctx, "/v1/jobs", new(any)) })
+}
+
+// retry calls try until it succeeds, for up to a minute.
+func retry(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if err == nil || time.Since(began) > time.Minute || backoff.Sleep(ctx, 250*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// pid returns the process of a daemon: master, agent or jobs.
+func (c *defaultCluster) pid(daemon string) (int, error) {
+	text, err := os.ReadFile(c.path(daemon + ".pid"))
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(strings.TrimSpace(string(text)))
+}
+
+// memory returns the memory of a daemon alone, and together with its plugins and its tasks' helpers.
+func (c *defaultCluster) memory(daemon string) (own, all memory, err error) {
+	pid, err := c.pid(daemon)
+	if err != nil {
+		return own, all, err
+	}
+	own, ownErr := memoryOf(pid)
+	all, err = memoryBelow(pid, func(pid int) bool { return !isSleep(pid) })
+	return own, all, cmp.Or(ownErr, err)
+}
+
+// stop ends the tasks and the daemons, and removes the network and all files.
+func (c *defaultCluster) stop() (err error) {
+	if c.init != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+		defer cancel()
+		if _, err = c.mezzo(ctx, "cluster", "leave", "--dir", c.path(), "--force", "--yes"); err != nil {
+			_ = c.init.Process.Signal(syscall.SIGTERM)
+		}
+		context.AfterFunc(ctx, func() { _ = c.init.Process.Kill() })
+		_ = c.init.Wait()
+	}
+	return errors.Join(err, os.RemoveAll(c.dir))
+}
