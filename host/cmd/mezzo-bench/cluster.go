@@ -36,17 +36,17 @@ plugin "authorizer" "opa" {
 }
 `
 
-func (c *cluster) start(role, config string) (*exec.Cmd, error) {
-	log, err := os.OpenFile(filepath.Join(c.dir, role+".log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+func (c *cluster) start() (*exec.Cmd, error) {
+	log, err := os.OpenFile(filepath.Join(c.dir, "master.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(filepath.Join(c.bin, "mezzo"), role, config)
+	cmd := exec.Command(filepath.Join(c.bin, "mezzo"), "master", c.masterConfig)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w (build the programs by `make build`, or pass --bin)", role, err)
+		return nil, fmt.Errorf("start the master: %w (build the programs by `make build`, or pass --bin)", err)
 	}
 	return cmd, nil
 }

@@ -11,14 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The default size of a large image.
-const (
-	largeImageMiB   = 2000
-	largeImageFiles = 70_000
-)
+// largeImage is the default size for a cold start and an update.
+var largeImage = imageSize{mib: 2000, files: 70_000}
 
 func newCold(r *report, bin *string) *cobra.Command {
-	c, size, rounds := &defaultCluster{}, imageSize{}, 0
+	c, size, rounds := &defaultCluster{}, largeImage, 0
 	cmd := &cobra.Command{
 		Use: "cold", Short: "Compare starting a large image that isn't cached with Docker", Args: cobra.NoArgs,
 		Long: `Makes a new image for each round, and serves it from a registry on this machine. A team's batch job
@@ -31,7 +28,7 @@ takes about 2.5 times the image's size on the disk. Requires 'scripts/deps bench
 			}))
 		},
 	}
-	size.addFlags(cmd, largeImageMiB, largeImageFiles)
+	size.addFlags(cmd)
 	countFlag(cmd, &rounds, "rounds", 3, "how many images each system starts")
 	return cmd
 }
@@ -43,7 +40,7 @@ func (c *defaultCluster) compareColdStarts(ctx context.Context, docker *peer, si
 		if round == 0 { // only warms up
 			next = imageSize{}
 		}
-		image, err := c.serveImage(ctx, next)
+		image, err := c.serveImage(next)
 		if err != nil {
 			return nil, err
 		}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	_ "embed"
@@ -58,7 +57,7 @@ func (c *defaultCluster) withDocker(measure func(context.Context, *peer) ([]figu
 
 func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, containers int) (figures []figure, err error) {
 	_, bridgeErr := c.addBridge(ctx)
-	image, err := c.serveImage(ctx, imageSize{})
+	image, err := c.serveImage(imageSize{})
 	if err := cmp.Or(bridgeErr, err); err != nil {
 		return nil, err
 	}
@@ -74,8 +73,9 @@ func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, contain
 			return docker.command(ctx, "run", "--rm", "--cpu-shares", "102", "--memory", "32m", image)
 		},
 	}
-	if out, _ := c.command(ctx, append(c.asMember(), "run", "/bin/true")...).CombinedOutput(); bytes.Contains(out, []byte("members of a team run jobs")) {
-		delete(ways, "mezzo_job") // Mezzo 0.2 has 'mezzo run' only for administrators
+	_, err = c.mezzo(ctx, append(c.asMember(), "run", "/bin/true")...)
+	if err != nil && strings.Contains(err.Error(), "members of a team run jobs") { // Mezzo 0.2 has 'mezzo run' only for administrators
+		delete(ways, "mezzo_job")
 	}
 	names := slices.Sorted(maps.Keys(ways))
 	starts, ends := map[string][]float64{}, map[string][]float64{}

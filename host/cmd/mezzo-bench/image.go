@@ -3,24 +3,22 @@ package main
 import (
 	"archive/tar"
 	"cmp"
-	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
-	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"runtime"
-	"strings"
 
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/stream"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -31,9 +29,9 @@ const (
 // imageSize says what an image has besides busybox. The zero value adds nothing.
 type imageSize struct{ mib, files int }
 
-func (s *imageSize) addFlags(cmd *cobra.Command, mib, files int) {
-	countFlag(cmd, &s.mib, "size", mib, "size of the unpacked image in MiB")
-	countFlag(cmd, &s.files, "files", files, "number of files in the image")
+func (s *imageSize) addFlags(cmd *cobra.Command) {
+	countFlag(cmd, &s.mib, "size", s.mib, "size of the unpacked image in MiB")
+	countFlag(cmd, &s.files, "files", s.files, "number of files in the image")
 }
 
 func (s *imageSize) String() string {
@@ -54,33 +52,58 @@ func (s *imageSize) ofFile(i int) int64 {
 
 // serveImage makes an image, and serves it from a new registry on loopback until the program ends. It returns the image's name.
 // Two images share only the layer with busybox, so no cache has the others yet.
-func (c *defaultCluster) serveImage(ctx context.Context, size imageSize) (string, error) {
-	program, err := os.ReadFile(busybox)
-	blobs, dirErr := os.MkdirTemp(c.dir, "registry-")
-	if err := cmp.Or(err, dirErr); err != nil {
+func (c *defaultCluster) serveImage(size imageSize) (string, error) {
+	dir, err := os.MkdirTemp(c.dir, "registry-")
+	if err != nil {
 		return "", err
 	}
+	manifest, err := size.writeImage(dir)
+	if err != nil {
+		return "", err
+	}
+	// The registry only sends files, so it takes almost no CPU time from what is measured.
+	registry := http.NewServeMux()
+	registry.HandleFunc("/v2/{$}", func(http.ResponseWriter, *http.Request) {})
+	registry.Handle("/v2/bench/blobs/", http.StripPrefix("/v2/bench/blobs", http.FileServer(http.Dir(dir))))
+	registry.HandleFunc("/v2/bench/manifests/", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", string(types.DockerManifestSchema2))
+		_, _ = w.Write(manifest)
+	})
+	return httptest.NewServer(registry).Listener.Addr().String() + "/bench:1", nil
+}
+
+// writeImage writes an image's layers and configuration into a folder, named by their digests. It returns the manifest.
+func (s *imageSize) writeImage(dir string) ([]byte, error) {
+	program, err := os.ReadFile(busybox)
+	if err != nil {
+		return nil, err
+	}
 	layers := []v1.Layer{newLayer(func(w *tar.Writer) error { return writeBusybox(w, program) })}
-	for i := range min(layersOfImage, size.files) {
-		layers = append(layers, newLayer(func(w *tar.Writer) error { return size.writeFiles(w, i, program) }))
+	for i := range min(layersOfImage, s.files) {
+		layers = append(layers, newLayer(func(w *tar.Writer) error { return s.writeFiles(w, i, program) }))
+	}
+	var all errgroup.Group
+	for _, layer := range layers {
+		all.Go(func() error { return writeLayer(dir, layer) })
 	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{Env: []string{"PATH=/bin"}},
 	})
-	if err != nil {
-		return "", err
+	if err := cmp.Or(all.Wait(), err); err != nil {
+		return nil, err
 	}
-	image, err = mutate.AppendLayers(image, layers...)
-	quiet := registry.Logger(slog.NewLogLogger(slog.DiscardHandler, 0))
-	server := httptest.NewServer(registry.New(registry.WithBlobHandler(registry.NewDiskBlobHandler(blobs)), quiet))
-	tag, tagErr := name.NewTag(strings.TrimPrefix(server.URL, "http://") + "/bench:1")
-	if err := cmp.Or(err, tagErr); err != nil {
-		return "", err
+	if image, err = mutate.AppendLayers(image, layers...); err != nil {
+		return nil, err
 	}
-	return tag.String(), remote.Write(tag, image, remote.WithContext(ctx), remote.WithJobs(len(layers)))
+	config, configErr := image.RawConfigFile()
+	digest, err := image.ConfigName()
+	if err := cmp.Or(configErr, err, os.WriteFile(filepath.Join(dir, digest.String()), config, 0o600)); err != nil {
+		return nil, err
+	}
+	return image.RawManifest()
 }
 
-// newLayer returns a layer that is written and compressed while it's pushed.
+// newLayer returns a layer that is made and compressed while it's read.
 func newLayer(write func(*tar.Writer) error) v1.Layer {
 	r, w := io.Pipe()
 	go func() {
@@ -88,6 +111,20 @@ func newLayer(write func(*tar.Writer) error) v1.Layer {
 		w.CloseWithError(cmp.Or(write(archive), archive.Close()))
 	}()
 	return stream.NewLayer(r)
+}
+
+func writeLayer(dir string, layer v1.Layer) error {
+	compressed, readErr := layer.Compressed()
+	file, err := os.CreateTemp(dir, "")
+	if err := cmp.Or(readErr, err); err != nil {
+		return err
+	}
+	_, err = io.Copy(file, compressed)
+	if err := cmp.Or(err, compressed.Close(), file.Close()); err != nil {
+		return err
+	}
+	digest, err := layer.Digest() // known only now
+	return cmp.Or(err, os.Rename(file.Name(), filepath.Join(dir, digest.String())))
 }
 
 func writeBusybox(w *tar.Writer, program []byte) error {

@@ -46,7 +46,7 @@ func TestImagesAreNewAndHaveTheirSize(t *testing.T) {
 	c := &defaultCluster{dir: t.TempDir()}
 	seen := map[string]bool{}
 	for _, size := range []imageSize{{}, {mib: 1, files: 1}, {mib: 1, files: 3}, {mib: 4, files: 2001}, {mib: 4, files: 2001}} {
-		image, err := c.serveImage(t.Context(), size)
+		image, err := c.serveImage(size)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,12 +51,10 @@ func (c *cluster) withJobs(ctx context.Context, secret string,
 		return nil, err
 	}
 	defer func() { _, _ = s.process.Process.Kill(), s.process.Wait() }()
-	for range 10 { // each attempt waits for a second
-		if err = s.Post(ctx, "/v1/plan", job.Submission{}, new(any)); err == nil {
-			return measure(s)
-		}
+	if err := retry(ctx, func() error { return s.Post(ctx, "/v1/plan", job.Submission{}, new(any)) }); err != nil {
+		return nil, err
 	}
-	return nil, err
+	return measure(s)
 }
 
 // deploy submits a service, and returns how many seconds it takes until all instances serve.

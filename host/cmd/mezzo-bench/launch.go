@@ -12,7 +12,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // oneByOne is the most tasks that are launched one after the other, for the latencies.
@@ -53,7 +52,7 @@ func (c *defaultCluster) measureLaunch(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	image, err := c.serveImage(ctx, imageSize{})
+	image, err := c.serveImage(imageSize{})
 	if err != nil {
 		return nil, err
 	}
@@ -133,23 +132,10 @@ func launchOne(ctx context.Context, s *testScheduler, id string) (running, finis
 	if err := s.launch(ctx, offer, []*mesos.TaskInfo{task(id, "/bin/true", offer)}); err != nil {
 		return 0, 0, err
 	}
-	for {
-		e, err := s.next(ctx, scheduler.Event_UPDATE)
-		if err != nil {
-			return 0, 0, err
-		}
-		status := e.event.GetUpdate().GetStatus()
-		if err := s.acknowledge(ctx, status); err != nil {
-			return 0, 0, err
-		}
-		switch status.GetState() {
-		case mesos.TaskState_TASK_STARTING:
-		case mesos.TaskState_TASK_RUNNING:
-			running = e.at.Sub(sent)
-		case mesos.TaskState_TASK_FINISHED:
-			return running, e.at.Sub(sent), nil
-		default:
-			return 0, 0, fmt.Errorf("task %s: %s: %s", id, status.GetState(), status.GetMessage())
-		}
+	if err := s.awaitAll(ctx, 1, mesos.TaskState_TASK_RUNNING); err != nil {
+		return 0, 0, err
 	}
+	running = s.updated.Sub(sent)
+	err = s.awaitAll(ctx, 1, mesos.TaskState_TASK_FINISHED)
+	return running, s.updated.Sub(sent), err
 }

@@ -210,7 +210,7 @@ func (m *masters) secure(dir string) (string, error) {
 func (m *masters) leader(ctx context.Context) (leader *cluster, err error) {
 	for _, c := range m.all {
 		if c.masterProcess == nil || c.masterProcess.ProcessState != nil {
-			if c.masterProcess, err = c.start("master", c.masterConfig); err != nil {
+			if c.masterProcess, err = c.start(); err != nil {
 				return nil, err
 			}
 		}

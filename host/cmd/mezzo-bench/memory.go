@@ -32,12 +32,13 @@ func (c *defaultCluster) measureMemory(ctx context.Context) ([]figure, error) {
 	master, masterWithPlugins, masterErr := c.memory("master")
 	scheduler, _, schedulerErr := c.memory("jobs")
 	agent, before, agentErr := c.memory("agent")
-	image, err := c.serveImage(ctx, imageSize{})
+	image, err := c.serveImage(imageSize{})
 	if err := cmp.Or(masterErr, schedulerErr, agentErr, err); err != nil {
 		return nil, err
 	}
 	sleeper := job.Task{Image: image, Args: []string{"sleep", "100000"}, CPUs: taskCPUs, Mem: taskMem}
-	if _, err := c.jobs.deploy(ctx, job.Spec{Name: "sleep", Count: &c.tasks, Task: sleeper, Update: &job.Update{HealthyFor: "0s"}}); err != nil {
+	service := job.Spec{Name: "sleep", Count: &c.tasks, Task: sleeper, Update: &job.Update{HealthyFor: "0s"}}
+	if _, err := c.jobs.deploy(ctx, service); err != nil {
 		return nil, err
 	}
 	time.Sleep(idle)

@@ -44,7 +44,7 @@ func (c *defaultCluster) measureBridge(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	launch, destroy, err := launchConnected(ctx, c, bridgeName, c.tasks)
+	launch, destroy, err := launchConnected(ctx, c, c.tasks)
 	return []figure{
 		{"cni_add_seconds", "s", add, ""},
 		{"launch_seconds", "s", launch, fmt.Sprintf("%.2f", add*1.25)},
@@ -56,8 +56,6 @@ func (c *defaultCluster) measureBridge(ctx context.Context) ([]figure, error) {
 // bridgeName is the name of bridgeNetwork.
 const bridgeName = "bench"
 
-const bridgePlugins = "CNI plugins: bridge with host-local, portmap, firewall"
-
 const bridgeNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [
 	{"type": "bridge", "bridge": "bench0", "isGateway": true, "ipMasq": true, "ipam": {
 		"type": "host-local", "dataDir": %q, "ranges": [[{"subnet": "10.250.0.0/16"}]], "routes": [{"dst": "0.0.0.0/0"}]}},
@@ -67,7 +65,7 @@ const bridgeNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [
 
 // addBridge gives the agent bridgeNetwork, and waits until a task can join it.
 func (c *defaultCluster) addBridge(ctx context.Context) (*libcni.NetworkConfigList, error) {
-	c.notes = append(c.notes, bridgePlugins)
+	c.notes = append(c.notes, "CNI plugins: bridge with host-local, portmap, firewall")
 	dir := filepath.Join(c.dir, "cni")
 	network := fmt.Appendf(nil, bridgeNetwork, filepath.Join(dir, "leases"))
 	config, readErr := os.ReadFile(c.path("agent.hcl"))
@@ -138,9 +136,8 @@ func together(containers []*libcni.RuntimeConf, f func(*libcni.RuntimeConf) erro
 	return time.Since(began).Seconds(), err
 }
 
-// launchConnected launches and kills tasks, and returns how many seconds each of that took. Without a network's name, they use
-// the machine's.
-func launchConnected(ctx context.Context, c *defaultCluster, network string, n int) (launch, destroy float64, err error) {
+// launchConnected launches and kills tasks on the bridge, and returns how many seconds each of that took.
+func launchConnected(ctx context.Context, c *defaultCluster, n int) (launch, destroy float64, err error) {
 	s, err := c.subscribe(ctx, "root")
 	if err != nil {
 		return 0, 0, err
@@ -153,9 +150,7 @@ func launchConnected(ctx context.Context, c *defaultCluster, network string, n i
 	var tasks []*mesos.TaskInfo
 	for i := range n {
 		t := sleeper(fmt.Sprintf("connected-%d", i), offer)
-		if network != "" {
-			t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: &network}}}
-		}
+		t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: new(bridgeName)}}}
 		tasks = append(tasks, t)
 	}
 	began := time.Now()
@@ -214,6 +209,7 @@ func (s *testScheduler) awaitAll(ctx context.Context, n int, want mesos.TaskStat
 		switch status.GetState() {
 		case want:
 			reached++
+			s.updated = e.at
 		case mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING:
 		default:
 			return fmt.Errorf("task %s: %s: %s", status.GetTaskId().GetValue(), status.GetState(), status.GetMessage())

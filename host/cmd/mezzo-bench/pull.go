@@ -16,7 +16,7 @@ import (
 )
 
 func newPull(r *report, bin *string) *cobra.Command {
-	c, size, rounds := &defaultCluster{}, imageSize{}, 0
+	c, size, rounds := &defaultCluster{}, imageSize{mib: 300, files: 5000}, 0
 	cmd := &cobra.Command{
 		Use: "pull", Short: "Measure image pulls from a registry on this machine",
 		Long: `Makes a new image for each round, and runs a team's job in it. It alternates this with a baseline,
@@ -27,7 +27,7 @@ each. Requires the Debian package skopeo.`,
 			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) { return c.comparePulls(ctx, size, rounds) })
 		},
 	}
-	size.addFlags(cmd, 300, 5000)
+	size.addFlags(cmd)
 	countFlag(cmd, &rounds, "rounds", 3, "how many images to pull")
 	return cmd
 }
@@ -36,7 +36,7 @@ each. Requires the Debian package skopeo.`,
 func (c *defaultCluster) comparePulls(ctx context.Context, size imageSize, rounds int) ([]figure, error) {
 	var ours, theirs cost
 	for range rounds {
-		image, err := c.serveImage(ctx, size)
+		image, err := c.serveImage(size)
 		if err != nil {
 			return nil, err
 		}

@@ -34,6 +34,7 @@ type testScheduler struct {
 	events        chan stamped
 	body          io.Closer
 	offers        []*mesos.Offer // those that next has seen
+	updated       time.Time      // when the last update that awaitAll waited for arrived
 }
 
 // keptAlive keeps enough connections for frameworks that make several calls at a time.

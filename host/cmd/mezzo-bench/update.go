@@ -18,7 +18,7 @@ import (
 const servicePort = 31000
 
 func newUpdate(r *report, bin *string) *cobra.Command {
-	c, size, rounds := &defaultCluster{}, imageSize{}, 0
+	c, size, rounds := &defaultCluster{}, largeImage, 0
 	cmd := &cobra.Command{
 		Use: "update", Short: "Measure how long an update takes a service with a volume down", Args: cobra.NoArgs,
 		Long: `Updates a team's web server, which has a volume, from a small image to a large one. Each round does
@@ -30,20 +30,20 @@ between two answers. The figures are medians.`,
 			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) { return c.compareUpdates(ctx, size, rounds) })
 		},
 	}
-	size.addFlags(cmd, largeImageMiB, largeImageFiles)
+	size.addFlags(cmd)
 	countFlag(cmd, &rounds, "rounds", 3, "how many cold and warm updates to measure")
 	return cmd
 }
 
 func (c *defaultCluster) compareUpdates(ctx context.Context, size imageSize, rounds int) ([]figure, error) {
-	small, err := c.serveImage(ctx, imageSize{})
+	small, err := c.serveImage(imageSize{})
 	if err != nil {
 		return nil, err
 	}
 	s := webService{jobs: c.jobs}
 	downtimes, lengths := map[string][]float64{}, map[string][]float64{}
 	for range rounds {
-		large, err := c.serveImage(ctx, size)
+		large, err := c.serveImage(size)
 		if err != nil {
 			return nil, err
 		}
