@@ -52,7 +52,8 @@ type defaultCluster struct {
 
 // resourcesFor are the resources of an agent that can run so many tasks at once.
 func resourcesFor(tasks int) string {
-	return fmt.Sprintf("cpus:%g;mem:%d;disk:100000;ports:[31000-32000]", max(64, math.Ceil(float64(tasks)*taskCPUs)), max(65536, tasks*taskMem))
+	cpus, mem := max(64, math.Ceil(float64(tasks)*taskCPUs)), max(65536, tasks*taskMem)
+	return fmt.Sprintf("cpus:%g;mem:%d;disk:100000;ports:[31000-32000]", cpus, mem)
 }
 
 // run sets the cluster up in new namespaces, prints what measure returns, and removes the cluster. It re-executes the program, so
