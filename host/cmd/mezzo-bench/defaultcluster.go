@@ -39,8 +39,6 @@ const (
 type defaultCluster struct {
 	// tasks is how many tasks the agent has room for.
 	tasks int
-	// user runs the team's tasks that have no image. It may be empty.
-	user string
 	// notes say what else the figures depend on.
 	notes []string
 
@@ -132,7 +130,7 @@ func (c *defaultCluster) start(ctx context.Context) error {
 // addTeam adds the team and its member, and returns the member's secret.
 func (c *defaultCluster) addTeam(ctx context.Context) (string, error) {
 	file := filepath.Join(c.dir, "teams.hcl")
-	text := fmt.Appendf(nil, "team \"bench\" {\nmembers = [%q]\nusers = [%q]\n}\n", member, cmp.Or(c.user, "nobody"))
+	text := fmt.Appendf(nil, `team "bench" { members = [%q] }`, member)
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return "", err
 	}

@@ -18,7 +18,7 @@ import (
 const oneByOne = 100
 
 func newLaunch(r *report, bin *string) *cobra.Command {
-	c := &defaultCluster{}
+	c, user := &defaultCluster{}, "root"
 	cmd := &cobra.Command{
 		Use: "launch", Short: "Measure task launches on one agent",
 		Long: `Runs a team's batch job of /bin/true tasks, all at once, and measures their rate and the CPU time in
@@ -28,23 +28,23 @@ To measure latency, a framework launches tasks one at a time, without an image o
 is the time from sending ACCEPT to receiving TASK_RUNNING and TASK_FINISHED, and includes
 acknowledging TASK_STARTING. As a baseline, the same program also runs in a bare fork/exec loop.`,
 		Example: `  mezzo-bench launch
-  mezzo-bench launch --user root`,
+  mezzo-bench launch --user nobody`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c.notes = []string{"tasks without an image run as " + c.user}
-			return c.run(cmd.Context(), r, *bin, c.measureLaunch)
+			c.notes = []string{"the framework's tasks run as " + user}
+			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) { return c.measureLaunch(ctx, user) })
 		},
 	}
 	countFlag(cmd, &c.tasks, "tasks", 500, "how many tasks to launch at once; an agent has room for about 1,000")
-	cmd.Flags().StringVar(&c.user, "user", "nobody", "run the tasks without an image as this `USER`")
+	cmd.Flags().StringVar(&user, "user", user, "run the framework's tasks as this `USER`")
 	return cmd
 }
 
-func (c *defaultCluster) measureLaunch(ctx context.Context) ([]figure, error) {
+func (c *defaultCluster) measureLaunch(ctx context.Context, user string) ([]figure, error) {
 	forks, err := forkExec(c.tasks)
 	if err != nil {
 		return nil, err
 	}
-	running, finished, err := c.launchOneByOne(ctx)
+	running, finished, err := c.launchOneByOne(ctx, user)
 	if err != nil {
 		return nil, err
 	}
@@ -96,8 +96,8 @@ func (c *defaultCluster) settledCPU(ctx context.Context) (float64, error) {
 	return cpuOfOthers()
 }
 
-func (c *defaultCluster) launchOneByOne(ctx context.Context) (running, finished []time.Duration, err error) {
-	s, err := c.subscribe(ctx, c.user)
+func (c *defaultCluster) launchOneByOne(ctx context.Context, user string) (running, finished []time.Duration, err error) {
+	s, err := c.subscribe(ctx, user)
 	if err != nil {
 		return nil, nil, err
 	}
