@@ -64,7 +64,10 @@ var jobRoutes = []route{
 	},
 	{
 		pattern: "GET /v1/jobs/{name...}", id: "getJob", summary: "Get a job's status and instances", response: "api.Status",
-		query: []parameter{{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."}},
+		query: []parameter{
+			{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."},
+			{name: "pull", goType: "string", doc: "If it's present, with any value, the scheduler asks the agents for pull_progress."},
+		},
 	},
 	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},
 	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "api.JobFile"},

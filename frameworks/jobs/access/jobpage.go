@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // Refusals maps each action on a job (stop, restart, scale, promote, rollback) to the reason why the caller may not
@@ -36,6 +37,11 @@ func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, er
 // Usage measures a job's running instances. Pass it the job and the state that Team.Job returned.
 func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
 	return t.team.Usage(ctx, state, j)
+}
+
+// PullProgress describes the pull of one of a job's images. Pass it the job and the state that Team.Job returned.
+func PullProgress(ctx context.Context, t *Team, state *job.State, j *job.Job) string {
+	return scheduler.PullProgress(ctx, t.team, state, j)
 }
 
 // LastDay returns a job's Prometheus metrics for the past day, if the caller may view the job.

@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -72,6 +73,8 @@ type Status struct {
 	Certificates []job.CertificateStatus `json:"certificates,omitempty"`
 	// NotReady is the last result of a failing check of the current version. It leaves out instances that have only just started.
 	NotReady string `json:"not_ready,omitempty"`
+	// PullProgress says how far an agent has come with pulling one of the job's images. It's only set if the query has "pull".
+	PullProgress string `json:"pull_progress,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
 	Serving int `json:"serving"`
 	Updated int `json:"updated"`
@@ -273,6 +276,10 @@ func status(t *access.Team, r *http.Request) (any, error) {
 	s.Certificates = t.Certificates(j)
 	if j.Queued {
 		s.Position = state.Positions()[j.Name]
+	}
+	if r.URL.Query().Has("pull") {
+		admit.From(r.Context()).Pause() // a slow agent must not keep other reads waiting
+		s.PullProgress = access.PullProgress(r.Context(), t, state, j)
 	}
 	return s.pieces(), nil
 }

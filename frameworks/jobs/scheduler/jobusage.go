@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
@@ -38,4 +39,25 @@ func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Meas
 		}
 	}
 	return result
+}
+
+// PullProgress says how far the pull of a job's image has come, or returns "". It asks about one task only. An agent sends no status
+// updates during a pull, but it writes the progress to the task's stderr.
+func PullProgress(ctx context.Context, t *Team, state *job.State, j *job.Job) string {
+	task, agent := j.Pulling.ID, j.Pulling.Agent
+	for i := range state.InstancesFrom(j.Name, 0) {
+		if task == "" && i.Phase == job.Starting {
+			task, agent = i.ID, i.Agent
+		}
+	}
+	if task == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, measureTime)
+	defer cancel()
+	text := strings.TrimSpace(volumeAgent{t.Masters, agent}.tail(ctx, state.Framework, task, "stderr"))
+	if progress, found := strings.CutPrefix(text[strings.LastIndex(text, "\n")+1:], "Pulling image "); found {
+		return job.Shorten("pulling " + progress)
+	}
+	return ""
 }

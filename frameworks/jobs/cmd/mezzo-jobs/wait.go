@@ -50,6 +50,7 @@ const arrayPause = 5 * time.Second
 // follow shows the progress of some versions, by job, until all are done or one has failed. With strict, only a run that succeeds is done.
 func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) error {
 	said, saidAt, began := map[string]string{}, map[string]time.Time{}, time.Now()
+	pulls, nextPull := map[string]string{}, began.Add(time.Second)
 	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(versions) > 0; {
 		if err := pause.Wait(ctx); err != nil {
 			return err
@@ -73,8 +74,24 @@ func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) 
 				delete(versions, name)
 			}
 		}
+		if a.output != "json" && time.Now().After(nextPull) {
+			showPulls(ctx, a.client, versions, pulls)
+			nextPull = time.Now().Add(min(time.Second+time.Since(began)/5, 30*time.Second)) // a long pull must not flood a log
+		}
 	}
 	return nil
+}
+
+// showPulls prints the progress of the jobs' image pulls, if it differs from what was shown last.
+func showPulls(ctx context.Context, client *api.Client, versions map[string]int, shown map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		var s api.Status
+		err := client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief&pull", &s)
+		if err == nil && s.PullProgress != "" && s.PullProgress != shown[name] {
+			say("%s: %s", name, s.PullProgress)
+			shown[name] = s.PullProgress
+		}
+	}
 }
 
 // reportDone says what to know about the volumes of a job that has been deployed, and where it can be reached or why it can't.
