@@ -58,6 +58,7 @@ func TestJobRunShowsPull(t *testing.T) {
 				image   = %q
 				command = "exec sleep 1000"
 			}
+			at_most_one = true
 			update { healthy_for = "0s" }
 		}`, image)
 		run := u.inBackground("job", "run", cluster.Write(t, t.TempDir(), "job.hcl", text))
