@@ -21,6 +21,7 @@ func TestCompanionsOfATeam(t *testing.T) {
 	s, image := newTemplateSite(t), pushImage(t, v1.Config{})
 	for name, part := range map[string]func(templateSite, string){
 		"settings": companionsWithAllSettings, "denials": companionsAreDenied, "restart": agentRestartsDuringInit,
+		"pull": missingSidecarStopsNothing,
 	} {
 		t.Run(name, func(t *testing.T) { //nolint:paralleltest // one part restarts an agent
 			own, u := s, *s.user
@@ -68,6 +69,20 @@ func companionsWithAllSettings(s templateSite, image string) {
 		return nil
 	})
 	says(t, s.mezzo("job", "stop", "all"), 0)
+}
+
+// missingSidecarStopsNothing checks that the policies allow the task that pulls an image before an update.
+func missingSidecarStopsNothing(s templateSite, image string) {
+	const file = `update { healthy_for = "0s" }
+		task {;  image = %q;  command = "exec sleep 1000";  kill_timeout = "1s";  volume "/data" {;  name = "web-db";  size = "16MiB";  };  }
+		task "side" {;  lifecycle = "sidecar";  image = %q;  command = "exec sleep 1000";  kill_timeout = "1s";  }`
+	says(s.t, s.run("db", fmt.Sprintf(file, image, image)), 0)
+	first := s.serving("db", 1).Instances[0]
+	says(s.t, s.run("db", fmt.Sprintf(file, image, image+"-typo")), 1, "-typo", "back to version 1")
+	if now := s.serving("db", 1).Instances[0]; now.ID != first.ID {
+		s.t.Errorf("%s has replaced %s", now.ID, first.ID)
+	}
+	says(s.t, s.mezzo("job", "stop", "db"), 0)
 }
 
 // companionsAreDenied checks that the policies refuse to a companion what they refuse to a main task.

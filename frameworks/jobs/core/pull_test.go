@@ -93,6 +93,7 @@ func TestUpdatePullsBeforeItStops(t *testing.T) {
 			t.Parallel()
 			w := pullingWorld(t, file, "a")
 			w.equal(w.tasks[w.state.Job("db").Pulling.ID].Instance.Agent, "a0")
+			w.equal(job.NameOfInstance(w.state.Job("db").Pulling.ID), "db") // identity tokens need it
 			w.checkStore()
 			w.registry.stalled = nil
 			w.pass(1)

@@ -13,11 +13,12 @@ type Pull struct {
 	Agent string `json:"agent"`
 }
 
-// PullPrefix begins the ID and the name of a Pull. No job's name begins like this, because it has a capital letter.
-const PullPrefix = "Pull."
+// PullMark follows the job's name in the ID of a Pull. The ID begins like an instance's, or the task would get no identity
+// token for a secret store. No instance's ID has a capital letter.
+const PullMark = ".Pull-"
 
 // IsPull reports whether a task ID is that of a Pull.
-func IsPull(task string) bool { return strings.HasPrefix(task, PullPrefix) }
+func IsPull(task string) bool { return strings.Contains(task, PullMark) }
 
 // WithImages returns those of an instance's tasks that have an image.
 func (t *Task) WithImages() (tasks []*Task) {

@@ -39,7 +39,7 @@ func describe(l placement.Launch, used resource.Resources, teamUser, fallback st
 		KillPolicy: &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(t.KillTimeout.Value()))}},
 	}
 	if job.IsPull(i.ID) { // or commands such as `mezzo logs` would take it for an instance
-		info.Name = new(job.PullPrefix + info.GetName())
+		info.Name = new("Pull." + info.GetName())
 	}
 	// The framework's user isn't enough: masters keep the one that it first had.
 	if !t.NamesUser() && (teamUser != "" || !l.Version.UsesImageUser()) {

@@ -5,6 +5,7 @@ package pull
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
@@ -87,7 +88,8 @@ func (ps *Pulls) ensure(e *cache.Entry, v *job.Version, t *job.Task, agent strin
 		return false
 	}
 	task := job.Instance{
-		ID: job.PullPrefix + ps.NewID(), Job: e.Name, Version: v.Number, Revision: e.Current().Revision, Run: e.LastRun().Number,
+		ID: strings.ReplaceAll(e.Name, "/", "_") + job.PullMark + ps.NewID(), Job: e.Name,
+		Version: v.Number, Revision: e.Current().Revision, Run: e.LastRun().Number,
 		Agent: agent, Host: cmp.Or(ps.fleet.Agents[agent], &fleet.Agent{Host: agent}).Host, Phase: job.Pending, Launched: ps.Now,
 	}
 	ps.byJob[e.Name], ps.Out.Revive = append(all, &pull{Instance: task, version: job.PullerOf(v, t)}), true
