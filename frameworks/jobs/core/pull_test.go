@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
@@ -284,6 +285,19 @@ func TestGangPullsOnlyOnItsAgents(t *testing.T) {
 	w.pass(3)
 	slices.Sort(w.registry.pulled)
 	w.equal(w.images("train"), fmt.Sprint(w.registry.pulled))
+}
+
+func TestGangBeyondTheFairShareDoesNotPullFirst(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a", "b")
+	w.submit(`job "busy" { type = "batch"; task { command = "run" } }`)
+	w.pass(2)
+	w.submit(strings.Replace(imageGang, "count", "priority = 1; count", 1), "big")
+	w.before = func() { w.Queue.SetRequestStatus(queue.RequestStatus{Keeping: true, BeyondShare: true}) }
+	w.pass(2)
+	w.done(w.Submit(job.Submission{Stop: []string{"busy"}}))
+	w.pass(5)
+	w.equal([]any{w.images("train"), w.registry.pulled}, "[[big on a0 big on a1] []]")
 }
 
 func TestGangGoesOnAfterAFailedPull(t *testing.T) {

@@ -107,7 +107,9 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 		return false
 	}
 	agents := slices.Sorted(maps.Keys(f.Counts())) // on a single agent, the instances share their downloads, and start together anyway
-	if len(agents) > 1 && !q.Pulls.Ensure(e, d.Version, d.Version.Spec.Task.WithImages(), agents...) {
+	// The allocator keeps no room beyond the fair share. A gang that has had to wait for such room would lose it during a pull.
+	hurried := q.Now.Before(q.collectUntil.Add(collectTime)) && len(q.Pulls.Agents(e)) == 0
+	if len(agents) > 1 && !hurried && !q.Pulls.Ensure(e, d.Version, d.Version.Spec.Task.WithImages(), agents...) {
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
