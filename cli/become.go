@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Become replaces this process with another program. It looks in this program's folder, and then in ../lib/mezzo, where
-// `make install` puts programs. It returns only if that fails.
+// Become replaces this process with another program, and returns only on failure. It looks for the program next to the
+// current executable, and then in ../lib/mezzo, where `make install` puts programs.
 func Become(program string, arguments []string) error {
 	path, err := programPath(program)
 	if err != nil {

@@ -111,8 +111,8 @@ func (c *copyCommand) download(ctx context.Context, found foundTask, from, to st
 	})
 }
 
-// copySides splits both arguments into a task and a path. A job in a group, as in shop/web:data, looks like a local
-// path. So such an argument counts as a task only if the other argument doesn't name a task.
+// copySides splits each argument into a task and a path. An argument such as shop/web:data is ambiguous, because shop/web
+// could be a local path or a job in a group. It's treated as a job only if the other argument doesn't name a task.
 func copySides(first, second string) (source, from, target, to string) {
 	for _, notInTask := range []string{`/\`, `\`} {
 		source, from = taskPath(first, notInTask)
@@ -123,7 +123,7 @@ func copySides(first, second string) (source, from, target, to string) {
 	return source, from, target, to
 }
 
-// taskPath splits TASK:PATH. For a local path, task is empty.
+// taskPath splits TASK:PATH. It returns an empty task for a local path, or if TASK contains any of the characters in notInTask.
 func taskPath(text, notInTask string) (task, path string) {
 	task, path, found := strings.Cut(text, ":")
 	local := filepath.IsAbs(text) || strings.HasPrefix(text, "./") || strings.HasPrefix(text, "../")

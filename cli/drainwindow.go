@@ -18,7 +18,8 @@ import (
 
 // Release 0.1.0's masters and job schedulers don't support drain notices. For them, a drain adds a window to the maintenance schedule.
 
-// scheduled returns the maintenance window that a drain added for the agent's machine. planned is set if there's also another window.
+// scheduled returns the maintenance window that a drain added for the agent's machine. The planned result reports
+// whether the machine has any other maintenance window.
 func (e *evacuation) scheduled(ctx context.Context) (window *mesos.Unavailability, planned bool, _ error) {
 	r, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_GET_MAINTENANCE_SCHEDULE.Enum()})
 	for _, w := range r.GetGetMaintenanceSchedule().GetSchedule().GetWindows() {

@@ -34,7 +34,7 @@ type evacuation struct {
 	id, host, ip string
 	// deadline is the time by which frameworks must have moved their tasks.
 	deadline time.Time
-	// deactivated is set once the drain is announced. noticed is set once the master may have stored a drain notice.
+	// deactivated is set once the drain has deactivated the agent. noticed is set if the master may have stored a drain notice.
 	deactivated, noticed bool
 	// movers has the IDs of the frameworks to wait for. If one of these frameworks disconnects, the drain waits for it to reconnect.
 	movers map[string]bool
@@ -53,7 +53,6 @@ func newEvacuation(cmd *cobra.Command, c *client.Client, id string) (*evacuation
 	return e, err
 }
 
-// agent returns nil if the agent isn't registered.
 func (e *evacuation) agent(ctx context.Context) (*operator.Response_GetAgents_Agent, error) {
 	a, err := e.client.FindAgent(ctx, e.id)
 	if errors.Is(err, client.ErrNotFound) {
@@ -62,7 +61,6 @@ func (e *evacuation) agent(ctx context.Context) (*operator.Response_GetAgents_Ag
 	return a, err
 }
 
-// say prints a line, unless it has already printed the same line.
 func (e *evacuation) say(format string, args ...any) {
 	if line := Escape(fmt.Sprintf(format, args...)); !e.said[line] {
 		e.said[line] = true
@@ -121,7 +119,7 @@ func (s *evacuationState) needsWindow() bool {
 	})
 }
 
-// start returns the start time of the current inverse offers, in Unix nanoseconds, or 0 if the drain isn't announced yet.
+// start returns the timestamp that identifies the drain's announcement, in Unix nanoseconds. It's 0 if the drain isn't announced yet.
 func (s *evacuationState) start() int64 {
 	if s.needsWindow() {
 		return s.window.GetStart().GetNanoseconds()
@@ -211,8 +209,8 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 	}
 }
 
-// look returns what the drain is still waiting for, and announces the drain again if needed. That happens if another drain
-// replaced or removed the announcement, or if the new leader is an older master or scheduler that needs a maintenance window.
+// look returns what the drain is still waiting for, and announces the drain again if needed. Another drain may have
+// removed the announcement, or the new leader may be an older master or scheduler that needs a maintenance window.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
 	if err != nil {
@@ -241,8 +239,8 @@ func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) erro
 	return e.announce(ctx, s)
 }
 
-// waitingFor describes the frameworks that still have tasks to move, and prints their notes. A framework's progress
-// counts only if its report is about the announcement with the given start time.
+// waitingFor describes the frameworks that still have tasks to move, and prints their notes. The start parameter
+// identifies the drain's announcement. Progress reports about any other announcement are ignored.
 func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 	present, waiting := s.present(), map[string]bool{}
 	e.held = ""

@@ -42,7 +42,7 @@ func (r fileReader) print(ctx context.Context) (err error) {
 	return err
 }
 
-// follow prints the file until ended is closed. It calls away whenever the agent is unreachable.
+// follow prints the file as it grows, until the ended channel is closed. The away callback runs whenever the agent is unreachable.
 func (r fileReader) follow(ctx context.Context, ended <-chan struct{}, away func(error)) (err error) {
 	defer func() { err = errors.Join(err, r.flush()) }()
 	if r.lines < 0 {
@@ -59,7 +59,6 @@ type copiers struct {
 	stop  context.CancelCauseFunc
 }
 
-// begin initializes c, and returns the context to pass to its other methods.
 func (c *copiers) begin(ctx context.Context, cmd *cobra.Command) context.Context {
 	c.cmd = cmd
 	ctx, c.stop = context.WithCancelCause(ctx)

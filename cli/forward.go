@@ -127,8 +127,8 @@ func (f *forwarding) open(ctx context.Context, ports []*forwardedPort) error {
 	return nil
 }
 
-// find returns the task that new connections go to. Every later task must have the same name and framework as the first
-// task, because once a job is gone, its name could match another team's job or a prefix of another job's task IDs.
+// find returns the task that new connections go to. It only accepts tasks with the same name and framework as the first
+// task, because the name of a job that is gone could match another job's task.
 func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 	ref, owner := f.ref, f.owner
 	if f.last != nil {
@@ -175,7 +175,7 @@ func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 	}
 }
 
-// carry forwards one connection. It calls end if the policies deny the connection.
+// carry forwards one connection. If the policies deny the connection, carry passes the error to the end callback.
 func (f *forwarding) carry(ctx context.Context, to *client.Forwarder, p *forwardedPort, conn net.Conn, end func(error)) {
 	tunnel, err := to.Connect(ctx, p.remote)
 	if err == nil {

@@ -11,9 +11,9 @@ import (
 
 // forwardedPort is one argument of 'mezzo forward'.
 type forwardedPort struct {
-	// local is a port number, or empty to use the task's port number. remote is a number or a name.
+	// local is a port number, or empty to use the same number as the task. remote is the number or name of the task's port.
 	local, remote string
-	// number is the port that remote resolves to in the first task.
+	// number is the remote port's number, as resolved for the first task that was found.
 	number    uint16
 	listeners []net.Listener
 }
@@ -37,8 +37,8 @@ func parseForwardedPorts(args []string) (all []*forwardedPort, err error) {
 	return all, nil
 }
 
-// listen opens the local port until ctx ends. It binds both 127.0.0.1 and ::1 if the machine has both, because localhost
-// can resolve to either. Otherwise, another program could listen on the free address and receive a client's password.
+// listen opens the local port until ctx ends. Because localhost can resolve to 127.0.0.1 or ::1, listen binds both if
+// they exist. If it bound only one address, another program could listen on the other and receive a client's password.
 func (p *forwardedPort) listen(ctx context.Context) error {
 	port := p.local
 	if port == "" {

@@ -45,7 +45,7 @@ func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
 	f.StringVar(&l.team, "team", "", "`NAME` of the job's team, if you have several (env MEZZO_TEAM)")
 }
 
-// choices returns the task selection flags that were set and that need the job scheduler.
+// choices returns the flags that the user set to choose among a job's tasks. Only the job scheduler can handle these flags.
 func (l *jobLookup) choices() (args []string) {
 	for _, name := range []string{"all", "index", "previous", "task"} {
 		if f := l.cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() != "false" {
@@ -73,7 +73,8 @@ func (l *jobLookup) connection() (args []string) {
 	return args
 }
 
-// each calls handle for the tasks that ref and flags select. ref is a job, a group, an instance, or a task of an instance.
+// each runs mezzo-jobs to list the tasks that match ref and flags, and passes each task to the handle callback. The ref
+// argument can name a job, a group, an instance, or a task of an instance.
 func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle func(jobtask.Task) error) error {
 	path, err := programPath("mezzo-jobs")
 	if err != nil {
@@ -116,7 +117,7 @@ func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle
 var errOnlyJob = errors.New("you may see this job, but you don't have the right to see its tasks and their files; " +
 	"an administrator can list you as one of the team's viewers, in teams.hcl if the team comes from there")
 
-// hidesTasks reports whether the scheduler returned a task whose framework the master hides from the user.
+// hidesTasks reports whether the master hides the scheduler's tasks from the user. It's false until the scheduler has returned a task.
 func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
 	if l.framework == "" {
 		return false
@@ -137,7 +138,7 @@ type foundTask struct {
 	// task is incomplete if it comes from the scheduler: it has only IDs and a state, which is TASK_RUNNING or TASK_FINISHED.
 	task    *mesos.Task
 	sandbox *client.Sandbox
-	// among is the number of the master's tasks with the requested name. It's 0 if the task comes from the scheduler.
+	// among is how many tasks with the requested name the master knows. It's 0 if the task comes from the scheduler.
 	among int
 }
 
@@ -163,7 +164,7 @@ func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework s
 	}
 	task, among, err := c.FindNewestTask(ctx, ref, framework)
 	if framework == "" && schedulerKnowsBetter(ctx, c, ref, task, err) {
-		// If this fails, use the master's answer: ref might not be a job, and the cluster might not have a scheduler.
+		// If the lookup fails, fall back to the master's answer, because ref might not be a job, or there might be no scheduler.
 		found, err := l.ask(ctx, c, ref)
 		if err == nil && (!c.ByID || found.task.GetTaskId().GetValue() == ref) || errors.Is(err, errGroup) {
 			return found, err
@@ -186,8 +187,8 @@ func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (foun
 	return found, err
 }
 
-// schedulerKnowsBetter reports whether the master may have returned the wrong task for a job named ref. The master doesn't know which
-// task is an instance's main task. And once it has forgotten a job, it can mistake the job's name for a prefix of another job's task IDs.
+// schedulerKnowsBetter reports whether the master's answer for ref may be wrong. The master doesn't know which of an instance's
+// tasks is the main task. Also, if the master has forgotten a job, the job's name can match the start of another job's task IDs.
 func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
 	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
 		tasks, err := c.Tasks(ctx)
@@ -217,7 +218,6 @@ func jobOf(task *mesos.Task) (job, team string) {
 	return job, team
 }
 
-// checkFlags refuses --framework together with the flags for jobs.
 func (l *jobLookup) checkFlags(framework string) error {
 	if framework != "" && (l.team != "" || len(l.choices()) > 0) {
 		return UsageError{errors.New("--framework doesn't go with the flags for jobs; choose a job's team with --team")}

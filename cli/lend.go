@@ -82,7 +82,7 @@ func (f quotaFlag) numbers() map[string]float64 {
 	return amounts
 }
 
-// changeTerms edits a role's lending terms in the document of the named allocator, and describes the result.
+// changeTerms edits a role's lending terms, and describes the new terms. They're stored in a document of the given allocator instance.
 func changeTerms(ctx context.Context, c *client.Client, instance, role string, change func(*lending.RoleTerms)) (text string, err error) {
 	key := document.Key{Owner: instance, Name: lending.TermsDocument}
 	err = replica.Edit(ctx, replica.Client{Masters: c.Client}, key, document.Masters, "change the terms of "+role, func(all *lending.Terms) error {

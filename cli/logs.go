@@ -154,7 +154,7 @@ func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string)
 	return nil
 }
 
-// printJob prints the output of the tasks that the scheduler names, one after the other. It continues if a sandbox is gone.
+// printJob prints the output of each of a job's tasks in turn. If a task's sandbox is gone, it continues with the next task.
 func (l *logs) printJob(ctx context.Context, ref string) error {
 	var failures []error
 	err := l.jobs.each(ctx, ref, l.jobs.choices(), func(t jobtask.Task) error {

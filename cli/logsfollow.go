@@ -11,7 +11,7 @@ import (
 // notFollowedError means that the scheduler failed before it named any task.
 type notFollowedError struct{ error }
 
-// jobFollower is `mezzo logs -f` for a job. It learns from the scheduler when tasks start and end.
+// jobFollower implements `mezzo logs -f` for a job. The scheduler tells it when tasks start and end.
 type jobFollower struct {
 	*logs
 

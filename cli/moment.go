@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ParseMoment parses a time, or a duration that counts back from now. A time without a zone is in the same zone as now.
+// ParseMoment parses a time, or a duration that means "this long ago". If the text has no time zone, it uses now.Location().
 func ParseMoment(text string, now time.Time) (_ time.Time, ok bool) {
 	if ago, ok := parseDuration(text); ok {
 		return now.Add(-ago), true

@@ -9,7 +9,6 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// sayWhich prints which task was chosen, if several tasks have the name.
 func sayWhich(cmd *cobra.Command, task *mesos.Task, among int) {
 	if among > 1 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: %d tasks are called %s; chose %s, the newest in %s\n",

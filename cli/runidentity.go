@@ -14,10 +14,10 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// imageUserLabel asks for Docker's rule: users are looked up in the image, and the default is the image's USER, or root.
+// imageUserLabel makes a task follow Docker's rules: users are looked up in the image, and the default is the image's USER, or else root.
 const imageUserLabel = "image_user"
 
-// leastUser is the default if a team may use several users. This user owns nothing, and exists on every machine.
+// leastUser is the preferred user when the policies allow several, because it owns nothing and exists on every machine.
 const leastUser = "nobody"
 
 func (f *runFlags) addIdentityFlags(fl *pflag.FlagSet) {
@@ -46,8 +46,8 @@ func asksForImageUser(t *mesos.TaskInfo) bool {
 	return false
 }
 
-// chooseIdentity picks a role and a user that the policies allow, in case they deny the framework's defaults. If it
-// can't find out what is allowed, it keeps the defaults and lets the master report any problem.
+// chooseIdentity picks a role and a user that the policies allow, because the policies may deny the framework's
+// defaults. If it can't find out what is allowed, it keeps the defaults and lets the master report any problem.
 func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Job) error {
 	if f.role != "" && f.user != "" || f.needsJob() {
 		return nil

@@ -14,7 +14,6 @@ import (
 // object is a piece of a job's JSON. The job scheduler's own types aren't used, because linking them would slow this program's startup.
 type object map[string]any
 
-// add appends block to the list that is stored under name.
 func (o object) add(name string, block object) {
 	blocks, _ := o[name].([]object)
 	o[name] = append(blocks, block)

@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// identityFlag matches any text as [NAME=]AUDIENCE. An audience can be a URL with an equals sign in it.
+// identityFlag parses an --identity value as [NAME=]AUDIENCE, and always matches. The audience can be a URL that contains an equals sign.
 const identityFlag = `(?s)^(?:(\w+)=)?(.*)$`
 
-// addTokens adds the files and variables of --identity.
+// addTokens adds a token file to the task for each --identity flag, and an environment variable if the flag names one.
 func (f *runFlags) addTokens(t *mesos.TaskInfo) error {
 	for _, text := range f.identities {
 		parts := regexp.MustCompile(identityFlag).FindStringSubmatch(text)

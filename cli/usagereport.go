@@ -22,7 +22,7 @@ type usageReport struct {
 	Budgets  []usageBudget      `json:"budgets,omitempty"`
 }
 
-// usageBudget is how many hours of a resource a team's jobs may use in the current month, which ends at Until.
+// usageBudget is a team's monthly budget for one resource, in hours of use by its jobs. Until is the end of the current month.
 type usageBudget struct {
 	Team     string    `json:"team"`
 	Resource string    `json:"resource"`

@@ -16,7 +16,7 @@ func Count(n int, thing string) string {
 // SomeOf joins the first 10 names, and says how many more there are.
 func SomeOf(names []string) string { return FirstOf(names, 10) }
 
-// FirstOf is like SomeOf, with a limit on the number of names.
+// FirstOf is like SomeOf, but the caller chooses how many names to show.
 func FirstOf(names []string, most int) string {
 	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)

@@ -3,7 +3,7 @@ package configs
 
 import "embed"
 
-// Files has local.hcl, the configurations that packages install, and the folders policies and networks.
+// Files contains local.hcl, the configuration files for Mezzo's packages, and the "policies" and "networks" folders.
 //
 //go:embed local.hcl master.hcl agent.hcl jobs.hcl policies networks
 var Files embed.FS

@@ -35,8 +35,8 @@ type Entry struct {
 	Result Result `json:"result"`
 	// Existing is the destination's value, if it differs from Value.
 	Existing string `json:"existing,omitempty"`
-	// Down is set if the machine is down in the source cluster. Only its window is copied, since it may have tasks in
-	// the new cluster by now.
+	// Down is set if the machine is down in the source cluster. Only the machine's maintenance window is copied. The
+	// machine isn't marked as down in the new cluster, because it may already have tasks there.
 	Down bool `json:"down,omitempty"`
 
 	// Exactly one of these fields is set.

@@ -15,7 +15,7 @@ import (
 // unitFolders are searched for systemd units. A file overrides files of the same name in earlier folders.
 var unitFolders = []string{"/lib/systemd/system", "/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"}
 
-// unit has the settings of a systemd service that make up its environment.
+// unit holds the settings of a systemd service, which determine the service's environment variables.
 type unit struct {
 	// settings maps each setting's name to its values, in file order.
 	settings map[string][]flag
@@ -68,7 +68,7 @@ func (u unit) wrapped() bool {
 	return slices.ContainsFunc(u.settings["ExecStart"], func(f flag) bool { return strings.Contains(f.value, "mesos-init-wrapper") })
 }
 
-// environmentFiles returns the files that a service names, and reports those that are missing but not optional.
+// environmentFiles returns the files that match a service's EnvironmentFile= lines. A missing file is reported unless it's optional.
 func (m *Migration) environmentFiles(u unit) (all []string) {
 	for _, f := range u.settings["EnvironmentFile"] {
 		pattern, optional := strings.CutPrefix(f.value, "-")
@@ -131,8 +131,8 @@ var (
 	escapeOrSpace = regexp.MustCompile(`\\(?s:.)|[ \t]+$`)
 )
 
-// parseEnvironmentFile returns the variables in a file. Like systemd, it skips lines that are neither assignments nor
-// comments. The result skipped is the number of the first such line, or 0.
+// parseEnvironmentFile returns the variables in a file. Like systemd, it ignores lines that are neither assignments nor
+// comments. The skipped result is the line number of the first ignored line, or 0 if no line was ignored.
 func parseEnvironmentFile(text, file string) (variables map[string]flag, skipped int, err error) {
 	variables = map[string]flag{}
 	line, counted := 1, 0
@@ -204,7 +204,7 @@ func (m *Migration) readDefaults(file string, variables map[string]flag) {
 	m.readVariables(file, variables)
 }
 
-// readServices reads the variables that the services with these names get from systemd and from /etc/default.
+// readServices reads the environment variables that the named services get from systemd and from /etc/default.
 func (m *Migration) readServices(names []string, variables map[string]flag) {
 	var u unit
 	for _, name := range names {

@@ -37,7 +37,8 @@ func Arrange[T any](places []Place[T], n int) (groups [][]Place[T]) {
 	return groups
 }
 
-// pack sorts places from largest to smallest, except that the last of the n members go to the smallest place that can hold them.
+// pack sorts places in the order in which n members should fill them. The largest places come first. Once the remaining
+// members fit in a single place, pack picks the smallest place that can hold them.
 func pack[T any](places []Place[T], n int) []Place[T] {
 	slices.SortStableFunc(places, func(a, b Place[T]) int { return b.Room - a.Room })
 	for at := range places {
@@ -57,14 +58,14 @@ func pack[T any](places []Place[T], n int) []Place[T] {
 	return places
 }
 
-// Period is the minimum time for which a Hold keeps offers, and also the minimum pause afterward. Randomness can make either twice as long.
+// Period is the minimum time that a Hold keeps offers, and the minimum pause afterward. Random jitter can double either time.
 const Period = 2 * time.Second
 
 // maxDoublings limits how many times the pause doubles after failed holds. Longer pauses help when many gangs compete.
 const maxDoublings = 3
 
-// Hold decides when a gang keeps its offers. Two gangs that each kept half of the cluster would deadlock, and frameworks can't see each
-// other. So a gang releases its offers after a random time, and then pauses before it keeps any again. The zero value is ready to use.
+// Hold decides when a gang keeps its offers. Frameworks can't see each other, so two gangs could each keep half of the cluster
+// and deadlock. To avoid that, a gang releases its offers after a random time, and then pauses. The zero value is ready to use.
 type Hold struct {
 	// Began is when the current hold began. It's zero if there is none.
 	Began time.Time

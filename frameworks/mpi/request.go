@@ -15,11 +15,11 @@ import (
 const (
 	// maxEntries keeps a REQUEST call within the master's limits.
 	maxEntries = 256
-	// askTimeout limits queries to the master, because no offers are handled while a query runs.
+	// askTimeout is the timeout for queries to the master. It's short because no offers are handled during a query.
 	askTimeout = 2 * time.Second
 )
 
-// request tells the allocator what the job waits for. If that fails, the job still gets offers.
+// request tells the allocator which resources the job is waiting for. If the request fails, the job still gets offers.
 func (r *runner) request(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -32,7 +32,7 @@ func (r *runner) request(ctx context.Context) {
 	}
 }
 
-// anywhere returns request entries that name no agent: one per rank, or one per batch of ranks if there are more than maxEntries.
+// anywhere returns request entries that any agent can satisfy. Each rank gets an entry, but ranks are batched to stay within maxEntries.
 func (j Job) anywhere() (entries []*mesos.Request) {
 	each := (j.Ranks + maxEntries - 1) / maxEntries
 	for left := j.Ranks; left > 0; left -= each {
@@ -67,8 +67,8 @@ func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	return best
 }
 
-// exceedsShare reports whether the allocator is setting resources aside for the job, although the job needs more than its
-// role's fair share. To collect what exceeds that share, the job must hold ordinary offers for as long as the allocator allows.
+// exceedsShare reports whether the allocator is setting resources aside for this job even though it needs more than its role's
+// fair share. The rest has to come from ordinary offers, so the job must hold those offers for as long as the allocator allows.
 func (r *runner) exceedsShare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

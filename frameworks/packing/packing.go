@@ -68,7 +68,7 @@ func (w Workload) Growth(m Machine, task Size) float64 {
 	return math.Round(w.fragmentation(m.with(task)) - w.fragmentation(m)) // so that equally good machines tie
 }
 
-// fragmentation returns the free GPU capacity that a task couldn't use, as a weighted sum over the kinds of task.
+// fragmentation returns how much of a machine's free GPU capacity is unusable, as a weighted sum over the kinds of task.
 func (w Workload) fragmentation(m Machine) (sum float64) {
 	free := m.Free.GPUs + m.sharedBelow(WholeGPU)
 	if free == 0 {
@@ -103,7 +103,7 @@ func (m *Machine) sharedBelow(limit int64) (sum int64) {
 	return sum
 }
 
-// servedGPUs returns how much GPU capacity the free CPUs and memory can support, at the machine's own ratio of those resources to GPUs.
+// servedGPUs returns how much GPU capacity the free CPUs and memory can support, if each GPU needs an equal share of the machine.
 func (m *Machine) servedGPUs() float64 {
 	cpus := float64(m.Free.CPUs) / float64(max(1, m.Total.CPUs))
 	mem := float64(m.Free.Mem) / float64(max(1, m.Total.Mem))

@@ -30,7 +30,7 @@ func (s *Sandbox) start(name string) *cursor {
 	return &cursor{sandbox: s, name: name, rewind: name == "stdout" || name == "stderr"}
 }
 
-// copy copies everything up to the current end, and reports whether there was anything.
+// copy writes everything from the cursor to the end of the newest file to w. It reports whether there was any data.
 func (c *cursor) copy(ctx context.Context, w io.Writer) (moved bool, _ error) {
 	const remembered = 256
 	for ; ; moved = true {
@@ -48,7 +48,7 @@ func (c *cursor) copy(ctx context.Context, w io.Writer) (moved bool, _ error) {
 	}
 }
 
-// next returns the bytes that follow the cursor. It moves the cursor to the file that has them.
+// next returns the bytes that follow the cursor. If those bytes are in another file, it moves the cursor there.
 func (c *cursor) next(ctx context.Context) ([]byte, error) {
 	for {
 		data, here, err := c.read(ctx, c.age)
@@ -73,7 +73,7 @@ func (c *cursor) next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// read reads at the cursor's offset in the file with rotation number age. here reports whether the file is the one that the cursor is in.
+// read reads from the file with the given rotation number, at the cursor's offset. It also reports whether this is the cursor's file.
 func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err error) {
 	data, size, err := c.sandbox.Read(ctx, c.numbered(age), c.offset-int64(len(c.last)))
 	if age > 0 && leader.IsStatus(err, http.StatusNotFound) {
@@ -102,8 +102,8 @@ func (c *cursor) search(ctx context.Context) error {
 	return err
 }
 
-// advance moves from the end of a rotated file to the next newer file, if that file has data. here is false if the
-// files were rotated again in the meantime.
+// advance moves from the end of a rotated file to the next newer file, if the newer file has data. It returns false if
+// the files were rotated again in the meantime.
 func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error) {
 	data, _, err = c.sandbox.Read(ctx, c.numbered(c.age-1), 0)
 	if err != nil && !leader.IsStatus(err, http.StatusNotFound) {
@@ -118,7 +118,6 @@ func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error
 	return data, true, nil
 }
 
-// findOldest moves the cursor to the oldest file. If the cursor is already there, it stops rewinding.
 func (c *cursor) findOldest(ctx context.Context) error {
 	oldest, err := c.oldest(ctx)
 	if err == nil {

@@ -53,7 +53,7 @@ func isTCP(protocol string) bool {
 	return protocol == "" || strings.Contains(strings.ToLower(protocol), "tcp")
 }
 
-// addGroupNetworks copies the executor's networks into a task that has named ports.
+// addGroupNetworks copies an executor's networks into its task, so that PortOf can resolve the task's named ports.
 func (c *Client) addGroupNetworks(ctx context.Context, task *mesos.Task) error {
 	if task.GetExecutorId() == nil || task.GetDiscovery() == nil {
 		return nil
@@ -154,7 +154,7 @@ func (t *Tunnel) Relay(ctx context.Context, conn net.Conn) error {
 type Forwarder struct {
 	client *Client
 	find   func(context.Context) (*mesos.Task, error)
-	// turn is a lock on task. It's held during a lookup, so that a burst of connections asks the master only once.
+	// turn is a lock that guards the task field. It's held during a lookup, so that a burst of connections asks the master only once.
 	turn chan struct{}
 	task *mesos.Task
 }
@@ -164,7 +164,7 @@ func (c *Client) NewForwarder(find func(context.Context) (*mesos.Task, error)) *
 	return &Forwarder{client: c, find: find, turn: make(chan struct{}, 1)}
 }
 
-// Connect opens a connection that lasts until ctx ends; see PortOf for port. The Forwarder reuses one task until a connection fails.
+// Connect opens a connection that lasts until ctx ends. port is a name or a number. Connect reuses one task until a connection fails.
 func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	task, fresh, err := f.current(ctx, nil)
 	if err != nil {
@@ -184,12 +184,12 @@ func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	return f.connect(ctx, next, port)
 }
 
-// isFinal reports whether err is a refusal by the task's agent. Any other error may come from a former leader, and is worth a retry.
+// isFinal reports whether err is a refusal by the task's agent. Other errors are worth a retry, because they may come from a former leader.
 func isFinal(err error) bool {
 	return leader.IsStatus(err, http.StatusConflict) || leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusBadRequest)
 }
 
-// current returns the task, and whether it was just looked up. It looks the task up if none is cached, or the cached task has failed.
+// current returns the cached task. If there's none, or it's the task passed as failed, current does a new lookup and sets fresh.
 func (f *Forwarder) current(ctx context.Context, failed *mesos.Task) (task *mesos.Task, fresh bool, err error) {
 	select {
 	case f.turn <- struct{}{}:

@@ -11,9 +11,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// FindNewestTask is like FindTask, but accepts a ref that matches several tasks of one principal. It returns the newest
-// running task, or else the newest starting task, or else the newest ended task. The result among is the number of
-// candidates, which includes ended tasks only if every match has ended.
+// FindNewestTask is like FindTask, but ref may match several tasks of one principal. It prefers running tasks, then starting
+// tasks, and picks the newest of those. It also returns the number of matches. Ended tasks only count if all matches have ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {
@@ -23,7 +22,7 @@ func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *m
 	return task, among, err
 }
 
-// FindNewestContainer finds a task as FindNewestTask does, and also returns the container that it runs in. The task has no details.
+// FindNewestContainer is like FindNewestTask, but also returns the task's container. The task has only its name, IDs and state.
 func (c *Client) FindNewestContainer(ctx context.Context, ref, owner string) (box *Container, task *mesos.Task, among int, err error) {
 	if task, _, among, err = c.findNewest(ctx, ref, owner, liveness); err == nil {
 		box, err = c.Container(task)
@@ -31,8 +30,8 @@ func (c *Client) FindNewestContainer(ctx context.Context, ref, owner string) (bo
 	return box, task, among, err
 }
 
-// FindReadyTask is like FindNewestTask, but prefers the running tasks that pass their checks. A task in a group gets
-// its executor's networks, which PortOf needs.
+// FindReadyTask is like FindNewestTask, but prefers running tasks that pass their checks. If the task is in a group,
+// the result includes the executor's networks, because PortOf needs them.
 func (c *Client) FindReadyTask(ctx context.Context, ref, owner string) (*mesos.Task, error) {
 	task, s, _, err := c.findNewest(ctx, ref, owner, readiness)
 	if err != nil {
@@ -44,7 +43,7 @@ func (c *Client) FindReadyTask(ctx context.Context, ref, owner string) (*mesos.T
 	return task, c.addGroupNetworks(ctx, task)
 }
 
-// findNewest returns the newest among the tasks with the highest rank.
+// findNewest returns the highest-ranked task that matches ref. If several tasks have that rank, it returns the newest.
 func (c *Client) findNewest(ctx context.Context, ref, owner string, rank func(*mesos.Task) int) (
 	task *mesos.Task, s *skimmer, among int, err error,
 ) {
@@ -76,8 +75,8 @@ func (c *Client) findNewest(ctx context.Context, ref, owner string, rank func(*m
 	}), s, len(found), nil
 }
 
-// namesakes reports whether all of the tasks are named ref and belong to the same principal. Tenants can copy each
-// other's task names, so an unknown principal counts as a different tenant.
+// namesakes reports whether all of the tasks are named ref and belong to the same principal. A tenant can copy another
+// tenant's task names, so two frameworks count as different owners unless both principals are known.
 func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bool {
 	first := tasks[0].GetFrameworkId().GetValue()
 	_, firstKnown := principals[first]

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Port is an agent port that is assigned to a task. If the task has networks, the port is forwarded to its first network.
+// Port is an agent port that is assigned to a task. If the task has networks, the port is forwarded to the first of them.
 type Port struct {
 	// Agent is the port number on the agent. 0 means any free port.
 	Agent uint16
@@ -24,7 +24,7 @@ type Port struct {
 	Protocol string
 }
 
-// usablePorts returns an offer's port resources that its role may use.
+// usablePorts returns the offered port resources that the offer's role may use.
 func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	for _, r := range o.GetResources() {
 		owner := cmp.Or(r.GetRole(), resource.DefaultRole) //nolint:staticcheck // frameworks without RESERVATION_REFINEMENT get it
@@ -82,7 +82,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 	return bound, used, true
 }
 
-// withPorts returns a copy of task with port mappings and the PORT variables that jobs get. It keeps variables that the task already sets.
+// withPorts returns a copy of task with port mappings and the PORT variables. It doesn't overwrite variables that the task sets.
 func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	task = proto.CloneOf(task)
 	if len(ports) == 0 {
@@ -112,7 +112,7 @@ func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	return task
 }
 
-// missingPorts returns the message for a task whose ports no agent offers. It lists the ports that m does offer.
+// missingPorts returns the message for when no agent offers a task's ports. It lists the ports that the given machine does offer.
 func missingPorts(m machine, role string) string {
 	var spans []string
 	for _, r := range usablePorts(m.offer(role)) {

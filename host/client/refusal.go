@@ -15,8 +15,8 @@ type RefusingAgent struct {
 	Refusal string `json:"refusal"`
 }
 
-// RefusingAgents returns the agents that refuse new tasks. Mesos's operator API has no field for that, so it reads
-// /slaves. The list is empty if that endpoint is disabled, or if the master is too old.
+// RefusingAgents returns the agents that refuse new tasks. It reads /slaves, because Mesos's operator API doesn't
+// report refusals. The list is empty if /slaves is disabled, or if the master is too old.
 func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
 	var listed struct {
 		Agents []RefusingAgent `json:"slaves"`

@@ -14,7 +14,7 @@ import (
 const (
 	// RequestAfter is how long a job waits for offers before it sends a request. Most jobs have started by then.
 	RequestAfter = time.Second
-	// RequestEvery is how often a waiting job reconsiders which agents its request names.
+	// RequestEvery is how often a waiting job updates the choice of agents in its request.
 	RequestEvery = 30 * time.Second
 )
 
@@ -39,12 +39,12 @@ func (j Job) Request(agent string) *mesos.Request {
 type Vacancy struct {
 	// Whole is an offer of all the agent's resources.
 	Whole *framework.Offer
-	// Free is how many times the job fits into the agent's unused resources, such as 0.5.
+	// Free is how many copies of the job fit into the agent's unused resources. It can be a fraction, such as 0.5.
 	Free float64
 }
 
-// Vacancies returns the active agents that could run the job, the emptiest first. restricted is set if the job's constraints
-// rule out an agent. The allocator doesn't know constraints, so in that case a request has to name the agents.
+// Vacancies returns the active agents that could run the job, emptiest first. It also reports whether the job's constraints
+// rule out any agent. If they do, a request must name specific agents, because the allocator doesn't know about constraints.
 func (c *Client) Vacancies(ctx context.Context, job Job) (all []Vacancy, restricted bool, err error) {
 	agents, err := c.Agents(ctx)
 	for _, a := range agents {
@@ -79,7 +79,7 @@ func sumOf(resources []*mesos.Resource, name string) (sum float64) {
 	return sum
 }
 
-// request tells the allocator what the job waits for, until it's launched or ctx ends.
+// request periodically tells the allocator which resources the job needs, until the job is launched or ctx ends.
 func (r *runner) request(ctx context.Context) {
 	for pause := RequestAfter; ; pause = RequestEvery {
 		select {
@@ -106,7 +106,7 @@ func (r *runner) request(ctx context.Context) {
 	}
 }
 
-// whileWaiting reports whether the job is still waiting for an offer. If so, it calls do while holding the lock.
+// whileWaiting runs the callback under the lock if the job is still waiting for an offer. It reports whether the callback ran.
 func (r *runner) whileWaiting(do func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// sandboxMount is where a task with an image sees its sandbox, unless its agent has another sandbox_directory.
+// sandboxMount is the default path of the sandbox inside a task with an image. An agent can change it with sandbox_directory.
 const sandboxMount = "/mnt/mesos/sandbox"
 
 // listed is a file in the agent's listing of a folder. Mode is in ls format, such as drwxr-xr-x.
@@ -31,9 +31,9 @@ func (l listed) permissions() (bits int64) {
 	return bits
 }
 
-// Download is like Container.Download, but the agent reads the files, so the task needs no tar and may have ended. The
-// path from is relative to the sandbox. Agents don't report a link's target, so a link to a file in the sandbox becomes
-// a copy of that file. Download skips all other links, and calls leftOut for each.
+// Download is like Container.Download, but the agent reads the files, so it works even if the task has ended or has no
+// tar program. The from argument is a path relative to the sandbox. Agents don't report symlink targets, so a link to a
+// file in the sandbox becomes a copy of that file. All other links are skipped, and are passed to the leftOut callback.
 func (s *Sandbox) Download(ctx context.Context, from, to string, leftOut func(link string)) error {
 	inside := from
 	if rest, found := strings.CutPrefix(from+"/", sandboxMount+"/"); found {
@@ -82,7 +82,7 @@ func (p sandboxPacker) describe(name string, err error) error {
 	return err
 }
 
-// find returns the file or folder with which the archive begins.
+// find looks up the archive's top-level file or folder.
 func (p sandboxPacker) find(ctx context.Context, name string) (listed, error) {
 	if name == "." {
 		return listed{Mode: "drwxr-xr-x"}, nil

@@ -20,7 +20,7 @@ type LocalVolume struct {
 	InUse     bool   `json:"in_use"`
 }
 
-// LocalVolumes returns the local volumes of an agent that the user may see.
+// LocalVolumes returns an agent's local volumes. It omits volumes that the user may not see.
 func (c *Client) LocalVolumes(ctx context.Context, at *Agent) ([]LocalVolume, error) {
 	var response struct {
 		Volumes []LocalVolume `json:"volumes"`

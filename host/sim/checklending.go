@@ -13,14 +13,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// loanCheck checks what a leader and its allocator take back, and when.
+// loanCheck checks that a leader and its allocator take back only borrowed resources, and not too early.
 type loanCheck struct {
 	l *leader
 	// generation is the allocator generation whose notices the leader accepts, or 0.
 	generation uint64
 	// first maps each borrower to the time of its first notice from the allocator.
 	first map[borrower]time.Time
-	// deadlines has the deadline of each loan that a notice has named, by the loan's name. Deadlines stay after they have passed.
+	// deadlines holds the deadlines from notices, by borrower and then by loan name. Expired deadlines aren't removed.
 	deadlines map[borrower]map[string]time.Time
 }
 
@@ -46,7 +46,6 @@ func (f *framework) allowBorrowing(offers []*mesos.Offer, infos []*mesos.TaskInf
 	}
 }
 
-// launched records whether a task has the mark of a borrower.
 func (c *loanCheck) launched(t *task, info *mesos.TaskInfo) {
 	if t.borrows = hasLabel(info.GetLabels(), lending.BorrowedLabel); !t.borrows {
 		return
@@ -58,7 +57,7 @@ func (c *loanCheck) launched(t *task, info *mesos.TaskInfo) {
 	}
 }
 
-// decided checks that the allocator gives borrowers the time that the terms promise.
+// decided checks a batch of the allocator's notices. Borrowers must get the notice period that the lending terms promise.
 func (c *loanCheck) decided(batch []allocator.Notice) {
 	w := c.l.w
 	for _, n := range batch {
@@ -129,7 +128,7 @@ func (c *loanCheck) killed(kill *linkv1.KillTask) {
 	}
 }
 
-// heardReason checks that only tasks that borrow end as preempted. No task here has revocable resources.
+// heardReason checks that only borrowing tasks get preempted. Revocable resources would be another cause, but no task here uses them.
 func (l *ledger) heardReason(t *task, s *mesos.TaskStatus) {
 	if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_PREEMPTED {
 		return
@@ -140,7 +139,7 @@ func (l *ledger) heardReason(t *task, s *mesos.TaskStatus) {
 	}
 }
 
-// borrowedResources returns what the tasks that were launched as borrowers and their executors use, by agent.
+// borrowedResources returns the resources that borrowing tasks and executors use, by agent.
 func (w *world) borrowedResources(s *master.State) map[string]resource.Resources {
 	borrowed := map[string]resource.Resources{}
 	add := func(agent string, r resource.Resources) {

@@ -11,7 +11,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// part is a client's role in lending.
 type part uint8
 
 const (
@@ -37,7 +36,7 @@ type demand struct {
 	unused bool
 	// tasks maps each task that was launched for the demand to its cpus.
 	tasks map[*task]resource.Scalar
-	// announced is the shortfall that the master was last told about, or -1.
+	// announced is the number of missing cpus that the owner last reported to the master, or -1.
 	announced resource.Scalar
 }
 
@@ -122,7 +121,7 @@ func (s *client) revive() {
 	s.call(&scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{}})
 }
 
-// request sends a REQUEST call for the given number of pieces. Zero pieces withdraws the request.
+// request sends a REQUEST call for a number of pieces, each with the given cpus. Asking for 0 pieces withdraws the request.
 func (s *client) request(pieces int, cpus resource.Scalar) {
 	need := cpusAndMemory(cpus).Allocate(s.roles()[0])
 	one := &mesos.Request{Resources: wire.ToMesos(need, wire.Format{AllocationInfo: true})}
@@ -200,7 +199,6 @@ func offeredCPUs(group []*mesos.Offer) resource.Scalar {
 	return usableCPUs(all)
 }
 
-// usableCPUs is like offeredCPUs, for resources that aren't allocated.
 func usableCPUs(r resource.Resources) resource.Scalar {
 	if !r.Contains(cpusAndMemory(0)) {
 		return 0

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A contest tests resource requests in a cluster without guarantees. One scheduler, the rival, launches a small service on
-// every offer. So the requester, which was the owner earlier in the run, gets only what the allocator saves for its request.
+// A contest tests resource requests in a cluster without guarantees. The scheduler that was the owner becomes the requester. A
+// second scheduler, the rival, launches a small service on every offer. So the requester gets only what the allocator saves for it.
 
 // contestTimeout is how long a request may starve, or keep others from resources that it can't use.
 const contestTimeout = 3 * time.Minute
@@ -37,8 +37,8 @@ func (w *world) contest() {
 	}
 }
 
-// checkNoStarving checks that a request is eventually served. The request is twice as large as the rival's tasks, but within
-// the fair share. The rival's tasks end one at a time, so the request can only fit if the allocator saves resources for it.
+// checkNoStarving checks that a request is eventually served. The request is for twice the size of a rival's task, which is within the
+// requester's fair share. The rival's tasks end one at a time, so the request can only fit if the allocator saves resources for it.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
 		return // reservations have taken the room
@@ -62,9 +62,9 @@ func (w *world) checkNoStarving(requester, rival *client) {
 	w.cover.hit("check", "request doesn't starve")
 }
 
-// checkNoHoarding checks that a request that can't fit doesn't hold resources forever. It requests everything that the
-// rival uses, and the rival ends all but one task. The allocator may save no more than the requester's fair share,
-// which is at most half the cluster. After a while, the rival must get some of that share too.
+// checkNoHoarding checks that a request that can't fit doesn't hold resources forever. The requester asks for everything
+// that the rival uses, and then the rival ends all but one task. The allocator may save at most the requester's fair share,
+// which is no more than half the cluster. After a while, the allocator must let the rival have some of that share too.
 func (w *world) checkNoHoarding(requester, rival *client) {
 	services := rival.services()
 	room := pieceCPUs * resource.Scalar(len(services))
@@ -93,7 +93,7 @@ func (w *world) checkNoHoarding(requester, rival *client) {
 	w.cover.hit("check", "request gives up its room")
 }
 
-// disturb sometimes makes the allocator or the master lose what it knows of a request.
+// disturb sometimes injects a fault that makes the allocator or the master forget a request.
 func (w *world) disturb() {
 	if w.chance(0.5) {
 		w.cover.hit("outcome", "request interrupted")
@@ -110,7 +110,6 @@ func (w *world) await(timeout time.Duration, problem string, done func() bool) {
 	}
 }
 
-// killAndWait makes a client kill some of its tasks, and waits until they have ended.
 func (w *world) killAndWait(s *client, tasks []*task) {
 	w.await(contestTimeout, "killed tasks are still running", func() bool {
 		ended := true
@@ -170,7 +169,6 @@ func (s *client) services() (running []*task) {
 	return running
 }
 
-// hasNeighbors reports whether two of the tasks are on the same agent.
 func hasNeighbors(tasks []*task) bool {
 	agents := map[string]bool{}
 	for _, t := range tasks {

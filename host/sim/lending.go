@@ -40,7 +40,6 @@ type lendingRun struct {
 	stage          stage
 }
 
-// stage is the phase of a run that lends.
 type stage uint8
 
 const (
@@ -50,12 +49,12 @@ const (
 	stageContest               // see contest.go
 )
 
-// planLending changes the plan, and gives the owner its quota and terms.
+// planLending adapts the run's plan for lending, and gives the owner its quota and lending terms.
 func (w *world) planLending() {
 	p := &w.plan
 	p.machines, p.schedulers = 1+w.rng.IntN(3), 2+w.rng.IntN(2)
 	p.faultEvery = max(p.faultEvery, time.Second) // taking back takes seconds
-	// Deadlines are on the wall clock, which the simulated allocator doesn't share with its master.
+	// Don't step the master's clock: deadlines use the wall clock, and the simulated allocator's clock wouldn't step with it.
 	p.faults = slices.DeleteFunc(p.faults, func(f fault) bool { return f.name == mastersClockSteps })
 	p.faults = append(p.faults, lendingFaults...)
 	guarantee := float64(p.machines*lendingMachineCPUs - w.rng.IntN(2))
@@ -69,7 +68,7 @@ func (w *world) changeTerms() bool {
 	return true
 }
 
-// setTerms lends cpus with a random notice period. If marked is set, the terms let frameworks borrow even if they're unaware of lending.
+// setTerms makes the owner lend cpus, with a random notice period. If marked is true, even frameworks unaware of lending may borrow.
 func (w *world) setTerms(cpus float64, marked bool) {
 	owner := lending.RoleTerms{Lend: map[string]float64{"cpus": cpus}, NoticeSeconds: new(float64(1+w.rng.IntN(5)) / 2)}
 	w.lending.terms.Roles = map[string]lending.RoleTerms{
@@ -91,7 +90,7 @@ func (w *world) interruption(l *leader) func() {
 	return []func(){l.channel.crash, func() { l.channel.connect(false) }, l.crash, l.depose}[w.rng.IntN(4)]
 }
 
-// sendTerms sends the allocator the document with the terms, if the run lends.
+// sendTerms sends the lending terms to the allocator. It does nothing in a run without lending.
 func (c *channel) sendTerms() {
 	if c.w.lending == nil {
 		return
@@ -127,7 +126,8 @@ func (c *channel) takeBack() {
 	}
 }
 
-// distrustSnapshot asks for another snapshot if notices were in transit and may be missing from this one. The SDK does the same.
+// distrustSnapshot asks for another snapshot if the allocator has sent notices since the previous one, as the SDK does.
+// The notices may still have been in transit when the master took the latest snapshot, so that snapshot may lack them.
 func (c *channel) distrustSnapshot() {
 	c.distrusts, c.noticed = c.noticed, false
 	if c.distrusts {

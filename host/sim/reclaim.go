@@ -13,8 +13,8 @@ import (
 // for tasks that ignore signals, and for launches that fail.
 const reclaimTimeout = time.Minute
 
-// reclaim checks that lending is safe for the owner. The cluster has recovered, and borrowers take all that they
-// can get. Then the owner asks for its guarantee, and must get it.
+// reclaim checks that lending is safe for the owner. It runs after the cluster has recovered. First the borrowers take
+// all the resources they can get. Then the owner asks for its guarantee, and must get it.
 func (w *world) reclaim() {
 	w.plan.slowMessages = 0
 	w.resetRoles(w.lending.guarantee)
@@ -64,7 +64,7 @@ func (w *world) resetRoles(guarantee float64) {
 	w.orderRoles(w.leader.state.ChangeWeights(weights))
 }
 
-// orderRoles makes a change of quotas or weights, which must be valid, and waits for the reply.
+// orderRoles sends the leader a change of quotas or weights, and waits for the reply. A non-nil err counts as a violation.
 func (w *world) orderRoles(ev master.ChangeRoles, err error) {
 	if err != nil {
 		w.violate("change roles: %v", err)
@@ -94,7 +94,7 @@ func (w *world) reclaimable() resource.Scalar {
 	return max(min(room, unused-unused%pieceCPUs), 0)
 }
 
-// hasItsDemand reports whether the master has launched all that an owner wants.
+// hasItsDemand reports whether the master has launched enough tasks to meet the owner's demand.
 func (w *world) hasItsDemand(owner *client) bool {
 	for t := range owner.demand.tasks {
 		if !t.known && !t.ended && exists(t.state) {

@@ -25,13 +25,13 @@ const NoticeLabel = "mezzo.drain_notice"
 
 // Report is a framework's progress in moving its tasks off an agent.
 type Report struct {
-	// Start is the start of the inverse offer's unavailability. It tells one drain from the next.
+	// Start is the start time of the inverse offer's unavailability. It identifies the drain.
 	Start time.Time `json:"start"`
 	// Left is how many tasks the drain should still wait for.
 	Left int `json:"left"`
 	// Notes are for the operator.
 	Notes []string `json:"notes,omitempty"`
-	// Held names a task that must stay because its job would lose its quorum. If it's still there when the time is up, the drain fails.
+	// Held names a task that can't move because its job would lose quorum. The drain fails if a task is still held at the deadline.
 	Held string `json:"held,omitempty"`
 }
 

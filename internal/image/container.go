@@ -16,21 +16,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// CopyJob is what the store sends to mezzo-fetch to have the layers of an image copied into one folder.
+// CopyJob tells mezzo-fetch to copy an image's layers into one folder.
 type CopyJob struct {
 	From   []string // the layers' folders, lowest first
 	To     string   // an existing folder
 	Memory memory.Limit
 }
 
-// Mount prepares a container's own view of an image, and returns the mount that puts the view at destination. Nothing
-// is mounted yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount
-// calls copyLayers, which must run the job in a separate process.
+// Mount prepares a container's private view of an image, and returns the mount that puts the view at destination.
+// Nothing is mounted yet. A container can mount several images, at different destinations. If overlayfs can't be used,
+// Mount calls copyLayers, which must run the CopyJob in a separate process.
 func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	return s.mount(container, destination, i, copyLayers, s.usesOverlay)
 }
 
-// MountMapped is Mount for a container with a user namespace, which reaches its view through an ID-mapped mount.
+// MountMapped is like Mount, for a container with a user namespace. Such a container sees the image through an ID-mapped mount.
 func (s *Store) MountMapped(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	return s.mount(container, destination, i, copyLayers, s.usesMappedOverlay)
 }
@@ -93,14 +93,15 @@ func (s *Store) newView(container, destination string, i *Image) (folder string,
 // usedName is the file in a view's folder that names the view's image. It needs no fsync, because no container survives a reboot.
 const usedName = "image.json"
 
-// Hold keeps images from being evicted until a container is removed. It's for containers whose views don't name their image in a file.
+// Hold keeps images from being evicted until the container is removed. Call it for a container whose views have no
+// image.json file, because Recover can't find that container's images.
 func (s *Store) Hold(container string, images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users[container] = append(s.users[container], images...)
 }
 
-// Recover keeps the images of known containers, and discards the views of the others. After an error, it's not safe to remove images.
+// Recover holds the images of known containers, and discards all other containers' views. If it fails, it isn't safe to remove images.
 func (s *Store) Recover(known func(container string) bool) error {
 	root := filepath.Join(s.config.Folder, containersFolder)
 	entries, err := os.ReadDir(root)
@@ -132,7 +133,7 @@ func (s *Store) holdViews(container string) error {
 	return err
 }
 
-// archives returns the mount of an image for Windows. Only the isolator that starts the container can unpack its layers.
+// archives returns a Windows mount that lists an image's layer archives. Only the isolator that starts the container can unpack them.
 func (s *Store) archives(destination string, i *Image) isolator.Mount {
 	m := isolator.Mount{Destination: destination, Type: isolator.WindowsLayers, Source: i.OSVersion}
 	for _, digest := range i.Layers {

@@ -26,7 +26,7 @@ type Command struct {
 // writes must fail once ctx ends.
 type Runner func(ctx context.Context, c Command, talk func(io.ReadWriter) error) error
 
-// Run is the Runner that starts a process. mezzo-fetch limits its own memory, and exits when this process does.
+// Run is a Runner that starts mezzo-fetch as a child process. mezzo-fetch limits its own memory, and exits when its parent does.
 func Run(ctx context.Context, c Command, talk func(io.ReadWriter) error) error {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
@@ -80,8 +80,8 @@ func (f *fetcher) copy(ctx context.Context, job CopyJob) error {
 	return f.do(ctx, "copy", job, job.Memory, func(string) {}, func(Update) error { return nil })
 }
 
-// do runs mezzo-fetch until it has finished, ctx ends or the timeout expires. It passes the last update to finish, and
-// then ends mezzo-fetch.
+// do runs mezzo-fetch until the job is done, ctx ends or the timeout expires. It calls the finish callback with the
+// last update, and only then stops mezzo-fetch.
 func (f *fetcher) do(ctx context.Context, kind string, job any, limit memory.Limit, progress func(string), finish func(Update) error) error {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(f.timeout, math.MaxInt64))
 	defer cancel()

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadFile returns a regular file of an image, as a container would see it, without mounting the image. It fails for a
-// file over limit bytes. A container must hold the image.
+// ReadFile reads a regular file from an image, as a container would see it, without mounting the image. It fails if the
+// file is larger than limit bytes. Call it only while a container holds the image, so that the image isn't evicted.
 func (s *Store) ReadFile(i *Image, path string, limit int64) ([]byte, error) {
 	view := &stack{found: map[string][]string{}}
 	for _, digest := range slices.Backward(i.Layers) {
@@ -40,7 +40,7 @@ type stack struct {
 	found  map[string][]string // the cache of sources
 }
 
-// maxLookups limits how many paths a stack looks up in all layers while it follows an image's links.
+// maxLookups limits how many paths a stack looks up while it follows symlinks.
 const maxLookups = 100
 
 // find returns the machine's path for a path in the image.

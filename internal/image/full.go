@@ -16,7 +16,7 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// diskFullError is an error for which IsDiskFull was true inside mezzo-fetch.
+// diskFullError wraps a disk-full error that mezzo-fetch reported.
 type diskFullError struct{ error }
 
 // Unwrap keeps IsDiskFull true.

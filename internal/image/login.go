@@ -27,8 +27,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch never runs
-// a helper for an image: it reads a task's credentials, and it lacks the environment and the memory that helpers need.
+// The store runs the credential helpers, and only those that the agent's docker_config names. mezzo-fetch doesn't run
+// them, because it handles credentials that come from tasks, and it lacks the environment and memory that helpers need.
 
 // Login is a credential helper's answer for one registry.
 type Login struct {
@@ -65,7 +65,7 @@ func (s Sources) Mirror(registry string) string {
 
 var validHost = regexp.MustCompile(`^[A-Za-z0-9\[][A-Za-z0-9_.:\]-]*$`)
 
-// registries returns the canonical names of the registries that a job may ask.
+// registries returns the canonical names of the registries that a job may pull from.
 func (j Job) registries() []string {
 	registry := cmp.Or(j.Sources.Registry, endpoint.DockerHub)
 	if NamesHost(j.Name) {
@@ -103,8 +103,8 @@ type helperConfig struct {
 // ecrHost matches Amazon's registries. It matches the region strictly, because anybody can name an S3 bucket under amazonaws.com.
 var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
 
-// helperFor returns the name of a registry's credential helper, or "". Some helpers return the machine's token for any
-// host, and tasks choose their registries. So helperFor uses credsStore only for registries that the configuration names.
+// helperFor returns the name of a registry's credential helper, or "". A task can choose any registry, and some helpers
+// return the machine's token for any host. So credsStore applies only to the registries that the configuration names.
 func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
 	for of, own := range c.Helpers {
 		if endpoint.Canonical(of) == registry {
@@ -153,7 +153,7 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 		h := &helper{program: "docker-credential-" + name, timeout: job.Sources.StallTimeout, env: s.config.Env}
 		login, err := h.get(ctx, registry)
 		if err != nil && ctx.Err() == nil {
-			// The helper's output can contain secrets, so tasks don't see it.
+			// The helper's output can contain secrets, so it goes to the log and not into the task's error.
 			login.Error = fmt.Sprintf("the credential helper %s in the agent's docker_config %v", h.program, err)
 			s.helperLog.Do(func() {
 				s.config.Log.Warn("credential helper failed", "helper", h.program, "registry", registry, "error", err, "output", h.complaint())
@@ -164,7 +164,7 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 	return logins
 }
 
-// helper is one run of a credential helper. It implements client.Program, because the library's version has no timeout.
+// helper is one run of a credential helper. It implements client.Program, because the library's implementation has no timeout.
 type helper struct {
 	program        string
 	timeout        time.Duration
@@ -174,7 +174,7 @@ type helper struct {
 	failure        error // of the process
 }
 
-// get asks for a registry's credentials, which are empty if the helper has none. Errors are worded to follow the helper's name.
+// get asks the helper for a registry's credentials, which are empty if it has none. The caller prefixes errors with the helper's name.
 func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	if registry == endpoint.DockerHub {
 		registry = "https://index.docker.io/v1/" // the name under which docker login stores them
@@ -207,7 +207,7 @@ func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	return Login{}, fmt.Errorf("failed: %w (the agent's log has its output)", h.failure)
 }
 
-// lookUpEnv is os.LookupEnv for another environment.
+// lookUpEnv is like os.LookupEnv, but searches env.
 func lookUpEnv(env []string, name string) (value string, set bool) {
 	for _, v := range env {
 		if key, value, _ := strings.Cut(v, "="); key == name || runtime.GOOS == "windows" && strings.EqualFold(key, name) {
@@ -217,7 +217,7 @@ func lookUpEnv(env []string, name string) (value string, set bool) {
 	return "", false
 }
 
-// lookPath finds a program in the PATH of another environment.
+// lookPath is like exec.LookPath, but uses the PATH from env.
 func lookPath(env []string, program string) (path string, found bool) {
 	folders, _ := lookUpEnv(env, "PATH")
 	for _, folder := range filepath.SplitList(folders) {
@@ -248,7 +248,7 @@ func (h *helper) Output() ([]byte, error) {
 	return h.stdout.text.Bytes(), h.failure
 }
 
-// complaint returns a failed helper's output for the log. If the helper exited with 0, stdout may hold a secret, so it's left out.
+// complaint returns a failed helper's output for the log. It omits stdout if the helper exited with 0, because stdout may hold a secret.
 func (h *helper) complaint() string {
 	text := h.stderr.text.String()
 	if h.failure != nil && !h.stdout.full {
@@ -257,7 +257,7 @@ func (h *helper) complaint() string {
 	return display.Ends(strings.TrimSpace(text), 1024)
 }
 
-// capped is a buffer with a size limit far above any real answer.
+// capped is a buffer with a size limit. The limit is far above what any real helper prints.
 type capped struct {
 	text bytes.Buffer
 	full bool

@@ -28,8 +28,8 @@ func (m *mappedOverlays) missing() bool {
 	return m.support == unsupported
 }
 
-// usesMappedOverlay is usesOverlay for containers with user namespaces. Distributions backport features, so it tries a
-// mount instead of checking the kernel version.
+// usesMappedOverlay is like usesOverlay, but for containers with user namespaces. It tries a mount instead of checking
+// the kernel version, because distributions backport features.
 func (s *Store) usesMappedOverlay(folder string) (bool, error) {
 	overlay, err := s.usesOverlay(folder)
 	if !overlay || s.config.Backend == "overlay" {

@@ -12,7 +12,7 @@ import (
 )
 
 // TryMappedOverlay is TryOverlay for a container with a user namespace. Call it only for a folder in which TryOverlay succeeds.
-// It returns ErrNoMappedOverlays if a copy of an image would work, but an overlay doesn't.
+// It returns ErrNoMappedOverlays if ID-mapped mounts work but overlays on them don't. Copying the image still works then.
 func TryMappedOverlay(folder string) error {
 	users, err := newUserNamespace()
 	if err != nil {
@@ -45,7 +45,7 @@ func newUserNamespace() (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid)) // it's there until Wait, even if the process has ended
 }
 
-// mapFolder covers a folder with an ID-mapped mount of itself.
+// mapFolder mounts an ID-mapped view of dir on top of dir.
 func mapFolder(dir string, users *os.File) error {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {

@@ -87,7 +87,7 @@ func (s *session) find(ctx context.Context, container string, want Request, prog
 	return cached, nil
 }
 
-// addUsers adds an image's /etc/passwd and /etc/group. A missing file is empty.
+// addUsers copies an image's /etc/passwd and /etc/group into p. A missing file is treated as empty.
 func (s *session) addUsers(p *isolator.PreparedImage, i *Image) {
 	const largest = 1 << 20
 	for path, text := range map[string]*[]byte{"/etc/passwd": &p.Passwd, "/etc/group": &p.Group} {

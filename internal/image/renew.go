@@ -2,8 +2,8 @@ package image
 
 import "time"
 
-// descriptionVersion is incremented when agents cache more of an image's configuration. Version 0 lacks Volumes,
-// StopSignal, HealthCheck and ArgsEscaped.
+// descriptionVersion is the version of a cached image's description. Increment it when agents start to cache more of an
+// image's configuration. Version 0 lacks Volumes, StopSignal, HealthCheck and ArgsEscaped.
 const descriptionVersion = 1
 
 func (i *Image) outdated() bool { return i.Version < descriptionVersion }

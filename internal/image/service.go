@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Service offers an image store to the agent. A runtime embeds it, and declares isolator.CanStoreImages. The process
-// may be killed at any time: the next process finds everything in the store's folder.
+// Service offers an image store to the agent. A runtime embeds it, and declares isolator.CanStoreImages. It's safe to
+// kill the process at any time, because the next process recovers everything from the store's folder.
 type Service struct {
 	boot string
 	run  Runner
@@ -90,7 +90,7 @@ func (s *Service) set(current *session, broken error) {
 	s.current, s.broken = current, broken
 }
 
-// open opens the store, and finds the images that containers use.
+// open opens the store, and restores its record of which containers use which images.
 func (s *Service) open(ctx context.Context, r isolator.OpenImagesRequest, pulled func(time.Duration)) (*session, error) {
 	set := r.Settings
 	f := &fetcher{run: s.run, path: set.FetchPath, instance: r.Instance, timeout: set.Timeout}
@@ -127,13 +127,13 @@ func (s *Service) open(ctx context.Context, r isolator.OpenImagesRequest, pulled
 	return &session{Store: store, fetcher: f, ctx: ctx}, store.Recover(func(container string) bool { return known[container] })
 }
 
-// brokenError is the error of calls while the store can't be opened.
+// brokenError is the error that calls return after the store has failed to open.
 type brokenError struct{ error }
 
 // Unwrap returns the reason.
 func (e brokenError) Unwrap() error { return e.error }
 
-// call runs f if the store is open, one call per container at a time. Errors from f are final, unless f was canceled.
+// call runs f if the store is open, one call per container at a time. Most errors from f become FailedPrecondition.
 func (s *Service) call(ctx context.Context, container string, f func(context.Context, *session) error) error {
 	s.mu.Lock()
 	open, broken := s.current, s.broken
@@ -177,7 +177,7 @@ func (s *Service) PrepareImage(ctx context.Context, r isolator.PrepareImageReque
 	return p, err
 }
 
-// ReleaseImages implements isolator.ImageStore. If the store can't be opened, it returns nil: the next successful open removes the views.
+// ReleaseImages implements isolator.ImageStore. It returns nil if the store failed to open, because the next successful open cleans up.
 func (s *Service) ReleaseImages(ctx context.Context, r isolator.ReleaseImagesRequest) error {
 	err := s.call(ctx, r.Container, func(_ context.Context, open *session) error { return open.Remove(r.Container) })
 	if errors.As(err, &brokenError{}) {

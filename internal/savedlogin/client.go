@@ -13,12 +13,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
 
-// Anonymous returns a client for the login's cluster that has no credentials.
+// Anonymous returns a client that talks to the login's cluster without credentials.
 func (l Login) Anonymous() (*leader.Client, error) {
 	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
 }
 
-// Client returns a client that uses the login's credentials and ignores flags and variables. For announced, see leader.Config.
+// Client returns a client with the login's credentials, ignoring flags and variables. It passes announced on to leader.Config.
 func (l Login) Client(announced func([]*url.URL)) (*leader.Client, error) {
 	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Announced: announced}
 	if err := l.addCredentials(&c); err != nil {
@@ -118,7 +118,7 @@ func (l Login) learner() func([]*url.URL) {
 	}
 }
 
-// reload returns the login that is saved under this name now, if it's still for the same cluster and user.
+// reload rereads the login from its file. It reports whether the file is still for the same cluster and user.
 func (l Login) reload() (Login, bool) {
 	saved, err := Load(l.Name)
 	return saved, err == nil && saved.CA == l.CA && saved.Address == l.Address && saved.Principal == l.Principal

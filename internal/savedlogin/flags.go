@@ -25,7 +25,7 @@ type Flags struct {
 // UsageError means that the flags and variables conflict.
 type UsageError struct{ error }
 
-// AddFlags adds the flags of a leader.Login, and --login.
+// AddFlags adds the leader.Login flags and --login to the flag set.
 func AddFlags(set *pflag.FlagSet, given *leader.Login) *Flags {
 	given.AddFlags(set)
 	f := &Flags{given: given, defaultMasters: given.Masters, master: set.Lookup("master")}
@@ -72,7 +72,7 @@ func (f *Flags) Saved() (_ Login, found bool, _ error) {
 	return l, err == nil && f.fit(l), err
 }
 
-// fit reports whether the given masters and CA, if any, match a login.
+// fit reports whether a login matches --master and --ca-file. An option that isn't set matches any login.
 func (f *Flags) fit(l Login) bool {
 	if f.MastersGiven() && !l.HasMasters(f.given.Masters...) {
 		return false
@@ -92,7 +92,7 @@ func certificates(text []byte) (all []string) {
 	return all
 }
 
-// UsesCredentialsOf reports whether the command signs in with the credentials of the login that Saved has returned.
+// UsesCredentialsOf reports whether the command signs in with the login's credentials. Pass it the login that Saved returned.
 func (f *Flags) UsesCredentialsOf(l Login) bool {
 	g := f.given
 	return g.SecretFile+g.TokenFile+g.CertFile == "" && (g.Principal == "" || g.Principal == l.Principal)
@@ -130,7 +130,8 @@ func (f *Flags) Client() (*leader.Client, error) {
 	return leader.New(c)
 }
 
-// FreeName turns wish, such as a cluster's name or address, into a valid login name. It avoids the names of logins with another CA.
+// FreeName turns text, such as a cluster's name or address, into a valid login name. The name is either unused or
+// belongs to a login with the same CA.
 func FreeName(wish, ca string) string {
 	base := strings.Trim(strings.Map(func(r rune) rune {
 		if !strings.ContainsRune(nameCharacters, r) {

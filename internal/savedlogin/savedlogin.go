@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// FolderVariable names the environment variable that replaces the user's configuration folder for Mezzo.
+// FolderVariable is the environment variable that overrides the location of the user's Mezzo configuration folder.
 const FolderVariable = "MEZZO_CONFIG_DIR"
 
 const (
@@ -38,9 +38,9 @@ type Login struct {
 	Name string `json:"-"`
 	// Masters are URLs, such as https://10.0.0.1:5050. Commands keep the list up to date.
 	Masters []string `json:"masters"`
-	// Address is the URL that the user has logged in at, which may be a load balancer's. It stays among Masters.
+	// Address is the URL where the user logged in, which may belong to a load balancer. It always remains in Masters.
 	Address string `json:"address,omitempty"`
-	// Schedulers are the job schedulers' addresses, if they aren't at the default port of the masters.
+	// Schedulers are the job schedulers' addresses. They're needed only if the schedulers aren't on the masters' hosts at the default port.
 	Schedulers []string `json:"schedulers,omitempty"`
 	// CA is the certificate of the cluster's CA, in PEM. It's empty if the system's CAs trust the masters.
 	CA string `json:"ca,omitempty"`
@@ -105,7 +105,7 @@ func write(file string, data []byte) error {
 	return nil
 }
 
-// read returns a file's text without a byte order mark, which an editor may have added.
+// read returns a file's text. It strips any byte order mark, which an editor may have added.
 func read(file string) (text, path string, _ error) {
 	dir, err := Folder()
 	if err != nil {
@@ -116,7 +116,7 @@ func read(file string) (text, path string, _ error) {
 	return strings.TrimPrefix(string(data), "\ufeff"), path, err
 }
 
-// Load returns the login with a name. The error is ErrNotSaved if there is none.
+// Load returns the login with the given name, or ErrNotSaved if there is none.
 func Load(name string) (Login, error) {
 	l := Login{Name: name}
 	if err := CheckName(name); err != nil {
@@ -163,7 +163,7 @@ func Use(name string) error {
 	return write(currentFile, []byte(name+"\n"))
 }
 
-// Remove deletes a login. If it was the current login, none is current afterward, so that commands don't silently switch clusters.
+// Remove deletes a login. Removing the current login leaves no login current, so that commands don't silently switch clusters.
 func Remove(name string) error {
 	if _, err := Load(name); errors.Is(err, ErrNotSaved) || CheckName(name) != nil {
 		return err

@@ -28,7 +28,7 @@ type token struct {
 	tried time.Time
 }
 
-// get returns the token, and an error if it has expired.
+// get returns the token, renewing it first if it's about to expire. If the token has expired, get also returns an error.
 func (t *token) get() (string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

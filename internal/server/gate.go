@@ -15,7 +15,7 @@ import (
 // Handler answers a request. If it returns an error, it must not have written anything.
 type Handler = func(http.ResponseWriter, *http.Request) error
 
-// Run serves a request that the gate has admitted, and ends its ticket. The handler writes to a Writer, and finds the ticket with admit.From.
+// Run serves an admitted request, and then calls Done on its ticket. The handler gets a *Writer, and can find the ticket with admit.From.
 func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
 	gated := &Writer{ResponseWriter: w, ticket: ticket}
 	defer gated.done()
@@ -26,8 +26,8 @@ func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Hand
 	return RefusalOr(ticket.Context(), next(gated, r))
 }
 
-// Address returns the principal name that the gate uses for an unauthenticated client: its IP address, or its /64 for
-// IPv6, where one machine has a whole network.
+// Address returns the principal name that the gate uses for an unauthenticated client, which is its IP address. For
+// IPv6, it returns the /64 prefix, because one machine can own that whole network.
 func Address(remote string) string {
 	if port := strings.LastIndexByte(remote, ':'); port > 0 && remote[0] != '[' {
 		return remote[:port]
@@ -44,7 +44,7 @@ func Address(remote string) string {
 	return ip.String()
 }
 
-// strangerBody frees a stranger's seat before reading the body. Otherwise, a few bodies that never arrive would block all sign-ins.
+// strangerBody frees an unauthenticated request's seat before reading its body. Otherwise, a few stalled bodies would block all sign-ins.
 type strangerBody struct {
 	io.ReadCloser
 	ticket *admit.Ticket
@@ -56,7 +56,7 @@ func (b strangerBody) Read(p []byte) (int, error) {
 	return b.ReadCloser.Read(p)
 }
 
-// RefusalOr returns the gate's refusal if a request was shed, because that's what caused err. Otherwise, it returns err.
+// RefusalOr returns err, unless the gate shed the request. In that case it returns the gate's refusal, which is the real cause of err.
 func RefusalOr(ctx context.Context, err error) error {
 	if err != nil {
 		if refusal, ok := errors.AsType[*admit.Refusal](context.Cause(ctx)); ok {
@@ -69,10 +69,9 @@ func RefusalOr(ctx context.Context, err error) error {
 // HalfCloseGrace is how long a POST may run, counting from its start, if the client has half-closed the connection.
 const HalfCloseGrace = time.Second
 
-// AllowHalfClose lets a request continue after its client has half-closed the connection, as nc does. Normally,
-// net/http treats that as a disconnect. If plain reports that a GET isn't a stream, the GET runs to completion: its
-// writes fail if the client is really gone. A POST may turn out to be a stream, which must notice a disconnect sooner,
-// so a POST only gets HalfCloseGrace. Requests on keep-alive connections are still canceled at once.
+// AllowHalfClose lets a request continue after its client half-closes the connection, as nc does. Normally, net/http would
+// cancel it. Streams must still notice a disconnect, so a GET is protected only if plain(r) says that it isn't a stream. Any
+// POST might be a stream, so it's protected only for HalfCloseGrace. Requests on keep-alive connections aren't protected.
 func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
 	if !r.Close {
 		return r

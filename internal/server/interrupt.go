@@ -10,11 +10,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// lastWords is how long a handler can still write after its request has ended.
+// lastWords is how long a handler can still write after its request's context is canceled.
 const lastWords = time.Second
 
-// InterruptWrites makes writes fail one second after ctx ends, even if the client doesn't read. Writes fail at once if
-// the request was shed, or if the context's cause is one of the urgent errors. Call stop before the handler returns.
+// InterruptWrites makes writes fail one second after ctx ends, even if they're blocked on the client. They fail at once
+// if the request was shed, or if the context's cause is listed in urgent. Call stop before the handler returns.
 func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
 	return Interrupt(ctx, func() { _ = control.SetWriteDeadline(LastWrite(ctx, urgent...)) })
 }

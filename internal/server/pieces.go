@@ -12,12 +12,13 @@ const (
 	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
-	// bookAfter is how long a write may block before its memory is charged. Without the delay, one event could get many streams shed.
+	// bookAfter is how long a write may block before its memory is reported to the gate. Without the delay, all streams
+	// that send the same event would report their memory at once, and the gate might drop many of them.
 	bookAfter = 20 * time.Millisecond
 )
 
-// Pieces runs handlers that make many small writes, and don't account for their own memory. It buffers the writes, so that a request
-// queues at the gate only once per piece. While the request waits for its client or the gate, its memory is charged to the ledger.
+// Pieces runs handlers that make many small writes. It batches the writes into pieces, so that a request queues at the gate only
+// once per piece. Such handlers don't report their memory to the gate, so Pieces does that for them while a write is blocked.
 type Pieces struct {
 	// Kept is how many bytes a handler holds during a write, in addition to the bytes being written.
 	Kept int64
@@ -46,7 +47,7 @@ type pieceWriter struct {
 	err       error // the first write error
 }
 
-// Write implements io.Writer. It sends a piece only when more data follows, so a single-write response never queues at the gate twice.
+// Write implements io.Writer. It holds a piece back until more data follows, so a response with one write never queues at the gate twice.
 func (w *pieceWriter) Write(p []byte) (int, error) {
 	_, seated := w.ticket.Seated()
 	direct := !seated || len(p) > maxCopied
@@ -87,7 +88,7 @@ func (w *pieceWriter) send(p []byte) error {
 	})
 }
 
-// wait calls write, which can block, and charges the request's memory to the ledger while it blocks.
+// wait calls the write function. While that call is blocked, the request's memory is charged to the gate.
 func (w *pieceWriter) wait(size int, write func() error) error {
 	if w.err != nil {
 		return w.err

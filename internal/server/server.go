@@ -48,9 +48,9 @@ func DefaultLimits() Limits {
 	}
 }
 
-// New returns an HTTP server for a handler that is wrapped in Limit. Responses have no time limit, because event
-// streams stay open. base is the parent of all requests' contexts: cancel it with a cause to end the streams at shutdown.
-// If a handler panics, the server logs an error and closes only that connection.
+// New returns an HTTP server for h, which must already be wrapped in Limit. Responses have no time limit, because event
+// streams stay open. Every request's context derives from the base context, so cancel that with a cause to end the
+// streams at shutdown. If a handler panics, the server logs an error and closes only that connection.
 func New(base context.Context, h http.Handler, limits Limits, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
@@ -64,7 +64,7 @@ func New(base context.Context, h http.Handler, limits Limits, log *slog.Logger) 
 	}
 }
 
-// serverLog logs the HTTP server's messages at debug level, because any client can cause them. Only a handler's panic stays an error.
+// serverLog demotes the HTTP server's messages to debug level, because any client can trigger them. Panics are still logged as errors.
 type serverLog struct{ slog.Handler }
 
 // Handle implements slog.Handler.
@@ -77,11 +77,10 @@ func (l serverLog) Handle(ctx context.Context, r slog.Record) error {
 	return l.Handler.Handle(ctx, r)
 }
 
-// MaxFields is the maximum number of fields in a request's header. While a request is open, each field takes much more
-// memory than its text.
+// MaxFields limits the number of fields in a request's header, because a parsed field takes much more memory than its text.
 const MaxFields = 100
 
-// MaxHost limits the Host header, which responses repeat several times in redirects and cookies. It fits any host name and port.
+// MaxHost limits the length of the Host header, because redirects and cookies repeat it several times. Any valid host and port will fit.
 const MaxHost = 300
 
 func measureHeader(r *http.Request) (fields, size int) {
@@ -93,7 +92,7 @@ func measureHeader(r *http.Request) (fields, size int) {
 	return fields, size + len(r.RequestURI)
 }
 
-// Limit returns a handler that enforces the limits before it calls next. It writes errors with refuse, which works like http.Error.
+// Limit returns a handler that enforces the limits and then calls next. It sends errors through the refuse function, such as http.Error.
 func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, text string, status int)) http.Handler {
 	largeHeader := fmt.Sprintf("The request's header has more than %d fields or %d bytes", MaxFields, limits.Header)
 	manyParams := fmt.Sprintf("The request's query has more than %d parameters", MaxParams)
@@ -103,7 +102,8 @@ func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, 
 			return
 		}
 		unlimited := r.Body
-		// Don't pass w: the reader would write to the response's header. The proxy reads on another goroutine, so that could crash the process.
+		// Don't pass w, because MaxBytesReader would then write to the response's header. The proxy reads the body on
+		// another goroutine, so that write could crash the process.
 		r.Body = http.MaxBytesReader(nil, r.Body, limits.Body)
 		if r.ContentLength != 0 {
 			control := http.NewResponseController(w)
@@ -125,9 +125,8 @@ func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, 
 	})
 }
 
-// timedBody removes the connection's read deadline once the body has been read to its end: on a long event stream, the
-// deadline would break the connection. If the body isn't read to its end, the deadline stays until the server is done
-// with the request.
+// timedBody removes the connection's read deadline once the whole body has been read, because the deadline would break
+// a long event stream. If the body is only partly read, the deadline stays until the request ends.
 type timedBody struct {
 	io.ReadCloser
 	control *http.ResponseController

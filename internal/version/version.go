@@ -20,8 +20,8 @@ const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
 // version is set by the linker.
 var version string
 
-// Mezzo returns the version of this build: the linker's value, or else the version of the module that `go install`
-// downloaded. Other builds may have any changes, so they get Source with "-dev".
+// Mezzo returns the version of this build. It uses the version that the linker set, or else the module version that `go
+// install` downloaded. Any other build may contain local changes, so its version is Source with "-dev" appended.
 func Mezzo() string {
 	if version != "" {
 		return version
@@ -33,7 +33,7 @@ func mezzoOf(info *debug.BuildInfo) string {
 	if info.Main.Sum == "" {
 		return Source + "-dev"
 	}
-	// In a repository without tags, Go calls a commit v0.0.0-TIME-HASH.
+	// In a repository without tags, Go gives each commit the pseudo-version v0.0.0-TIME-HASH.
 	if commit, untagged := strings.CutPrefix(info.Main.Version, "v0.0.0-"); untagged {
 		return Source + "-dev." + commit
 	}
@@ -43,7 +43,7 @@ func mezzoOf(info *debug.BuildInfo) string {
 // Number returns Source without its "v". The shipped plugins report it as their own version.
 func Number() string { return strings.TrimPrefix(Source, "v") }
 
-// SDK returns the version of the SDK that new plugins require: the one that `go install` downloaded for this build, or else Source.
+// SDK returns the SDK version that new plugins should require. It's the version that `go install` downloaded for this build, or Source.
 func SDK() string { return sdkOf(buildInfo()) }
 
 func sdkOf(info *debug.BuildInfo) string {

@@ -2,7 +2,7 @@ package driver
 
 import "strings"
 
-// variablesForFlags replaces the mezzo flags in package leader's errors with environment variables, since frameworks lack those flags.
+// variablesForFlags rewrites package leader's errors to name environment variables instead of flags, which frameworks don't have.
 var variablesForFlags = strings.NewReplacer(
 	"pass --ca-file FILE with", "set MEZZO_CA_FILE to a file with",
 	"remove --ca-file (or MEZZO_CA_FILE)", "remove MEZZO_CA_FILE",

@@ -28,13 +28,13 @@ var (
 	writers = &peers[election]{class: logClass + "$Writer", field: "__writer"}
 )
 
-// election is the result of a writer's constructor. As in Mesos, a failure is reported by the writer's methods, not by the constructor.
+// election holds the outcome of Log.Writer's constructor. As in Mesos, a failed election is reported later, by the writer's methods.
 type election struct {
 	writer *state.Writer
 	err    error
 }
 
-// within calls do and waits for its result. It gives up after the timeout, even if do is still waiting for ZooKeeper.
+// within runs the given function with a timeout. It returns on time even if the function is still waiting for ZooKeeper.
 func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (result T, timedOut bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -57,7 +57,7 @@ func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (
 	return result, true, fmt.Errorf("ZooKeeper hasn't answered within %v", timeout)
 }
 
-// await calls do. After a timeout, it throws TimeoutException. After any other error, it throws the class named by failure.
+// await is like within, but throws Java exceptions: TimeoutException for a timeout, and the given class for any other error.
 func await[T any](e env, timeout time.Duration, failure string, do func(context.Context) (T, error)) T {
 	result, timedOut, err := within(timeout, do)
 	if timedOut {

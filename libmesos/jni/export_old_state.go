@@ -5,7 +5,7 @@ import "C"
 
 import "time"
 
-// In jars older than 0.22, futures are anonymous classes that call these AbstractState methods with the future's number.
+// In jars older than 0.22, futures are anonymous classes. They call the AbstractState methods below, and pass a number as their handle.
 
 //export Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel
 func Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel(e env, _ value, n int64) bool {

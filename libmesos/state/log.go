@@ -35,7 +35,7 @@ const (
 
 // Log is Mesos's replicated log, with ZooKeeper's servers as the replicas. It is safe for concurrent use.
 //
-// Operations wait while ZooKeeper is unreachable. They notice that their context has ended only between two requests.
+// Operations block while ZooKeeper is unreachable. They check for cancellation only between requests to ZooKeeper.
 type Log struct {
 	zk       *zooKeeper
 	replica  replica
@@ -52,7 +52,7 @@ type Entry struct {
 	Data     []byte
 }
 
-// OpenLog connects in the background. The folder is where Mesos would keep its replica. OpenLog fails if Mesos wrote a log there.
+// OpenLog connects to ZooKeeper in the background. It fails if Mesos has written its own replica of a log to the given folder.
 func OpenLog(c ZooKeeper, folder string, logger *slog.Logger) (*Log, error) {
 	r := replica(folder)
 	if err := r.open(); err != nil {
@@ -92,7 +92,7 @@ func (l *Log) bounds(ctx context.Context) (Bounds, *record, error) {
 	return Bounds{}, nil, l.refuseMesos(ctx)
 }
 
-// refuseMesos returns an error if any Mesos replicas are registered. Those replicas hold the real log, even if this machine has no copy.
+// refuseMesos returns an error if Mesos replicas are registered in ZooKeeper. They hold the real log, even if this machine has no copy.
 func (l *Log) refuseMesos(ctx context.Context) error {
 	group := path.Dir(l.zk.Node)
 	return l.zk.retry(ctx, func() error {
@@ -106,7 +106,7 @@ func (l *Log) refuseMesos(ctx context.Context) error {
 	})
 }
 
-// Read returns the entries from one position to another, inclusive. A truncation uses up a position, which has no entry.
+// Read returns the entries in an inclusive range of positions. There can be gaps, because a truncation uses up a position.
 func (l *Log) Read(ctx context.Context, from, to uint64) (entries []Entry, err error) {
 	if err := l.checkRange(ctx, from, to); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func chunkNode(position, term, n uint64) string {
 	return fmt.Sprintf("%s-%d-%d", entryNode(position), term, n)
 }
 
-// encodeNode returns the content of the node with the bounds, or of a position's node.
+// encodeNode encodes either the bounds node or a position's node. The formats are described at the top of this file.
 func encodeNode(a, b uint64, rest []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, a), b), rest...)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// nodeCost is roughly what ZooKeeper needs for a node besides its content, in bytes.
+	// nodeCost estimates ZooKeeper's overhead for each node, in bytes.
 	nodeCost = 256
 	// minGarbage keeps a small state from being compacted all the time.
 	minGarbage = 64 << 10

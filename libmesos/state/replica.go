@@ -17,7 +17,7 @@ const (
 	moveLog = "Mezzo keeps the log in ZooKeeper and can't take over Mesos's. " +
 		"Make a backup with the framework, stop Mesos's replicas, move their folders away, and restore the backup"
 
-	// metadataKey is the only key of a replica that `mesos-log initialize` has just created.
+	// metadataKey is the only LevelDB key in an empty replica, right after `mesos-log initialize`.
 	metadataKey = "0000000000"
 )
 
@@ -51,7 +51,7 @@ func (r replica) open() error {
 	return keys.Error()
 }
 
-// mark returns the path of a file that records that this machine has written to the log.
+// mark returns the path of a marker file, which exists if this machine has written to the log.
 func (r replica) mark() string { return filepath.Join(string(r), logFolder) }
 
 func (r replica) marked() bool {

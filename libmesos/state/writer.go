@@ -30,7 +30,7 @@ func (l *Log) Elect(ctx context.Context) (*Writer, error) {
 	if err := l.create(ctx); err != nil {
 		return nil, err
 	}
-	// The term is in a separate node and is incremented unconditionally, so that a busy writer can't block its successor's election.
+	// The term has its own node and is incremented unconditionally. That way, a busy writer can't block its successor's election.
 	var stat *zk.Stat
 	if err := l.zk.repeat(ctx, func() (err error) {
 		stat, err = l.zk.conn.Set(l.zk.path(writerNode), []byte{}, -1)
@@ -99,7 +99,7 @@ func (w *Writer) Truncate(ctx context.Context, to uint64) (uint64, error) {
 	return position, err
 }
 
-// commit creates a node and sets the bounds, exactly once, and only during the writer's term.
+// commit creates a node and sets the bounds in one transaction. A retry never applies it twice. It fails if the writer's term is over.
 func (w *Writer) commit(ctx context.Context, b Bounds, name string, data []byte) error {
 	if w.failure != nil {
 		return w.failure

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command isolator-linux is the container runtime of Linux: namespaces, mounts, users, capabilities and seccomp. An agent with the linux
-// launcher starts it by itself.
+// Command isolator-linux is the container runtime for Linux. It sets up namespaces, mounts, users, capabilities and
+// seccomp. An agent that uses the linux launcher starts this plugin automatically.
 package main
 
 import (

@@ -7,9 +7,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Waiting lists the resources that a framework asked for in its latest REQUEST call. It replaces the framework's previous Waiting, and
-// empty Requests mean that the framework isn't waiting. The host withdraws all requests when the framework's stream ends, and a role's
-// request when the framework leaves that role. A snapshot has a Waiting for each framework that has ever sent this master a REQUEST.
+// Waiting is an update that lists what a framework asked for in its latest REQUEST call. It replaces the framework's previous
+// Waiting. If Requests is empty, the framework isn't waiting. The host withdraws a request when the framework's stream ends, or when
+// the framework leaves the request's role. A snapshot includes a Waiting for each framework that has ever sent this master a REQUEST.
 type Waiting struct {
 	Framework string
 	// Requests has at most one entry for each role.
@@ -28,26 +28,26 @@ type Request struct {
 type Piece struct {
 	// Agent is empty if any agent will do.
 	Agent string
-	// Amounts counts ranges and sets, such as ports, by their size. The framework chooses the resource names, which may exist on no agent.
+	// Amounts counts ranges and sets, such as ports, by size. The framework picks the resource names, so some may not exist on any agent.
 	Amounts resource.Quantities
 	// Count is how many such pieces the request has. It's at least 1.
 	Count int
 }
 
 // InUse lists everything that a framework's tasks and executors occupy on an agent, excluding offers. It replaces the previous
-// InUse, and is empty once they have all ended. It doesn't change what is allocated: only Answer, Allocated and Recovered do that.
+// InUse, and is empty once they have all ended. Unlike Answer, Allocated and Recovered, it doesn't change what is allocated.
 //
-// InUse arrives after the AgentAdded, Allocated or Recovered that caused it, so it can briefly exceed the framework's
-// Use. A removed framework keeps getting InUse updates until its tasks have ended, but a removed agent gets none. If
-// the encoded resources exceed 16 KiB, the host sends only scalar amounts, without reservations and volumes.
+// InUse arrives after the AgentAdded, Allocated or Recovered that caused it, so the last InUse can briefly exceed the
+// framework's Use. Updates continue for a removed framework until its tasks have ended, but stop for a removed agent.
+// If the encoded resources exceed 16 KiB, the host sends only scalar amounts, without reservations and volumes.
 type InUse struct {
 	Framework string
 	Agent     string
 	Resources resource.Resources // with the role they're allocated to
 }
 
-// Borrowed means that a task runs on borrowed resources, so a Notice may name it. An executor and all its tasks, such as a task
-// group, count as one task, whose name isn't a task ID. A Borrowed for a task that is already known replaces the earlier one.
+// Borrowed means that a task runs on borrowed resources, so a Notice may name the task. It replaces any earlier Borrowed for
+// that task. An executor and all its tasks, such as a task group, share a single Borrowed, whose Task field isn't a task ID.
 type Borrowed struct {
 	Framework string
 	Agent     string
@@ -57,16 +57,17 @@ type Borrowed struct {
 	Since time.Time
 }
 
-// Returned means that a task that was Borrowed has ended. Recovered releases its resources, as for any other task. When an agent is
-// removed, its tasks get no Returned. Ignore a Returned for an unknown task.
+// Returned means that a borrowing task has ended. A separate Recovered releases its resources, as for any other task. The
+// host sends no Returned for the tasks of a removed agent. The allocator should ignore a Returned for an unknown task.
 type Returned struct {
 	Framework string
 	Agent     string
 	Task      string
 }
 
-// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It's sent in snapshots, and after the Allocated for
-// a borrowed proposal that predates a Reset. BorrowedOffer and Answer increase the amount in borrowed offers; OfferSettled reduces it.
+// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. The host sends it in snapshots. It also
+// follows the Allocated update for a borrowed allocation that was proposed before a Reset. To track the total in borrowed
+// offers, add each BorrowedOffer and each borrowed allocation that an Answer accepts, and subtract each OfferSettled.
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
@@ -82,7 +83,7 @@ type OfferSettled struct {
 	Resources resource.Resources // with the role they were allocated to
 }
 
-// Noticed is a Notice that the host already has. It appears only in snapshots, after the tasks that it names.
+// Noticed tells the allocator about a Notice that is already in effect. It appears only in snapshots, after the Borrowed for its tasks.
 type Noticed struct{ Notice Notice }
 
 func (Waiting) update()       {}
@@ -93,10 +94,10 @@ func (Noticed) update()       {}
 func (BorrowedOffer) update() {}
 func (OfferSettled) update()  {}
 
-// A Lender is an Allocator that proposes Borrowed allocations, and takes them back. TakeBack is called after Allocate
-// has proposed everything, and is called again right away if it returned r.Max notices.
+// A Lender is an Allocator that proposes borrowed allocations, and later takes the resources back. The host calls
+// TakeBack after Allocate has proposed everything. If TakeBack returns r.Max notices, the host calls it again right away.
 //
-// The host doesn't acknowledge notices, and may drop some during a Reset. The next snapshot lists the notices that it kept.
+// The host doesn't acknowledge notices, and may drop some during a Reset. The next snapshot lists the notices that the host kept.
 type Lender interface {
 	TakeBack(ctx context.Context, r TakeBackRequest) ([]Notice, error)
 }
@@ -110,8 +111,8 @@ type TakeBackRequest struct {
 // Notice asks a framework to give back resources on an agent. The host sends the framework an inverse offer. At the
 // deadline, the host kills any of the Tasks that are still running. It never kills a task that isn't borrowing.
 //
-// A notice replaces the previous notice for the same framework and agent, and a notice without Tasks withdraws it. If
-// the framework ends other tasks instead of the named tasks, the allocator must withdraw or replace its notice.
+// A notice replaces the previous notice for the same framework and agent. To withdraw a notice, send one without Tasks.
+// If the framework frees the resources by ending other tasks, the allocator must withdraw or replace its notice.
 type Notice struct {
 	Framework string
 	Agent     string
@@ -120,7 +121,7 @@ type Notice struct {
 	Deadline  time.Time
 	// Tasks holds task names from Borrowed updates.
 	Tasks []string
-	// Owner is the role that needs the resources, for messages to operators.
+	// Owner is the role that needs the resources. It's used in messages to operators.
 	Owner string
 }
 
@@ -132,7 +133,7 @@ type ShareReporter interface {
 // SharesRequest asks about all roles that have a quota, use something, or wait.
 type SharesRequest struct{ Now time.Time }
 
-// Share is a role's part of the cluster. Its amounts are by resource name.
+// Share describes a role's part of the cluster. Its maps are keyed by resource name.
 type Share struct {
 	Role string `json:"role"`
 	// Fair is what the role is entitled to, given the other roles that use or want resources.
@@ -162,6 +163,6 @@ type Waiter struct {
 	// Code and Text say why the request is waiting. Text must not name other roles or their frameworks.
 	Code ReasonCode `json:"code"`
 	Text string     `json:"text"`
-	// Until is the latest notice deadline, if borrowed resources are being taken back for the request.
+	// Until is set if borrowed resources are being taken back for the request. It's the last of those notices' deadlines.
 	Until time.Time `json:"until,omitzero"`
 }

@@ -11,8 +11,8 @@ const (
 	Write Access = "write"
 )
 
-// Access returns whether a request with this action reads or writes. method is the "method" field of the request's
-// object, if any. It only matters for GetEndpointWithPath, which can do both.
+// Access returns whether a request with this action reads or writes. The argument is the HTTP method from the request's
+// object, if it has one. The method matters only for GetEndpointWithPath, because that action can either read or write.
 func (a Action) Access(method string) Access {
 	if a == GetEndpointWithPath && method != "GET" {
 		return Write

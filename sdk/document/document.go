@@ -16,7 +16,7 @@ import (
 // MaxSize is the maximum size of a document's data, in bytes.
 const MaxSize = 4 << 20
 
-// Host is the owner of the documents that Mezzo itself interprets, such as the logins. Every other owner is the name of a plugin.
+// Host is the Key.Owner of the documents that Mezzo itself interprets, such as the logins. Any other owner is a plugin's name.
 const Host = "mezzo"
 
 // ErrConflict means that a document no longer has the version that its writer expected. Read it again, and repeat the change.
@@ -44,7 +44,6 @@ type Key struct {
 // String returns OWNER/NAME.
 func (k Key) String() string { return k.Owner + "/" + k.Name }
 
-// maxKey is the maximum length of OWNER/NAME.
 const maxKey = 200
 
 var (
@@ -52,7 +51,7 @@ var (
 	nameFormat  = regexp.MustCompile(`^\w[\w.-]*(/\w[\w.-]*)*$`)
 )
 
-// Validate returns an error if no document can have the key.
+// Validate returns an error if the key is too long or malformed.
 func (k Key) Validate() error {
 	if len(k.String()) > maxKey {
 		return fmt.Errorf("a document's owner and name can have at most %d characters", maxKey)
@@ -67,14 +66,14 @@ func (k Key) Validate() error {
 type Document struct {
 	Key
 
-	// Version grows with each change, and is never 0. It can go back when an operator restores a backup, so use Revision to tell
+	// Version increases with each change, and is never 0. Restoring a backup can lower it, so use Revision to tell
 	// whether two machines have the same content.
 	Version  uint64   `json:"version"`
 	Audience Audience `json:"audience"`
 	Data     []byte   `json:"data"`
 }
 
-// Revision returns a short hash of the data. It's empty for the zero Document, which stands for one that doesn't exist.
+// Revision returns a short hash of the data. It returns "" for the zero Document, which represents a missing document.
 func (d Document) Revision() string {
 	if d.Version == 0 {
 		return ""

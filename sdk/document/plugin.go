@@ -6,18 +6,17 @@ import (
 	"fmt"
 )
 
-// Reader is an optional interface for plugins of every kind. A Reader gets the documents whose owner is the plugin's configured
-// name, sdk.Host.Instance. An authorizer also gets the Teams document and, if it runs on a master, the MonthlyUsage document.
+// Reader is an optional interface for plugins of every kind. A Reader gets the documents that its plugin owns: those whose Owner
+// equals sdk.Host.Instance. An authorizer also gets the Teams document and, if it runs on a master, the MonthlyUsage document.
 //
-// A host that doesn't support documents, such as Mezzo 0.1, never calls a Reader. On such a host, the plugin's
-// constructor finds that sdk.Host.Documents is nil.
+// A host that doesn't support documents, such as Mezzo 0.1, never calls a Reader. Such a host leaves sdk.Host.Documents nil.
 type Reader interface {
-	// UpdateDocuments is called with all documents after the constructor and before any other method, even if there are none. After
-	// that, it's called with the changes, one call at a time, while the plugin's other methods may be running. A slow plugin skips
-	// versions.
+	// UpdateDocuments is first called right after the constructor, before any other method. The first call carries all
+	// the documents, and is made even if there are none. Later calls carry only the changes. Calls never overlap each
+	// other, but may overlap the plugin's other methods. A slow plugin doesn't see every version.
 	//
-	// Return an error only if the plugin must not go on: the host then ends the process and starts another. A plugin that can keep
-	// working with the previous version of a document should report the problem and return nil.
+	// Return an error only if the plugin can't continue, because the host then restarts its process. If the plugin can
+	// keep working with the previous version of a document, it should report the problem and return nil.
 	UpdateDocuments(ctx context.Context, u Update) error
 }
 
@@ -25,16 +24,16 @@ type Reader interface {
 type Author interface {
 	Reader
 
-	// UpdateRights is called when the plugin's rights change, never at the same time as UpdateDocuments. A new process has no rights
-	// until it has replaced the previous one. The method must return quickly, so write from another goroutine.
+	// UpdateRights is called when the plugin's rights change, but never during UpdateDocuments. It must return quickly, so
+	// write documents from another goroutine. A new plugin process has no rights until it has replaced the previous process.
 	UpdateRights(r Rights)
 }
 
-// Teams returns the key of the cluster's administrators and teams, which authorizers can read.
+// Teams returns the key of the document that lists the cluster's administrators and teams. Authorizers can read this document.
 func Teams() Key { return Key{Owner: Host, Name: "teams"} }
 
-// MonthlyUsage is the name of the only allocator document that authorizers can read. It holds each role's
-// resource-hours for the current month, including its subroles: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.
+// MonthlyUsage is the name of the only allocator document that authorizers can read. It holds each role's resource-hours for
+// the current month. A role's total includes its subroles. Example: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.
 const MonthlyUsage = "usage/month"
 
 // AgentEntry returns the name of the one document that a plugin on an agent may write.
@@ -52,7 +51,7 @@ type Rights struct {
 	Entry string
 }
 
-// Check returns an error unless the plugin with the name owner may make all of the changes.
+// Check returns an error unless a plugin may make all of the changes. Pass the plugin's name as owner.
 func (r Rights) Check(owner string, changes ...Change) error {
 	if len(changes) == 0 {
 		return errors.New("a write needs at least one change")

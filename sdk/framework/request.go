@@ -5,12 +5,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// Request tells the allocator what the framework is waiting for, so that other frameworks' smaller tasks can't starve it. Each entry
-// lists one task's resources, and may name an agent. While the framework's role is below its fair share, the allocator saves freed
-// resources until all entries fit, and then offers them. A framework with several roles must set AllocationInfo in the resources.
+// Request tells the allocator which tasks the framework is waiting to launch, so that other frameworks' smaller tasks can't starve it.
+// Each argument lists one task's resources, and may name an agent. While the framework's role is below its fair share, the allocator saves
+// freed resources until all the tasks fit, and then offers them. A framework with several roles must set AllocationInfo in the resources.
 //
-// Each call replaces the previous request, which otherwise survives resubscription. Call Request without entries once
-// the tasks are launched. Mesos ignores requests.
+// A request stays in effect, even across resubscription, until the next call replaces it. Once the tasks are launched,
+// call Request without arguments. Mesos ignores requests.
 func (f *Framework) Request(tasks ...*mesos.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -17,51 +17,54 @@ const (
 	CanEnter Ability = "enter"
 	// CanCheckCommands is for checks that run a command. It needs [Checker].
 	CanCheckCommands Ability = "command-checks"
-	// CanCheckNetworks is for TCP and HTTP checks. It needs [Checker]. Without it, the agent's built-in runtime
-	// connects from the network namespace of the container's first process.
+	// CanCheckNetworks is for TCP and HTTP checks. It needs [Checker]. If the launcher lacks this ability, the agent's
+	// built-in runtime runs these checks from the network namespace of the container's first process.
 	CanCheckNetworks Ability = "network-checks"
 	// CanTellState is for reporting each container's state after a restart. It needs [Stater].
 	CanTellState Ability = "state"
 	// CanMount is for changing the mounts of a running container. It needs [Mounter].
 	CanMount Ability = "mounting"
-	// CanOpenNetworks is for letting all users in a container's network ping and use low ports. It needs [NetworkOpener].
-	// Without it, the built-in runtime changes these settings in the network namespace of the container's first process.
+	// CanOpenNetworks means that the launcher can let all users in a container's network use ping and listen on ports below 1024. It needs
+	// [NetworkOpener]. If the launcher lacks this ability, the built-in runtime grants these permissions instead, in the network namespace
+	// of the container's first process.
 	CanOpenNetworks Ability = "networks"
 	// CanMapUsers is for user namespaces. It needs [IDMapper]. See Confinement.Users.
 	CanMapUsers Ability = "user-namespaces"
-	// CanLimit needs [Updater] and [UsageReader]. The launcher limits and measures its containers without another isolator.
+	// CanLimit means that the launcher itself limits and measures its containers' resources. It needs [Updater] and [UsageReader].
 	CanLimit Ability = "limits"
-	// CanStoreImages is for pulling and storing images. It needs [ImageStore]. The agent uses its built-in runtime's
-	// store for all containers, and passes Spec.RootFS and Spec.Image to other launchers.
+	// CanStoreImages is for pulling and storing images. It needs [ImageStore]. The agent only uses its built-in runtime's
+	// store, even for other launchers' containers. Those launchers get the image through Spec.RootFS and Spec.Image.
 	CanStoreImages Ability = "images"
-	// CanDiscover is for service discovery: the names of jobs, and templates that change while a task runs. It needs [FileReplacer], and
-	// is only used together with CanEnter. See LaunchRequest.Resolver. Without it, the agent starts the task with its usual DNS servers.
+	// CanDiscover is for service discovery: job names, and templates that change while a task runs. It needs [FileReplacer], and
+	// is only used together with CanEnter. Without CanDiscover, a task gets its usual DNS servers. See LaunchRequest.Resolver.
 	CanDiscover Ability = "discovery"
 )
 
-// Abilities that cover request fields.
+// Abilities that require the launcher to honor certain request fields.
 const (
-	// CanNest is for task groups and nested containers. See Container.Parent, Spec.Idle and Confinement.PIDNamespace. A nested container
-	// always has the launcher of its parent, and ends with it.
+	// CanNest is for task groups and nested containers. See Container.Parent, Spec.Idle and Confinement.PIDNamespace. A
+	// nested container always uses the same launcher as its parent, and ends when the parent ends.
 	CanNest Ability = "nesting"
-	// CanGiveGrace is for a grace period for all of a task's processes. See SignalRequest.Grace.
+	// CanGiveGrace is for giving all of a task's processes a grace period in which to exit. See SignalRequest.Grace.
 	CanGiveGrace Ability = "grace"
-	// CanKeepSecrets is for secrets. It keeps LaunchRequest.Command off the disk, and with CanMountVolumes, allows [SecretMount] volumes.
+	// CanKeepSecrets is for secrets. The launcher must keep LaunchRequest.Command off the disk. If the launcher also
+	// has CanMountVolumes, tasks can have [SecretMount] volumes.
 	CanKeepSecrets Ability = "secrets"
 	// CanMountVolumes is for mounting a task's volumes. See LaunchRequest.Volumes and Confinement.HiddenInVolumes.
 	CanMountVolumes Ability = "volumes"
 	// CanRotate is for rotating the files with a task's output. See LaunchRequest.Rotation.
 	CanRotate Ability = "rotation"
-	// CanHold is for holding the agent's port while the agent is down. See LaunchRequest.Hold. Without it, the agent
-	// starts an extra process next to each container to hold the port.
+	// CanHold is for keeping tasks from taking the agent's port while the agent is down. See LaunchRequest.Hold. If the
+	// launcher lacks this ability, the agent starts an extra process next to each container to hold the port.
 	CanHold Ability = "hold"
-	// CanDenyRoot is for root without capabilities. See Confinement.NoRoot. Without it, the agent reduces the bounding set instead.
+	// CanDenyRoot is for running as root without root's capabilities. See Confinement.NoRoot. If the launcher lacks
+	// this ability, the agent reduces the bounding set instead.
 	CanDenyRoot Ability = "no-root"
 	// CanBePrivileged is for privileged containers. See Confinement.Privileged.
 	CanBePrivileged Ability = "privileged"
 	// CanProtectRoot is for a read-only root filesystem. See Confinement.ReadOnlyRoot.
 	CanProtectRoot Ability = "read-only-root"
-	// CanKeepFilesPrivate is for containers without an image that have their own /tmp. See Confinement.Temporary.
+	// CanKeepFilesPrivate is for giving a container its own /tmp even though it has no image. See Confinement.Temporary.
 	CanKeepFilesPrivate Ability = "private-files"
 	// CanShareMachinePID is for containers that see the machine's processes. See [MachinePID].
 	CanShareMachinePID Ability = "machine-pid"
@@ -88,21 +91,22 @@ const SecretMount = "secret"
 
 // Enterer is a Launcher that can run additional commands in its containers for attached clients.
 type Enterer interface {
-	// Enter runs a command until it exits and its output is written. Once the command runs, Enter calls started with a PID that
-	// lives as long as the command, or 0. An error before that call means that nothing ran. If ctx ends, Enter kills the command.
+	// Enter runs a command, and returns once the command has exited and its output is written. When the command starts,
+	// Enter invokes the callback with the PID of a process that lives as long as the command, or with 0. If Enter fails
+	// before invoking the callback, nothing ran. If ctx ends, Enter kills the command.
 	Enter(ctx context.Context, r EnterRequest, started func(pid int)) (ExitStatus, error)
-	// Inspect returns what the agent needs to choose another user for a command.
+	// Inspect returns the container's account files and memo, which the agent needs to run a command as a different user.
 	Inspect(ctx context.Context, r InspectRequest) (Inspection, error)
 }
 
 // Checker is a Launcher that runs checks.
 type Checker interface {
 	// Check runs a check once. If the check times out or ctx ends, Check kills the command; see [CheckRequest.Within].
-	// An error says nothing about the container's health.
+	// An error from Check doesn't mean that the container is unhealthy.
 	Check(ctx context.Context, r CheckRequest) (CheckResult, error)
 }
 
-// Within calls attempt with a context that ends after the check's timeout. It returns attempt's result, or a result with TimedOut set.
+// Within runs a check attempt under the request's timeout. If the timeout makes the attempt fail, the result has TimedOut set.
 func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) (CheckResult, error)) (CheckResult, error) {
 	limited, stop := context.WithCancel(ctx) // with a deadline, a connection could time out before limited.Err is set
 	defer stop()
@@ -121,7 +125,7 @@ func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) 
 type Stater interface {
 	// HandleOf returns the handle of a container that Launch has just created. It replaces the handle from Prepare.
 	HandleOf(id string) Handle
-	// State returns the containers' states, in request order. A container that hasn't started its command by then must never start it.
+	// State returns the containers' states, in request order. If a command hasn't started yet, the launcher must never start it later.
 	State(ctx context.Context, r StateRequest) ([]State, error)
 }
 
@@ -152,11 +156,11 @@ type IDMapper interface {
 
 // ImageStore is a Launcher that pulls and keeps images.
 type ImageStore interface {
-	// OpenImages opens the store, calls opened, and keeps the store open until ctx ends. It calls pulled after each pull that succeeds, one call
-	// at a time. Before and after OpenImages, the other methods return sdk.Unavailable.
+	// OpenImages opens the store and keeps it open until ctx ends. It calls opened() once the store is open, and pulled()
+	// after each successful pull, one call at a time. Unless OpenImages is running, the other methods return sdk.Unavailable.
 	OpenImages(ctx context.Context, r OpenImagesRequest, opened func(), pulled func(took time.Duration)) error
-	// PrepareImage creates a container's own view of an image. The store keeps the image and the view until ReleaseImages, even
-	// across restarts. A repeated call replaces the view. progress is called with messages for the task's user, one line at a time.
+	// PrepareImage creates a container's own view of an image. The store keeps the image and the view until ReleaseImages, even across
+	// restarts. A repeated call replaces the view. The callback gets progress messages for the task's user, one line at a time.
 	PrepareImage(ctx context.Context, r PrepareImageRequest, progress func(line string)) (PreparedImage, error)
 	// ReleaseImages removes a container's views, including everything that the container wrote to them. It succeeds if there are none.
 	ReleaseImages(ctx context.Context, r ReleaseImagesRequest) error
@@ -164,7 +168,6 @@ type ImageStore interface {
 	PruneImages(ctx context.Context, r PruneImagesRequest) error
 }
 
-// coreDumped is the bit in a wait status that indicates a core dump.
 const coreDumped = 0x80
 
 // ExitOf converts a raw Unix wait status to an ExitStatus.

@@ -13,11 +13,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// Intent is what a client is about to run.
+// Intent describes the framework and the task that a client is about to run.
 type Intent struct {
 	// Framework holds the one role and the user that the client would like to use.
 	Framework *mesos.FrameworkInfo
-	// Task is the task to run, or nil for a generic task. Its command isn't sent, so the master assumes the framework's user.
+	// Task is the task to run, or nil for a generic task. Its command isn't sent, so the master assumes it runs as the framework's user.
 	Task *mesos.TaskInfo
 	// OS is the operating system of the task's agent. Empty means linux.
 	OS string
@@ -25,8 +25,8 @@ type Intent struct {
 	Reserve bool
 }
 
-// Choices are the roles and users that policies allow for an Intent. If the intent's own role is allowed, Roles lists only that
-// role; the same goes for Users. Users is filled only if there is exactly one role. A list is empty if the master can't tell.
+// Choices lists the roles and users that policies allow for an Intent. If the requested role is allowed, Roles lists only that role,
+// and likewise for Users. Users is set only if Roles has exactly one entry. A list is empty if the master can't tell what's allowed.
 type Choices struct {
 	Roles []string `json:"roles"`
 	Users []string `json:"users"`
@@ -34,7 +34,7 @@ type Choices struct {
 	CannotReserve string `json:"cannot_reserve,omitempty"`
 }
 
-// Choices asks which roles and users the client may use. The result is empty if the master lacks this endpoint, as Mesos does.
+// Choices asks the master which roles and users the client may use. The result is empty if the master lacks this endpoint, as Mesos does.
 func (c *Client) Choices(ctx context.Context, in Intent) (Choices, error) {
 	call := &scheduler.Call{Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: in.Framework}}
 	if in.Task != nil {

@@ -15,7 +15,7 @@ const (
 	FrameworkLabel = "mezzo.borrow"
 	// PreemptibleLabel, with the value "true", marks a task that may borrow.
 	PreemptibleLabel = "mezzo.preemptible"
-	// BorrowedLabel marks a task that borrows. The master adds it at the launch. It's also the name of an attribute of borrowed offers.
+	// BorrowedLabel is added by the master when a task launches on borrowed resources. Borrowed offers have an attribute of this name.
 	BorrowedLabel = "mezzo.borrowed"
 	// CauseParameter is the query parameter in an inverse offer's URL that holds the Cause.
 	CauseParameter = "mezzo.cause"
@@ -33,7 +33,7 @@ type Cause string
 const (
 	// Maintenance is Mesos's planned maintenance. Its inverse offers have no CauseParameter.
 	Maintenance Cause = ""
-	// TakeBack asks for the inverse offer's resources. At the deadline, the master ends borrowing tasks to get them.
+	// TakeBack asks the framework to return the inverse offer's resources. At the deadline, the master kills borrowing tasks to free them.
 	TakeBack Cause = "take_back"
 	// Drain asks the framework to leave the agent.
 	Drain Cause = "drain"
@@ -49,8 +49,8 @@ func CauseOf(o *mesos.InverseOffer) Cause {
 	return Maintenance
 }
 
-// Deadline returns an inverse offer's deadline, by the master's clock. If clocks may differ, use the duration of the offer's
-// unavailability instead: for every cause except Maintenance, it's the time that remained when the master sent the offer.
+// Deadline returns an inverse offer's deadline, by the master's clock. If your clock may differ, use the offer's Unavailability.Duration
+// instead. For every cause except Maintenance, that field holds the time that was left when the master sent the offer.
 func Deadline(o *mesos.InverseOffer) time.Time {
 	return time.Unix(0, o.GetUnavailability().GetStart().GetNanoseconds())
 }

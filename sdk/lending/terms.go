@@ -15,7 +15,7 @@ const TermsDocument = "lending"
 // DefaultNotice is how long borrowers have to give resources back, unless the owner's terms say otherwise.
 const DefaultNotice = 30 * time.Second
 
-// maxNotice is a year. Much longer times wouldn't fit into a time.Duration.
+// maxNotice limits the notice period to a year, which keeps it from overflowing a time.Duration.
 const maxNotice = 365 * 24 * time.Hour
 
 // Terms says which roles lend and borrow.

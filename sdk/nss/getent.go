@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Database is a kind of account, by its name in /etc/nsswitch.conf.
+// Database is the name of an account database, as it appears in /etc/nsswitch.conf.
 type Database string
 
 // The databases.
@@ -26,13 +26,13 @@ const (
 const (
 	// timeout is how long getent may take.
 	timeout = 10 * time.Second
-	// maxOutput limits what getent prints, in bytes. A group's line has all of its members.
+	// maxOutput limits getent's output, in bytes. The limit is high because a group's line lists all of its members.
 	maxOutput = 16 << 20
 	// notFound is getent's exit status if a key has no entry.
 	notFound = 2
 )
 
-// entry is a line of /etc/passwd or /etc/group, or one in that format.
+// entry is a parsed line in the format of /etc/passwd or /etc/group.
 type entry struct {
 	name, id            string
 	gid, fullName, home string // only of users
@@ -52,7 +52,7 @@ func (e *entry) group() *user.Group {
 	return &user.Group{Name: e.name, Gid: e.id}
 }
 
-// find returns the entry for a name or an ID. If there is none, it returns the error passed as unknown.
+// find returns the entry for a name or an ID. The last argument is the error to return if there is no such entry.
 func find(ctx context.Context, in Database, key string, unknown error) (*entry, error) {
 	all, err := query(ctx, in, key)
 	if err != nil {
@@ -64,7 +64,6 @@ func find(ctx context.Context, in Database, key string, unknown error) (*entry, 
 	return &all[0], nil
 }
 
-// query returns the entries for keys, and skips keys that have no entry.
 func query(ctx context.Context, in Database, keys ...string) ([]entry, error) {
 	if !hasOtherSources(in) {
 		return nil, nil

@@ -86,8 +86,8 @@ func GroupIDs(ctx context.Context, u *user.User) ([]string, error) {
 	return append([]string{u.Gid}, slices.DeleteFunc(ids, func(id string) bool { return id == u.Gid })...), nil
 }
 
-// Names returns the names that getent has for some IDs. Without IDs, it returns all that the sources are willing to list. It returns
-// nothing if the local file is the only source.
+// Names asks getent for the account names of the given IDs. With no IDs, it returns every account that getent can list.
+// It returns nothing if the machine gets its accounts only from local files.
 func Names(ctx context.Context, in Database, ids ...uint32) (map[uint32]string, error) {
 	var keys []string
 	for _, id := range ids {

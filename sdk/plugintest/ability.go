@@ -63,7 +63,7 @@ func abilityChecks() []check {
 	return all
 }
 
-// ablePlugin is a launcher under test for its abilities. It tracks the containers that the check has to clean up.
+// ablePlugin is a launcher whose abilities are being tested. It tracks the containers that the check has to clean up.
 type ablePlugin struct {
 	*launcherPlugin
 	dir        string
@@ -94,7 +94,7 @@ func (p *ablePlugin) needsRoot() {
 	}
 }
 
-// plan prepares a container for a shell command, and returns it with the request that an agent would send.
+// plan prepares a container for a shell command without launching it. The result holds the launch request that an agent would send.
 func (p *ablePlugin) plan(line string, changes ...func(*isolatorv1.Spec)) *launched {
 	c := p.claimed(line, changes...)
 	p.containers = append(p.containers, c)
@@ -114,7 +114,6 @@ func shellCommand(line string, env ...string) *isolatorv1.Command {
 	return c
 }
 
-// create launches a container.
 func (p *ablePlugin) create(c *launched) *launched {
 	p.setFirst(c, p.repeatLaunch(c))
 	return c
@@ -140,7 +139,7 @@ func (p *ablePlugin) send(c *launched, r *isolatorv1.SignalRequest) {
 	p.must("Signal", err)
 }
 
-// prints waits until a container's stdout equals want. It fails the check as soon as the output differs.
+// prints waits until a container's stdout equals the expected text. It fails the check as soon as stdout isn't a prefix of that text.
 func (p *ablePlugin) prints(c *launched, want string) {
 	p.reads("the container's stdout", func() string { return c.output("stdout") }, want, c)
 }
@@ -153,7 +152,7 @@ func (p *ablePlugin) reads(what string, read func() string, want string, c *laun
 	}
 }
 
-// untilTouched is a shell command that waits for [ablePlugin.touch].
+// untilTouched returns a shell command that waits until [ablePlugin.touch] creates the named file.
 func untilTouched(name string) string { return "until [ -e " + name + " ]; do sleep 0.02; done; " }
 
 // touch makes a file in a container's sandbox.

@@ -21,7 +21,7 @@ func (p *ablePlugin) folderWith(text string) string {
 	return dir
 }
 
-// inImage gives a container a root filesystem of its own, with the machine's programs.
+// inImage gives a container its own root filesystem, and mounts the machine's programs into it.
 func (p *ablePlugin) inImage(c *launched) *launched {
 	const sandbox = "/mnt/sandbox"
 	plan, limits := c.request.GetPlan(), c.request.GetConfinement()

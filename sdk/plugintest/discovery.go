@@ -19,7 +19,8 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// reloads is a shell command whose child handles SIGHUP by printing the new and the old file conf. SIGHUP would kill the parent.
+// reloads is a shell command that starts a child shell. On SIGHUP, the child prints the new and the old contents of the
+// file "conf". The parent shell has no handler, so SIGHUP would kill it.
 const reloads = `sh -c 'exec 3<conf; trap "cat conf; stat -c %a conf; cat <&3; touch conf 2>/dev/null || echo read-only" HUP; ` +
 	`cat conf || { echo missing; exit; }; while :; do sleep 0.02; done'; echo ended`
 
@@ -80,8 +81,8 @@ func checkResolver(p *ablePlugin) {
 	}
 }
 
-// serveNames starts a DNS server like a job scheduler's, and returns its address. The server answers queries that are
-// signed with queryKey, and signs its answers with answerKey. Every name resolves to the same IPv4 address.
+// serveNames starts a DNS server that acts like the job scheduler's, and returns the server's address. The server answers
+// queries that are signed with queryKey, and signs its answers with answerKey. It resolves every name to the given IPv4 address.
 func (p *ablePlugin) serveNames(queryKey, answerKey string, address net.IP) string {
 	conn, err := new(net.ListenConfig).ListenPacket(p.bench.ctx, "udp", "127.0.0.1:0")
 	p.must("start a DNS server", err)

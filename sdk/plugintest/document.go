@@ -68,7 +68,7 @@ func (p *plugin) works(after string) {
 	p.stillAlive(after)
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	// Some kinds refuse calls until Recover.
+	// Some kinds of plugins refuse calls until Recover is called, so a refusal counts as an answer.
 	if err := p.bench.probe(ctx, p.conn); err != nil && !final(err) {
 		p.bench.fatalf("after %s, a call to the kind's service returns %v", after, err)
 	}
@@ -107,7 +107,7 @@ func checkUpdates(b *bench) {
 // writeTime is how long the kit waits for writes after it has changed a plugin's rights.
 const writeTime = 300 * time.Millisecond
 
-// writes is an open stream of Writes.
+// writes is an open stream of the DocumentService.Writes RPC.
 type writes struct {
 	stream   documentv1.DocumentService_WritesClient
 	received chan *documentv1.WritesResponse
@@ -139,8 +139,8 @@ func (p *plugin) openWrites() writes {
 	return w
 }
 
-// fail checks each write against rights and rejects it with answer, for the given duration. If the stream ends early,
-// fail returns the stream's error.
+// fail answers every write with the given error until the time is up. It also checks that the given rights allow each
+// write. If the stream ends early, fail returns the stream's error.
 func (w writes) fail(b *bench, rights document.Rights, answer error, within time.Duration) error {
 	for over := time.After(within); ; {
 		select {
@@ -161,7 +161,7 @@ func checkWrites(b *bench) {
 	p := b.reader()
 	p.configure(b.dataDir())
 	w := p.openWrites()
-	// The rights only grow, so a write that's in flight during an update is still allowed.
+	// Each step only adds rights, so a write that's in flight during an update is still allowed.
 	onAgent := document.Rights{Entry: document.AgentEntry("kit-agent")}
 	all := document.Rights{Leading: true, Entry: onAgent.Entry}
 	for _, rights := range []document.Rights{{}, onAgent, all} {

@@ -26,7 +26,7 @@ import (
 // pullMemory is how much memory a pull may use.
 const pullMemory = 256 << 20
 
-// checkImages tests an image's lifecycle in the store. The registry is a folder, from which the image is deleted after the first pull.
+// checkImages tests an image's lifecycle. It deletes the image from the registry after the first pull, so later calls must use the store.
 func checkImages(p *ablePlugin) {
 	p.needsRoot()
 	b := p.bench
@@ -108,7 +108,7 @@ func tarOf(files map[string]string) []byte {
 	return archive.Bytes()
 }
 
-// openImages opens the store. It stays open until the plugin or the check ends.
+// openImages opens the image store, which stays open until the plugin exits or the check ends.
 func (p *ablePlugin) openImages(settings isolator.ImageSettings, containers ...string) {
 	ctx, cancel := context.WithCancel(p.bench.ctx)
 	p.bench.onEnd(cancel)

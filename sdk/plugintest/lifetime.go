@@ -15,7 +15,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// stops waits until Wait has returned.
+// stops waits until the launcher's Wait call has delivered its result on the channel.
 func (p *ablePlugin) stops(wait <-chan waited, what string) {
 	p.bench.eventually(what, func() bool { return len(wait) > 0 })
 }

@@ -31,7 +31,7 @@ func (p *ablePlugin) resize(c *launched, exec string) {
 	p.must("Resize", err)
 }
 
-// resized is a shell command that turns off echo, prints its terminal's size, and prints "resized" after [ablePlugin.resize].
+// resized is a shell command that turns off echo and prints the terminal's size. It prints "resized" once [ablePlugin.resize] has run.
 const resized = `stty -echo -onlcr; stty size || echo none; until [ "$(stty size)" = "50 132" ]; do sleep 0.02; done; echo resized; `
 
 func checkInput(p *ablePlugin) {
@@ -84,7 +84,7 @@ func (p *ablePlugin) listen(dir, name string, use func(net.Conn)) string {
 	return path
 }
 
-// enter starts a session, and writes input to the command's stdin unless input is empty. With a terminal, stdin then stays open.
+// enter starts a session and writes the given input, if any, to the command's stdin. It then closes stdin, unless there's a terminal.
 func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string) *session {
 	ctx, cancel := context.WithCancel(p.bench.ctx)
 	p.bench.onEnd(cancel)
@@ -190,7 +190,7 @@ func checkSessionUser(p *ablePlugin) {
 	p.leaves(s, 0, 0)
 }
 
-// lingers is a shell command that runs until it's killed. It holds a pipe open, which the [ablePlugin.outlasts] container reads.
+// lingers is a shell command that runs until it's killed. It holds a pipe open, so that [ablePlugin.outlasts] can tell when it ends.
 const lingers = `trap "" TERM HUP PIPE; exec 3>pipe; echo open; sleep 1000 & wait`
 
 // outlasts returns a container that prints a line each time a [lingers] command ends.

@@ -24,7 +24,7 @@ func (a *allocatorPlugin) checkNotices(m *allocatorv1.Notices) {
 	}
 }
 
-// waitingFor returns the update for a REQUEST of framework-2 with one entry.
+// waitingFor returns a Waiting update in which framework-2 asks for one task's resources.
 func waitingFor(agent, amounts string) *allocatorv1.Update {
 	piece := allocator.Piece{Agent: agent, Amounts: mustParse(amounts).Scalars(), Count: 1}
 	return allocatorconv.UpdateToProto(allocator.Waiting{
@@ -32,7 +32,7 @@ func waitingFor(agent, amounts string) *allocatorv1.Update {
 	})
 }
 
-// busyCluster starts a plugin whose agents are all used by framework-1. framework-2 has nothing.
+// busyCluster starts an allocator plugin with a cluster in which framework-1 uses all resources and framework-2 has none.
 func busyCluster(b *bench) *allocatorPlugin {
 	k := cluster(4)
 	k.addFramework("framework-2", "ops")

@@ -86,8 +86,8 @@ func (s *Store) apply(changes ...document.Change) {
 	}
 }
 
-// Deliver sends the plugin all documents on the first call, and the changes on later calls, including the plugin's own writes. It
-// then tells a document.Author about new rights. Nothing is delivered between calls, so a test can let the plugin fall behind.
+// Deliver brings the plugin up to date. The first call sends all documents, and later calls send the changes, including the plugin's
+// own writes. An Author also gets its new rights. Nothing is delivered between calls, so a test can let the plugin fall behind.
 func (s *Store) Deliver(ctx context.Context, plugin document.Reader) error {
 	s.delivering.Lock()
 	defer s.delivering.Unlock()

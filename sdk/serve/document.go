@@ -17,7 +17,7 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// withDocuments wraps construct and returns an option. Together they serve shared documents, if T is a document.Reader.
+// withDocuments returns a wrapped constructor and an option that together serve shared documents, if T is a document.Reader.
 func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Option) {
 	var server *documentServer
 	if implements[T, document.Reader]() {
@@ -50,7 +50,7 @@ type documentServer struct {
 	changed  chan struct{} // signaled after each update, without blocking
 }
 
-// write is a call of Write that waits for the host.
+// write is a pending Write call that is waiting for the host's response.
 type write struct {
 	message *documentv1.WritesResponse
 	result  chan *documentv1.WritesRequest // has room for the one result
@@ -80,7 +80,7 @@ func (s *documentServer) Update(stream documentv1.DocumentService_UpdateServer) 
 	return stream.SendAndClose(&documentv1.UpdateResponse{})
 }
 
-// Writes implements documentv1.DocumentServiceServer. It passes on one write at a time.
+// Writes implements documentv1.DocumentServiceServer. It forwards the plugin's writes to the host, one at a time.
 func (s *documentServer) Writes(stream documentv1.DocumentService_WritesServer) error {
 	for {
 		select {
@@ -104,7 +104,8 @@ func exchange(stream documentv1.DocumentService_WritesServer, message *documentv
 	return stream.Recv()
 }
 
-// Write implements document.Writer. Without rights it fails at once, so a constructor or a first update that writes doesn't hang.
+// Write implements document.Writer. If the plugin has no rights, Write fails right away. Waiting for rights would hang
+// a plugin that writes from its constructor or during its first update.
 func (s *documentServer) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
 	rights := s.rights.Load()
 	if *rights == (document.Rights{}) {
@@ -113,7 +114,7 @@ func (s *documentServer) Write(ctx context.Context, changes ...document.Change) 
 	if err := rights.Check(s.owner, changes...); err != nil {
 		return 0, err
 	}
-	// The message is a copy, because it can outlive this call if ctx ends.
+	// Copy the caller's data, because the message can outlive this call if ctx ends.
 	w := write{message: proto.CloneOf(documentconv.WriteToProto(changes)), result: make(chan *documentv1.WritesRequest, 1)}
 	if size := proto.Size(w.message); size > handshake.MaxMessage {
 		return 0, fmt.Errorf("the changes have %d bytes, and the limit for one write is %d", size, handshake.MaxMessage)

@@ -14,7 +14,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// OpenImages implements isolatorv1.RuntimeServiceServer. If a message can't be sent, the stream's context ends.
+// OpenImages implements isolatorv1.RuntimeServiceServer. It ignores Send's errors, because a failed Send ends the stream's context.
 func (l launcherServer) OpenImages(r *isolatorv1.OpenImagesRequest, stream grpc.ServerStreamingServer[isolatorv1.OpenImagesResponse]) error {
 	store, err := able[isolator.ImageStore](l.s)
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// A question is a call to an allocator that doesn't come through the Run stream. The Run loop executes it, so that
-// calls to the plugin never overlap. ready says whether the allocator has received a snapshot of the cluster.
+// A question is a call to an allocator that arrives outside the Run stream. The Run loop still executes each question, so that
+// calls to the plugin never overlap. The ready argument says whether the allocator has received a snapshot of the cluster.
 type question func(ready bool)
 
-// askAllocator calls f in the active Run's loop. It copies the result, because the allocator keeps running while the result is encoded.
+// askAllocator calls f in the Run loop. It returns a copy of f's result, because the allocator keeps running while gRPC encodes the result.
 func askAllocator[M proto.Message](ctx context.Context, s *allocatorServer, f func() (M, error)) (M, error) {
 	var none, answer M
 	s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 // exportPart is the maximum number of archive bytes in one message.
 const exportPart = 256 << 10
 
-// copyServer serves a driver that is a volume.Copier. Its calls can take hours, so they don't wait in the volumes' queues.
+// copyServer serves a driver that is a volume.Copier. Copies can take hours, so its calls bypass the per-volume queues.
 type copyServer struct {
 	volumev1.UnimplementedCopyServiceServer
 	s *volumeServer
@@ -61,7 +61,6 @@ func (c copyServer) ExportVolume(r *volumev1.ExportVolumeRequest, stream volumev
 	return archive.Flush()
 }
 
-// exportWriter sends an archive to the host.
 type exportWriter struct {
 	stream volumev1.CopyService_ExportVolumeServer
 }
@@ -95,7 +94,6 @@ func (c copyServer) ImportVolume(stream volumev1.CopyService_ImportVolumeServer)
 	return stream.SendAndClose(&volumev1.ImportVolumeResponse{Imported: volumeconv.ImportedToProto(made)})
 }
 
-// importReader receives an archive from the host.
 type importReader struct {
 	stream volumev1.CopyService_ImportVolumeServer
 	unread []byte

@@ -31,13 +31,14 @@ type Quirks struct {
 	KeepCutting bool
 	// Range[n] is the response to the nth Range request for a layer: "ignore", "refuse", or anything else to honor it. The last entry repeats.
 	Range []string
-	// Trouble maps "ping", "token", "manifest", "config" or "layer" to its first responses. Each is an HTTP status, Reset or Cut.
+	// Trouble lists the failures that the first requests of each kind get. Each failure is an HTTP status, Reset or
+	// Cut. The keys are "ping", "token", "manifest", "config" and "layer".
 	Trouble map[string][]int
 	// RetryAfter is the Retry-After header of the responses in Trouble.
 	RetryAfter string
 	// Store and Realm are the IP addresses of a separate blob store and token server. By default, the registry plays both roles.
 	Store, Realm string
-	// Password (for the user "user") or IdentityToken, if set, is required to get a token.
+	// Password or IdentityToken, if set, is required to get a token. The user name that goes with Password is "user".
 	Password, IdentityToken string
 	// TLS gives all servers a certificate.
 	TLS *tls.Config
@@ -53,7 +54,7 @@ const (
 type Registry struct {
 	// Host, StoreHost and RealmHost are the addresses of its servers.
 	Host, StoreHost, RealmHost string
-	// Sent counts the layer bytes sent. Elsewhere counts the requests to the object store and the token server.
+	// Sent counts the layer bytes sent. Elsewhere counts the requests to the separate blob store and token server.
 	Sent, Elsewhere atomic.Int64
 
 	t                *testing.T
@@ -97,10 +98,10 @@ func Serve(t *testing.T, image v1.Image, q Quirks) *Registry {
 	return r
 }
 
-// Name returns a name of the image.
+// Name returns an image name that points to this registry.
 func (r *Registry) Name() string { return r.Host + "/team/app" }
 
-// Asked returns the times of the requests of one kind, which is a key of Quirks.Trouble.
+// Asked returns the arrival times of one kind of request. The kinds are the same as the keys of Quirks.Trouble.
 func (r *Registry) Asked(what string) []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +176,7 @@ func (r *Registry) serveToken(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// serveStore is like S3, which refuses a signed URL that comes with other credentials.
+// serveStore serves blobs at signed URLs. Like S3, it refuses a request that also has an Authorization header.
 func (r *Registry) serveStore(w http.ResponseWriter, request *http.Request) {
 	r.Elsewhere.Add(1)
 	switch {
@@ -189,7 +190,7 @@ func (r *Registry) serveStore(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// troubled gives the next answer from Trouble, if there is one.
+// troubled records a request. If Quirks.Trouble has another response for this kind of request, troubled sends it and returns true.
 func (r *Registry) troubled(w http.ResponseWriter, what string) bool {
 	r.mu.Lock()
 	n := len(r.asked[what])
@@ -246,7 +247,7 @@ func (r *Registry) serveBlob(w http.ResponseWriter, request *http.Request) {
 	http.ServeContent(struct{ http.ResponseWriter }{w}, request, "", time.Time{}, &cutting{ReadSeeker: content, registry: r, at: cut, w: w})
 }
 
-// nextDownload returns where to cut a download (-1 for nowhere), and what to do about its Range.
+// nextDownload returns the next layer download's entries in Quirks.Cuts and Quirks.Range. A cut of -1 means no cut.
 func (r *Registry) nextDownload(partial bool) (cut int64, ranges string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -33,7 +33,7 @@ func StartVault(t *testing.T) *Vault {
 	// Vault must not look for updates, report its usage, or start a D-Bus daemon.
 	v.Env = []string{"CHECKPOINT_DISABLE=1", "OPTOUT_LICENSE_REPORTING=true", "DBUS_SESSION_BUS_ADDRESS=disabled:", "HOME=" + dir}
 	v.ClientEnv = append([]string{"VAULT_ADDR=" + v.URL, "VAULT_TOKEN=root", "PATH=" + bin + ":" + Suite.Bin + ":" + os.Getenv("PATH")}, v.Env...)
-	// A Daemon appends the path of mezzo to Through. The shell wrapper ignores that argument.
+	// Daemon expects to run mezzo, and appends its path to Through. This shell wrapper ignores the path and runs Vault instead.
 	v.Through = []string{"sh", "-c", `exec "$0" server -dev -dev-no-store-token -dev-root-token-id=root -dev-listen-address="$1"`, bin + "/vault", address}
 	t.Cleanup(func() {
 		if v.Running() {

@@ -30,7 +30,7 @@ func StartZooKeeper(t *testing.T) *ZooKeeper {
 	host, port, _ := net.SplitHostPort(z.Address)
 	config := Write(t, dir, "zoo.cfg", fmt.Sprintf("clientPortAddress=%s\nclientPort=%s\ndataDir=%s\n", host, port, dir)+
 		"tickTime=500\nmaxSessionTimeout=60000\nmaxClientCnxns=0\npreAllocSize=64\nadmin.enableServer=false\n")
-	// A Daemon appends the path of mezzo to Through. The shell wrapper ignores that argument.
+	// Daemon expects to run mezzo, and appends its path to Through. This shell wrapper ignores the path and runs ZooKeeper instead.
 	z.Through = []string{"sh", "-c", `exec java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -Dzookeeper.jmx.log4j.disable=true \
 		-cp "$0" org.apache.zookeeper.server.ZooKeeperServerMain "$1"`, zooKeeperJar, config}
 	t.Cleanup(func() {

@@ -35,7 +35,8 @@ stop() { kill -INT $pid; wait $pid; await_end '^(mezzo|isolator|authorizer|alloc
 await_end() { while pgrep "$1" &>/dev/null; do sleep 0.1; done; }
 `
 
-// RunLocal runs a script with a folder that has only Mezzo's programs, and checks that its output matches the patterns.
+// RunLocal runs a script on a simulated machine, and checks that its output matches each pattern. The script gets a
+// folder with Mezzo's programs, except for any that the second argument names.
 func RunLocal(t testing.TB, without []string, script string, want ...string) string {
 	t.Helper()
 	bin := t.TempDir()

@@ -61,8 +61,8 @@ trap 'status=$?; set +e
 set -E; trap '[ "$FUNCNAME" ] || echo "line $LINENO has failed" >&2' ERR
 `
 
-// teamsPrelude extends SetupPrelude with helpers for tests that use a cluster rather than test its setup. The script acts as a client
-// outside the cluster, at 10.7.0.254, which is also the machines' default gateway. Their DNS server, 10.7.0.253, resolves no names.
+// teamsPrelude extends SetupPrelude with helpers for tests that just need a working cluster. The script acts as a client outside
+// the cluster, at 10.7.0.254, which is also the machines' default gateway. The machines' DNS server, 10.7.0.253, resolves no names.
 const teamsPrelude = `
 ip address add 10.7.0.254/24 dev lan
 ip address add 10.7.0.253/24 dev lan

@@ -66,8 +66,8 @@ func (d *Driver) Modprobe(behavior string) {
 	d.must(os.Rename(path+".new", path))
 }
 
-// Upgrade replaces the libraries with those of another version, as a package manager does. The old kernel module stays loaded, so
-// programs can't start to use the driver until Reload.
+// Upgrade replaces the libraries with those of another version, as a package manager does. The old kernel module stays
+// loaded, so programs can't initialize the driver until Reload is called.
 func (d *Driver) Upgrade(version string) {
 	d.t.Helper()
 	for _, name := range []string{"libcuda.so.", "libnvidia-ml.so."} {
@@ -94,7 +94,7 @@ func (d *Driver) Repartition(gpus ...GPU) {
 	d.Set(gpus...)
 }
 
-// list writes the kernel's lists of GPUs and MIG devices. It returns the number of capabilities, whose minor numbers start at 1.
+// list writes the kernel's lists of GPUs and MIG devices. It returns the number of MIG capability devices, which are numbered from 1.
 func (d *Driver) list(gpus []GPU) (minor int) {
 	d.t.Helper()
 	const proc = "proc/driver/nvidia"

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// commands generates a section for each command from its help. It runs `mezzo`, which also exposes the other two programs' commands.
+// commands generates a section for each command from its help. It only runs `mezzo`, whose help covers all three programs' commands.
 func commands() parts { return parts{"commands": command([]string{"mezzo"}, map[string]bool{})} }
 
 // mezzo returns a mezzo command that runs with an empty environment.
@@ -59,7 +59,7 @@ func command(words []string, listed map[string]bool) string {
 	return text
 }
 
-// subcommandList returns the subcommands that get their own section (all but cobra's built-ins), and a Markdown list of all subcommands.
+// subcommandList returns the subcommands' names and a Markdown list. The names exclude cobra's built-ins, which get no section.
 func subcommandList(parent, help string) (names []string, list string) {
 	for _, m := range helpSubcommand.FindAllStringSubmatch(help, -1) {
 		link := code(m[1])
@@ -71,7 +71,7 @@ func subcommandList(parent, help string) (names []string, list string) {
 	return names, list
 }
 
-// flagRows returns table rows for the flags in part of a help message. It records shared flags in listed, so that they appear only once.
+// flagRows returns table rows for the flags in part of a help message. It skips shared flags that have already been listed.
 func flagRows(help string, listed map[string]bool, shared bool) (rows [][]string) {
 	for _, m := range helpFlag.FindAllStringSubmatch(help, -1) {
 		if m[1] == "--help" || shared && listed[m[1]] {

@@ -24,11 +24,10 @@ func jobFile() parts {
 	return p
 }
 
-// normalizer is a struct that fills in its own defaults.
 type normalizer interface{ Normalize() error }
 
-// addHCL adds a part for a struct with hcl tags, and a part for each nested block. Each part is named after its Go type. To
-// find a field's default, it calls Normalize on the samples, and takes the first value that Normalize puts into an empty field.
+// addHCL adds a part for a struct with hcl tags, and a part for each nested block. Each part is named after its Go type. To find
+// the defaults, addHCL calls Normalize on each sample. A field's default is the first value that Normalize fills in for it.
 func (p parts) addHCL(dir, root string, samples ...normalizer) {
 	defaults := map[string]string{}
 	for _, sample := range samples {

@@ -1,5 +1,5 @@
-// Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a
-// page is stale. It also writes the job scheduler's OpenAPI description, and the policy schemas, which authorizer-opa's tests check.
+// Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a page
+// is stale. It also writes the job scheduler's OpenAPI description and the policy schemas. Tests in authorizer-opa check the schemas.
 //
 // A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the
 // comments or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this code.
@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
 )
 
-// Where things are, from the top of the repository. The generator finds all other sources through its imports.
+// These paths are relative to the repository root. The generator finds all other sources through its imports.
 const (
 	module       = "github.com/mezzo-cluster/mezzo"
 	pagesDir     = "docs/reference"
@@ -34,7 +34,7 @@ const (
 // parts maps the names in a page's markers to their generated text.
 type parts map[string]string
 
-// pages has the function that generates each page's parts. It runs at the top of the repository.
+// pages maps each page to the function that generates its parts. The functions must run in the repository root.
 var pages = map[string]func() parts{
 	"settings.md":        settings,
 	"plugin-settings.md": pluginSettings,
@@ -85,7 +85,7 @@ func (p parts) fill(page string) string {
 	return page
 }
 
-// failure is the panic value that aborts generating a page, since no step can recover from an error. The try function catches it.
+// failure is the panic value that aborts a page; try recovers it. The generator uses panics because no step could handle an error anyway.
 type failure struct{ error }
 
 func try(work func()) (err error) {

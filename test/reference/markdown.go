@@ -7,7 +7,6 @@ import (
 	"strings"
 )
 
-// table returns a table whose cells are Markdown.
 func table(head []string, rows [][]string) string {
 	line := func(cells []string) string {
 		var b strings.Builder
@@ -49,7 +48,7 @@ func prose(text string) string {
 	})
 }
 
-// setting is an attribute or a block of an HCL file. Its value is the default, in HCL.
+// setting is an attribute or a block of an HCL file. The value field holds its default, formatted as HCL.
 type setting struct {
 	name, kind, value, doc string
 	required               bool

@@ -23,7 +23,7 @@ func metrics() parts {
 	return p
 }
 
-// schedulerTable lists the job scheduler's metrics from their definitions, because some metrics appear only with certain kinds of jobs.
+// schedulerTable lists the job scheduler's metrics. It uses their definitions, because some appear only when certain kinds of jobs run.
 func schedulerTable() string {
 	var rows [][]string
 	for _, g := range jobmetrics.Gauges() {
@@ -36,7 +36,7 @@ func schedulerTable() string {
 	return table([]string{"Metric", "Labels", "Meaning"}, rows)
 }
 
-// explain returns a table for each section of meaningsFile. It fails if a metric isn't described there, or if a line matches no metric.
+// explain returns a table for each section of meaningsFile. It fails if that file lacks a metric, or describes one that doesn't exist.
 func explain(meanings string, names []string) parts {
 	var section string
 	rows, unexplained := map[string][][]string{}, slices.Clone(names)
@@ -65,7 +65,7 @@ func explain(meanings string, names []string) parts {
 	return p
 }
 
-// expand returns the names that a pattern with braces stands for, as a shell does.
+// expand performs shell-style brace expansion on a pattern.
 func expand(pattern string) (all []string) {
 	before, rest, found := strings.Cut(pattern, "{")
 	if !found {
@@ -80,7 +80,8 @@ func expand(pattern string) (all []string) {
 
 var placeholder = regexp.MustCompile(`[A-Z]+`)
 
-// matcher returns a regexp for a metric name. Uppercase words match any text without a slash. A timer's statistics match too.
+// matcher returns a regexp for a metric name. An uppercase word in the name is a placeholder for any text without a
+// slash. For a timer, the regexp also matches its statistics, such as NAME/count.
 func matcher(name string) *regexp.Regexp {
 	pattern := placeholder.ReplaceAllString(regexp.QuoteMeta(name), `[^/]+`)
 	if strings.HasSuffix(name, "_ms") {
@@ -94,7 +95,7 @@ var (
 	label  = regexp.MustCompile(`(\w+)="`)
 )
 
-// prometheusTable lists the metrics that only /metrics has. It skips the copies of Mesos's metrics, recognizing them by their help text.
+// prometheusTable lists the metrics that appear only at /metrics. It skips copies of Mesos's metrics, whose help ends in "of Mesos."
 func prometheusTable(text string) string {
 	var rows [][]string
 	for _, m := range family.FindAllStringSubmatch(text, -1) {

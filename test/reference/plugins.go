@@ -44,7 +44,7 @@ func (s source) configFields(name string) (all []field) {
 	return all
 }
 
-// configRoots returns the structs with config tags that aren't part of another one.
+// configRoots returns the top-level config structs. These have config tags, and aren't nested in another config struct.
 func (s source) configRoots() (roots []string) {
 	inner := map[string]bool{}
 	for name, fields := range s {
@@ -80,7 +80,7 @@ func (s source) pluginBlock(name, plugin string, path []string) string {
 	return settingsTable(plugin, all) + blocks
 }
 
-// pluginAttribute returns what an attribute accepts, and its default in HCL.
+// pluginAttribute returns a description of an attribute's type and allowed values, and its default formatted as HCL.
 func pluginAttribute(f field) (kind, value string) {
 	kind = kindOf(f.goType)
 	value, given := f.tag.Lookup("default")

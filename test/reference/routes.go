@@ -32,7 +32,6 @@ const (
 	everybody
 )
 
-// parameter is a query parameter.
 type parameter struct {
 	name, goType, doc string
 	required          bool
@@ -180,7 +179,7 @@ var jobRoutes = []route{
 	},
 }
 
-// checkRoutes fails unless the routes and their parameters are those that the server's code mentions.
+// checkRoutes fails unless the documented routes and query parameters exactly match those in the server's source.
 func checkRoutes(routes []route, server []*ast.File) {
 	var patterns, parameters []string
 	for _, r := range routes {
@@ -235,7 +234,7 @@ func addConstants(constants map[string]ast.Expr, group *ast.GenDecl) {
 	}
 }
 
-// stringOf returns the value of a string that is made of literals and constants, or "".
+// stringOf evaluates a concatenation of string literals and constants. It returns "" for any other expression.
 func stringOf(node ast.Node, constants map[string]ast.Expr) string {
 	switch e := node.(type) {
 	case *ast.BasicLit:

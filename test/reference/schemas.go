@@ -9,7 +9,6 @@ import (
 	"strings"
 )
 
-// object is a JSON object.
 type object = map[string]any
 
 // schemas makes JSON schemas from Go types, with their comments as descriptions. It names types as PACKAGE.NAME.
@@ -87,7 +86,7 @@ func (s *schemas) of(pkg, goType string) object {
 	return object{"$ref": "#/components/schemas/" + s.component(goType)}
 }
 
-// component adds the schema of a named type to the components, and returns its name there.
+// component adds a named type's schema to s.components, and returns the schema's key.
 func (s *schemas) component(goType string) string {
 	pkg, name, _ := strings.Cut(goType, ".")
 	name = strings.ToUpper(name[:1]) + name[1:]
@@ -112,7 +111,7 @@ func (s *schemas) component(goType string) string {
 	return name
 }
 
-// properties returns the schemas of a struct's fields, including those of embedded structs, as encoding/json has them.
+// properties returns the schemas of a struct's JSON fields. Like encoding/json, it includes the fields of embedded structs.
 func (s *schemas) properties(goType string) object {
 	pkg, _, _ := strings.Cut(goType, ".")
 	all, names := object{}, map[string]string{}
@@ -153,10 +152,11 @@ func firstParagraph(comment string) string {
 	return strings.Join(strings.Fields(first), " ")
 }
 
-// goField matches what may be a field's name. It includes a qualifier, so that Version.Secrets isn't taken for a field of this struct.
+// goField matches a possible field name. It matches Version.Secrets as a whole, so that Secrets isn't mistaken for a local field.
 var goField = regexp.MustCompile(`\b[A-Z]\w*(\.[A-Z]\w*)?`)
 
-// withJSONNames replaces each field's first mention with its JSON name. Later mentions are usually plain words: "CPUs is how many CPUs".
+// withJSONNames replaces the first mention of each field with its JSON name. It leaves later mentions alone, because
+// they're usually plain words, as in "CPUs is how many CPUs".
 func withJSONNames(comment string, names map[string]string) string {
 	seen := map[string]bool{}
 	return goField.ReplaceAllStringFunc(comment, func(word string) string {

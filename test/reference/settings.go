@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
-// settings generates the blocks of masters, agents and job schedulers.
+// settings generates the settings tables for masters, agents and job schedulers.
 func settings() parts {
 	p := parts{"kinds": kinds()}
 	for _, b := range hosttest.ConfigBlocks() {
@@ -49,7 +49,7 @@ func daemonBlock(b hosttest.ConfigBlock) string {
 	return settingsTable(b.Name, all)
 }
 
-// literal returns a value in HCL, or "" if it's empty.
+// literal formats a value as HCL. It returns "" for a nil or empty value.
 func literal(v reflect.Value) string {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.Invalid:
@@ -66,7 +66,7 @@ func literal(v reflect.Value) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// short drops the zeros that Go writes at the end of durations.
+// short drops trailing zero units from a formatted duration, so that "1h0m0s" becomes "1h".
 func short(text string) string { return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text) }
 
 func size(bytes int64) string {

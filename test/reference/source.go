@@ -109,7 +109,7 @@ func blockName(name, label string) string {
 	return name + " {}"
 }
 
-// blockKind says whether a block can be repeated.
+// blockKind returns "blocks" if the block can be repeated, and "block" otherwise.
 func (f field) blockKind() string {
 	if strings.HasPrefix(f.goType, "[]") || strings.HasPrefix(f.goType, "map[") {
 		return "blocks"

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// An alias receives requests just as a job's name does. So the scheduler checks an alias against the policies as if it were a job's
-// name, and every rule about names applies. Otherwise, anyone who may run one job could take the requests meant for other jobs.
+// A request can reach a job through an alias as well as through its name. So the scheduler checks each alias against the policies
+// as if it were a job's name. Without this check, anyone who may run one job could use an alias to take another job's requests.
 
 // aliasClaim is an alias that a step of a request adds to a job.
 type aliasClaim struct {
@@ -23,7 +23,7 @@ type aliasClaim struct {
 
 type groupAlias struct{ group, alias string }
 
-// decideAliases denies any step that adds an alias that the caller may not take. It updates the steps' verdicts in place.
+// decideAliases checks the aliases that each step adds. If the caller may not take an alias, it changes the step's verdict to a denial.
 func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	var claims []aliasClaim
@@ -56,7 +56,7 @@ func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) e
 	return nil
 }
 
-// renamed returns a copy of the job that is named after the alias.
+// renamed returns a copy of the job, with the alias as its name.
 func (c aliasClaim) renamed() *jobObject {
 	v, renamed := *c.job.version, *c.job
 	v.Spec.Name, renamed.version = job.NameOfAlias(v.Spec.Name, c.alias), &v
@@ -68,7 +68,8 @@ type deniedJob struct {
 	verdict
 }
 
-// obstacle returns a job that prevents the caller from taking the alias. The renamed argument is the verdict on c.renamed().
+// obstacle returns a job that blocks the claim, if there is one. The caller must be allowed to run any other job that holds
+// the alias, and also a job named after the alias. The renamed parameter is the verdict on the latter, which is c.renamed().
 func (c aliasClaim) obstacle(renamed verdict, holders []deniedJob) (_ deniedJob, found bool) {
 	own := c.job.version.Spec.Name
 	for _, d := range holders {
@@ -87,8 +88,8 @@ func (d deniedJob) forAlias(alias string) verdict {
 	return verdict{reason: why, revision: d.revision}
 }
 
-// deniedHolders finds the stored jobs that already use a claimed alias as their name or alias, and returns those that the caller may
-// not run. It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
+// deniedHolders maps each claimed alias to the stored jobs that use it (as a name or an alias) and that the caller may not
+// run. It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
 func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
 	var objects []object
 	var holders []*job.Job
@@ -118,7 +119,6 @@ func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []alia
 	return denied, err
 }
 
-// addedAliases returns the aliases of a spec that the stored job doesn't have yet. The stored job can be nil.
 func addedAliases(stored *job.Job, s *job.Spec) []string {
 	return slices.DeleteFunc(slices.Clone(s.Aliases), func(alias string) bool {
 		return stored != nil && slices.Contains(stored.Spec().Aliases, alias)

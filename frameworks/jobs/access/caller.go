@@ -16,7 +16,7 @@ type Caller struct {
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string
-	// HeadOf is the job whose task token the caller has presented, or nil.
+	// HeadOf is set if the caller authenticated with a head job's task token. It's the job that the token belongs to.
 	HeadOf *job.Job
 
 	// team is the team that the request is for, if any.
@@ -45,7 +45,7 @@ type Standing struct {
 	Owner bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
-	// Workers lists the jobs that the caller may dispatch if the caller is a head job. A head has no other rights.
+	// Workers is set only if the caller is a head job, and lists the jobs that the head may dispatch. A head has no other rights.
 	Workers []string
 }
 
@@ -62,7 +62,7 @@ func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows reports whether s permits an action, for use when the policies don't govern jobs. It matches the shipped policies' allow rules.
+// allows reports whether s permits an action. It stands in for the shipped policies' allow rules when the policies don't govern jobs.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

@@ -23,7 +23,7 @@ const maxAttempts = 20
 type Change struct {
 	job.Submission
 
-	// Scaled names the jobs whose only change is the instance count. Their update settings may differ too, since they derive from it.
+	// Scaled names the jobs that the request only scales. Their update settings may change too, because they depend on the count.
 	Scaled []string
 	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string
@@ -52,7 +52,8 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 				recorded[key] = true
 				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
 			}
-			// Without policies, the decision depends only on the job's name, unless the caller is a head job.
+			// Start over if the job changes after the decision. Without policies, the decision depends only on the
+			// job's name, so this check is skipped. Requests from a head job are always checked.
 			if s.job != "" && (verdicts[n].revision != "" || t.caller.HeadOf != nil) {
 				basis.Add(s.job, state.Job(s.job))
 			}
@@ -64,7 +65,6 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 	return none, fmt.Errorf("%w: other requests keep changing the same jobs; try again", job.ErrConflict)
 }
 
-// grantsOf returns the rights that jobs gain from steps that have been allowed.
 func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (g scheduler.Grants, err error) {
 	if g.Claims, err = claimGrants(ctx, t, state, steps, verdicts); err != nil {
 		return g, err
@@ -140,7 +140,6 @@ func (t *Team) refuseStep(ctx context.Context, state *job.State, s step, v verdi
 	return t.conceal(ctx, s.job, s.missing)
 }
 
-// isVisible reports whether the caller may view a job. It's false for nil.
 func (t *Team) isVisible(ctx context.Context, j *job.Job) (bool, error) {
 	if j == nil {
 		return false, nil
@@ -161,7 +160,8 @@ func (t *Team) Check(ctx context.Context, ch Change) error {
 	return err
 }
 
-// checkUnchanged lets callers resubmit unchanged jobs if they may run or scale them. Such a request changes nothing, but causes events.
+// checkUnchanged authorizes a request that only resubmits unchanged jobs. Such a request still causes events, so the
+// caller must be allowed to run or scale the jobs.
 func (t *Team) checkUnchanged(ctx context.Context, state *job.State, names []string) error {
 	var runs, scales []step
 	for _, name := range names {
@@ -191,7 +191,8 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	return t.censor(ctx, r), err
 }
 
-// prepare normalizes a change. A hidden job that appears only in ch.Expect is treated as if it didn't exist.
+// prepare normalizes a change. If the change only mentions a job in ch.Expect, and the caller may not view that job,
+// prepare treats the job as nonexistent.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
@@ -282,7 +283,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	return steps
 }
 
-// only returns a describe function for commit, for a request that performs a single operation on a stored job.
+// only returns a describe function for commit. Use it for a request whose only step is to perform op on the named job.
 func (t *Team) only(op operation, name, detail string) func(*job.State) []step {
 	return func(state *job.State) []step {
 		s := t.onStored(state, op, name)
@@ -312,13 +313,13 @@ func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch) (job.D
 	})
 }
 
-// ResetDelay ends a job's pause after failures.
+// ResetDelay ends the backoff delay that follows a job's failures.
 func (t *Team) ResetDelay(ctx context.Context, name string) error {
 	_, err := commit(ctx, t, t.only(opResetDelay, name, ""), func(ctx context.Context) (struct{}, error) { return struct{}{}, t.team.ResetDelay(ctx, name) })
 	return err
 }
 
-// AbandonDeployment stores the notes that unlock a Marathon deployment's jobs. It's authorized as a change to each of those jobs.
+// AbandonDeployment unlocks a Marathon deployment's jobs by storing the given notes. The caller needs the right to change each job.
 func (t *Team) AbandonDeployment(ctx context.Context, id string, notes map[string]string) error {
 	describe := func(state *job.State) (steps []step) {
 		for _, j := range state.Jobs() {

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A job keeps its claims (hosts, ports and front doors) when its author leaves, but loses them when its team loses the right to them.
-// So the scheduler also queries the policies with the team's own identity: when a user makes a claim, and whenever the policies change.
+// A job's claims (hosts, ports and front doors) depend on its team's rights, so the job keeps them when its author leaves. The
+// scheduler therefore also queries the policies with the team's identity, both when a user makes a claim and when the policies change.
 
 // askAsTeam returns an Authorize function that uses the team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
@@ -62,7 +62,7 @@ type ruling struct {
 	frozen bool
 }
 
-// rule returns a ruling for each version's job, by job name. It omits the jobs whose claims are all allowed.
+// rule checks the claims of the given versions, and returns the rulings by job name. A job whose claims are all allowed gets no ruling.
 func (c claimant) rule(ctx context.Context, versions []*job.Version) (map[string]ruling, error) {
 	rulings := map[string]ruling{}
 	for _, action := range append(slices.Clone(routeActions), authorizer.ManageFrontDoor) {
@@ -91,7 +91,7 @@ func needs(s *job.Spec, action authorizer.Action) bool {
 	return len(routesFor(s, action)) > 0 || action == authorizer.ManageFrontDoor && s.Task.FrontDoor != nil
 }
 
-// examine splits a denial of a whole version into denials of its individual claims.
+// examine finds out which of a version's claims are to blame, after the policies have denied the action for the version as a whole.
 func (c claimant) examine(ctx context.Context, action authorizer.Action, v *job.Version, denial verdict) (ruling, error) {
 	r := ruling{denied: map[string]string{}}
 	general, err := c.decide(ctx, authorizer.RunJob, v)
@@ -115,7 +115,8 @@ func (c claimant) examine(ctx context.Context, action authorizer.Action, v *job.
 	return r, err
 }
 
-// forEachClaim splits a version into one copy per host or port that needs the action. Each copy has only that host's or port's routes.
+// forEachClaim returns a copy of the version for each host or port that requires the given action. Each copy keeps only
+// the routes for that host or port.
 func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Version) {
 	for _, claim := range v.Spec.Claimed() {
 		part := *v

@@ -17,7 +17,7 @@ import (
 const (
 	// claimRound is the interval for polling the revisions of the policies and the teams.
 	claimRound = 2 * time.Second
-	// claimLifetime is how long to cache an answer if neither revision changes. Policies can also depend on the time or on other servers.
+	// claimLifetime is how long to cache an answer. Answers must expire, because policies can depend on the time or on other servers.
 	claimLifetime = 10 * time.Minute
 )
 
@@ -28,8 +28,7 @@ type claimWatch struct {
 	// teams is the shared teams' revision, which is separate from the policies' revision. changed is when either revision last changed.
 	teams   string
 	changed time.Time
-	// checks has each job's last check, by job name.
-	checks map[string]claimCheck
+	checks  map[string]claimCheck
 }
 
 // claimCheck records the last policy check of a job's claims.
@@ -77,7 +76,8 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 	return failed
 }
 
-// check rechecks a job's claims when due. It revokes a claim only after two denials in a row, so a quickly undone mistake is harmless.
+// check rechecks a job's claims if a check is due. It revokes a claim only after two denials in a row, so that a
+// mistake in the policies does no harm if it's fixed quickly.
 func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	last := w.checks[j.Name]
 	// The authorizer can learn of team changes later than the scheduler, so after a change, ask again with exponential backoff.

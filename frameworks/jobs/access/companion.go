@@ -36,7 +36,8 @@ func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts [
 	return verdicts, nil
 }
 
-// forEachTask returns one copy of a job per task. Each copy has that task's labels and singleFields, but its list fields cover all tasks.
+// forEachTask returns a copy of the job for each of its tasks. Each copy takes its labels and singleFields from its own
+// task, but its list fields still cover all tasks.
 func forEachTask(o object) (copies []object) {
 	j, isJob := o.(*jobObject)
 	if !isJob || len(j.version.Spec.Task.Containers) == 0 {

@@ -29,7 +29,6 @@ func conclude(a remoteauth.Answer, d remoteauth.Decision, action authorizer.Acti
 	return verdict{d.Allowed, d.Reason, a.Revision}
 }
 
-// decide returns a verdict for each object.
 func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Action, objects []object) (all []verdict, _ error) {
 	for len(all) < len(objects) {
 		batch, err := nextBatch(objects[len(all):])
@@ -51,7 +50,7 @@ func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Actio
 	return all, nil
 }
 
-// nextBatch returns the fields of as many objects as fit in a question, but always of at least one object.
+// nextBatch returns the fields of as many objects as fit in one authorization request. It always includes the first object.
 func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	size := 0
 	for _, o := range objects[:min(len(objects), remoteauth.MaxObjects)] {
@@ -68,8 +67,8 @@ func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	return batch, nil
 }
 
-// filter is like decide, but decides locally with the predicate a.Filter, which comes from an earlier question without
-// objects. It asks the master only if that predicate is nil.
+// filter is like decide, but it evaluates the predicate a.Filter locally instead of asking the master. To get an Answer
+// with a filter, first ask a question that has no objects. If a.Filter is nil, filter falls back to decide.
 func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a remoteauth.Answer, objects []object) ([]verdict, error) {
 	if a.Filter == nil {
 		return p.decide(ctx, c, action, objects)
@@ -81,7 +80,7 @@ func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Actio
 	return all, nil
 }
 
-// SeesWhole reports, for each of the teams, whether the caller may view that team's jobs regardless of their names.
+// SeesWhole reports, for each team, whether the caller may view the team's jobs no matter what the jobs are named.
 func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bool, error) {
 	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	if err != nil {

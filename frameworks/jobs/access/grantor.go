@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A head has the rights of its job.Grantor, but only while that user still has them. The scheduler stores no user
-// credentials, so it signs in as the shared team, with the cluster's key, to ask the masters about the grantor. For a
-// team that is defined by a team block, the scheduler checks only that the grantor is still a member.
+// A head job acts with the rights of its grantor, the user who last ran it, but only while the grantor still has those rights.
+// The scheduler stores no user credentials, so it signs in as the shared team, with the cluster's key, to ask the masters
+// about the grantor. For a team that is defined in a team block, the scheduler only checks that the grantor is still a member.
 
 // absentCaller returns a Caller for asking the policies about a grantor, who didn't send the current request.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
@@ -32,13 +32,13 @@ func (c Caller) subject() *server.Principal {
 	return &server.Principal{Name: c.Principal, Groups: c.Groups, Claims: c.Claims}
 }
 
-// userOf returns an absent caller's current entry in the shared logins, or nil.
+// userOf looks up a Caller from absentCaller in the shared logins. It returns nil if the caller has no entry there.
 func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, error) {
 	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	return answer.User, err
 }
 
-// headGrants maps the name of each head job that the steps run to that job's grantor.
+// headGrants makes the caller the grantor of each head job that the steps run. The result is keyed by job name.
 func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Grantor, error) {
 	var g *job.Grantor
 	if c := t.caller; c.Principal != "" {
@@ -68,7 +68,7 @@ type Head struct {
 	StandingOf func(Caller) Standing
 }
 
-// WorkersOf returns the workers on which a head's grantor may still perform the action. If there are none, it returns a 403 error.
+// WorkersOf returns the workers for which the head's grantor is still allowed h.Action. If there are none, it returns a 403 error.
 func (p *Policies) WorkersOf(ctx context.Context, h Head) ([]string, error) {
 	g := h.Job.Grantor
 	if g == nil {

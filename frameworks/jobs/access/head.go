@@ -8,10 +8,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// grantRecord is the action in audit records for the steps of a grant.
+// grantRecord is the action that audit records show when a caller delegates rights to a head job.
 const grantRecord = "GRANT_DISPATCH"
 
-// headMay reports whether the token of a head with these workers allows an action on o.
+// headMay reports whether a head job may perform an action on an object, given the list of the head's workers.
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
@@ -31,8 +31,8 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 	return false
 }
 
-// grants returns the steps that delegate the caller's rights over workers to heads. The versions argument has the
-// request's steps that create new job versions.
+// grants returns the steps that let head jobs use the caller's rights over their workers. The versions argument holds
+// the request's steps that create new job versions.
 //
 // The masters can't check a head's token. So whenever a head or one of its workers gets a new version, the scheduler asks the
 // policies whether the caller may do everything that the token allows. WorkersOf asks again for each of the head's requests.
@@ -68,7 +68,7 @@ func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 	return steps
 }
 
-// grant returns the steps for one worker. v is nil unless the worker gets a new version.
+// grant returns the steps that give a head its rights over one worker. v is the worker's new version, or nil if it has none.
 func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (steps []step) {
 	submitted := v != nil
 	if j := state.Job(worker); !submitted && j != nil {

@@ -12,7 +12,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// foreseeTasks adds to denied the reasons why the master would reject the jobs' launches. It asks with the team's own credentials.
+// foreseeTasks asks the master whether it would launch the jobs' tasks, and adds any refusals to the denied map. It
+// asks with the team's credentials, not the caller's.
 func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) error {
 	for _, s := range runs {
 		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion makes no others
@@ -29,7 +30,7 @@ func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) er
 	return nil
 }
 
-// foreseeLaunch returns why an instance of a version couldn't start, or get its tokens.
+// foreseeLaunch returns the reasons why an instance of the given version would be unable to start or to get its tokens.
 func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []string, _ error) {
 	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.team.Masters, Unavailable: job.ErrUnavailable}}
 	tasks, executor := t.team.Preview(v)
@@ -69,7 +70,6 @@ func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []str
 	return reasons, nil
 }
 
-// noRule is the default reason for a denial.
 const noRule = "no rule of the policies allows it"
 
 func reasonOf(d remoteauth.Decision) string { return cmp.Or(d.Reason, noRule) }

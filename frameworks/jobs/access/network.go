@@ -33,14 +33,16 @@ func routesFor(s *job.Spec, action authorizer.Action) (routes []job.Route) {
 	return routes
 }
 
-// lacksSharedRight reports whether to deny a route or front door when the policies don't govern jobs. Only administrators get them, with
-// two exceptions. Without logins, everybody does. Without any policies, every team may claim routes, since nothing could grant them.
+// lacksSharedRight reports whether to deny a route or front door when the policies don't govern jobs. Normally, only
+// administrators get routes and front doors. In a cluster without logins, everybody gets both. In a cluster without any
+// policies, every team may claim routes, because there's no policy that could grant that right.
 func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolicies bool) bool {
 	guarded := action == authorizer.ManageFrontDoor || slices.Contains(routeActions, action) && hasPolicies
 	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin
 }
 
-// sharedRights returns the extra actions that a step needs for routes and front doors, with their objects. For a new job, stored is nil.
+// sharedRights returns the extra actions that must be allowed because a step involves routes or a front door. Each
+// action maps to the object to check. The stored argument is nil for a new job.
 func (t *Team) sharedRights(s step, stored *job.Job) map[authorizer.Action]object {
 	o, isJob := s.object.(*jobObject)
 	rights := map[authorizer.Action]object{}
@@ -64,7 +66,7 @@ func hasFrontDoor(j *job.Job) bool {
 	return j.Spec().Task.FrontDoor != nil || stable != nil && stable.Spec.Task.FrontDoor != nil
 }
 
-// decideSharedRights denies any step that lacks one of its sharedRights. It updates the steps' verdicts in place.
+// decideSharedRights checks each step's sharedRights. If the caller lacks one of them, it changes the step's verdict to a denial.
 func (t *Team) decideSharedRights(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}

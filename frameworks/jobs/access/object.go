@@ -33,10 +33,10 @@ func (o plainObject) standing() Standing { return o.of }
 // groupType is the type of a Marathon app group. Policies see a group as a job whose name ends with a slash.
 const groupType = "group"
 
-// named returns the object for a secret. Without a name, the object stands for all of the team's secrets or jobs.
+// named returns the authorization object for the named secret. An empty name stands for all of the team's secrets or jobs.
 func (t *Team) named(name string) object { return t.plain(map[string]any{"name": name}) }
 
-// unstored returns the object for an operation on a group, or on a job that doesn't exist.
+// unstored returns the authorization object for an operation on a group, or on a job that doesn't exist.
 func (t *Team) unstored(operation, name string) object {
 	fields := map[string]any{"name": name, "operation": operation}
 	if strings.HasSuffix(name, "/") {
@@ -45,7 +45,6 @@ func (t *Team) unstored(operation, name string) object {
 	return t.plain(fields)
 }
 
-// plain returns an object with the given fields, plus the team's name and the caller's membership.
 func (t *Team) plain(fields map[string]any) object {
 	fields["team"], fields["membership"] = t.team.Name, t.standing.Membership
 	return plainObject{authorizer.FieldsOf(present(fields)), t.standing}
@@ -56,7 +55,7 @@ type jobObject struct {
 	team    *Team
 	version *job.Version
 	count   int
-	// operation tells apart the kinds of change that share one action.
+	// operation says which kind of change this is, because several kinds, such as run and restart, share one action.
 	operation string
 
 	tasks map[string]any // from describeTasks
@@ -134,8 +133,8 @@ func (o *jobObject) Each(yield func(string, authorizer.Value) bool) {
 	}
 }
 
-// commandsOf returns every command that a job's task runs, including those of its checks and containers. It expands
-// variables in the arguments with the values for instance 0, using domain as the team's DNS domain.
+// commandsOf returns every command that a job's task runs, including those of its checks and containers. Variables in
+// the arguments are expanded as they would be for instance 0. The domain argument is the team's DNS domain.
 func commandsOf(s job.Spec, domain string) []string {
 	t := s.Task
 	args := job.FillReferences(t.Args, s.MemberVariables(0, domain))
@@ -177,7 +176,6 @@ func secretsOf(t *job.Task) (names []string) {
 	return distinct(names)
 }
 
-// distinct returns the names sorted, without duplicates or empty strings.
 func distinct(names []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool { return name == "" })
 }
@@ -190,7 +188,6 @@ func optional(value any) authorizer.Value {
 	return authorizer.ValueOf(value)
 }
 
-// present removes the empty fields.
 func present(fields map[string]any) map[string]any {
 	maps.DeleteFunc(fields, func(_ string, value any) bool { return isEmpty(value) })
 	return fields

@@ -23,8 +23,8 @@ const (
 	personalProof = "these policies protect personal tasks"
 )
 
-// person returns the person whose personal jobs the caller may use. It returns "" for a head job that isn't personal,
-// because any teammate can get that head's token.
+// person returns the name of the person whose personal jobs the caller may use. A head job acts as the person it
+// belongs to. For a head job that isn't personal, person returns "", because any teammate can get that job's token.
 func (c Caller) person() string {
 	if c.HeadOf != nil {
 		return c.HeadOf.Spec().Person
@@ -35,8 +35,9 @@ func (c Caller) person() string {
 // Owns reports whether the caller of t is the owner of a job.
 func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
 
-// markPersonal returns copies of the jobs with Spec.Person set. If the team has personal_users, it also makes that person the tasks'
-// default user. The person is the caller, unless the stored job already has the spec's person, as when an owner restarts the job.
+// markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. Spec.Person is left
+// alone if it matches the stored job's, so that a team owner can restart somebody else's job without taking it over. If
+// the team has personal_users, the person also becomes the tasks' default user.
 func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
 	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
@@ -56,7 +57,6 @@ func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	return marked
 }
 
-// runAsPerson sets the user of each task that doesn't name a user to the job's person.
 func runAsPerson(s *job.Spec) {
 	s.Task.Containers = slices.Clone(s.Task.Containers)
 	for _, task := range s.Task.AllTasks() {
@@ -66,7 +66,6 @@ func runAsPerson(s *job.Spec) {
 	}
 }
 
-// personOf returns the person of a job, or "" if the job is nil or isn't personal.
 func personOf(j *job.Job) string {
 	if j == nil {
 		return ""
@@ -139,7 +138,7 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	return ""
 }
 
-// ownershipRefusal returns why the caller may not touch the jobs and home volumes of the people that keys identify, or "" if allowed.
+// ownershipRefusal returns a reason for denial if the keys include another person's workspace key. Team owners are exempt.
 func ownershipRefusal(t *Team, keys []string) string {
 	key := foreignKey(t.caller.person(), keys)
 	if key == "" || t.standing.Owner {
@@ -166,7 +165,6 @@ func keysOf(state *job.State, s step) (keys []string) {
 	return keys
 }
 
-// foreignKey returns the first key that doesn't belong to the given person, or "".
 func foreignKey(person string, keys []string) string {
 	for _, key := range keys {
 		if key != job.WorkspaceKey(person) {
@@ -176,7 +174,8 @@ func foreignKey(person string, keys []string) string {
 	return ""
 }
 
-// setsPersonLabel reports whether a Docker parameter sets the person label. That would bypass the scheduler's removal of reserved labels.
+// setsPersonLabel reports whether a job sets the person label through a Docker parameter. The scheduler removes
+// reserved labels, but a Docker parameter would bypass that.
 func setsPersonLabel(s *job.Spec) bool {
 	return slices.ContainsFunc(s.Task.AllTasks(), func(t *job.Task) bool {
 		return slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.Contains(p, "="+team.PersonLabel) })

@@ -43,7 +43,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	return t.censorPlans(ctx, plans, len(runs), denied)
 }
 
-// foresee returns the policies' denials of the jobs. The result blind is set if there's a job that the caller may neither run nor view.
+// foresee returns the reasons why the policies would deny the jobs. The blind result is true if the caller may not view a denied job.
 func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ denials, blind bool, _ error) {
 	verdicts, err := t.decideSteps(ctx, runs)
 	if err != nil {
@@ -70,7 +70,6 @@ func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ de
 	return denied, blind, nil
 }
 
-// alone returns a plan for each denied job, with no details besides the denials.
 func (d denials) alone(runs []step) (plans []job.Plan) {
 	for _, s := range runs {
 		if reasons := d[s.job]; reasons != nil {

@@ -21,15 +21,18 @@ import (
 )
 
 const (
-	// freshTime limits how long an answer about a read is cached. It's short because the scheduler isn't notified of policy changes.
+	// freshTime limits how long the authorization decision for a read is cached. It's short because the scheduler isn't
+	// notified of policy changes.
 	freshTime = time.Second
-	// askTime is the timeout for a question, including time in the queue. It's shorter than the command line's timeout.
+	// askTime is the timeout for an authorization request, including time in the queue. It's shorter than the CLI's timeout.
 	askTime = 8 * time.Second
-	// quickTime replaces askTime if the request can proceed without an answer. After a failure, the question isn't retried for outageTime.
+	// quickTime is the timeout for a question if the request can proceed without an answer. If such a question fails,
+	// it isn't asked again until outageTime has passed.
 	quickTime, outageTime = time.Second, 5 * time.Second
-	// staleTime is how long, during an outage, an expired answer can still grant rights beyond the caller's standing.
+	// staleTime is how long after its expiry a cached answer can still grant rights during an outage.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce limits concurrent questions to the master per principal and team, because admission control doesn't limit streams.
+	// questionsAtOnce is how many questions one principal can have open at the master for one team. This limit is
+	// needed because admission control doesn't limit streams.
 	questionsAtOnce = 4
 	// maxAnswers is the capacity of the answer cache.
 	maxAnswers = 2000
@@ -38,13 +41,13 @@ const (
 // Authorize asks a master, as remoteauth.Checker does.
 type Authorize func(ctx context.Context, credentials string, q remoteauth.Question) (remoteauth.Answer, error)
 
-// Policies asks the cluster's policies. It's safe for concurrent use.
+// Policies gets authorization decisions from the cluster's policies. It's safe for concurrent use.
 type Policies struct {
 	authorize Authorize
 	turns     turn.Lines // by team and principal, because all teams have the same principal in a cluster without logins
 	answers   *lru.Cache[answerKey, remembered]
 	epoch     *atomic.Int64
-	// absent is set while the last answer was from a master that has no policies for jobs.
+	// absent is set if the most recent answer came from a master that has no policies for jobs.
 	absent atomic.Bool
 	// answered counts the masters' answers.
 	answered atomic.Int64
@@ -52,7 +55,7 @@ type Policies struct {
 
 type answerKey [sha256.Size]byte
 
-// remembered is a cached answer about a read. Once it has expired, only essential reads use it, and only during an outage.
+// remembered is a cached authorization decision for a read. Once it expires, it's used only for essential reads during an outage.
 type remembered struct {
 	remoteauth.Answer
 
@@ -60,8 +63,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns the answer to use while no master is available. If the cached answer is old, or the teams have
-// changed, the caller may have lost rights since then. In that case, only the answer's denials still apply.
+// inOutage returns the answer to use while no master is available. If the cached answer is old or the teams have changed, the
+// caller may have lost rights. So such an answer can still deny a request, but it grants nothing beyond the caller's standing.
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():
@@ -159,7 +162,7 @@ func (p *Policies) recall(key answerKey) (_ remembered, fresh bool) {
 	return known, time.Now().Before(known.until) && known.epoch == p.epoch.Load()
 }
 
-// keyOf returns the cache key for a question. Only reads of at most one object are cacheable; changes always go to the master.
+// keyOf returns a question's cache key. A question is cacheable only if it's about a read and has at most one object.
 func keyOf(c Caller, q remoteauth.Question) (_ answerKey, cacheable bool) {
 	if !isRead(q.Action) || len(q.Objects) > 1 {
 		return answerKey{}, false
@@ -172,8 +175,8 @@ func isRead(action authorizer.Action) bool {
 	return action == authorizer.ViewJob || action == authorizer.ViewJobEndpoints || action == authorizer.ViewSecret || action == authorizer.ViewScheduler
 }
 
-// isEssential reports whether a read must work during an outage, because it keeps traffic flowing or helps to end the
-// outage. Such a read falls back to the cached answer, or else to the caller's standing.
+// isEssential reports whether a read must keep working while no master is available, because the read keeps traffic
+// flowing or helps to end the outage. Such a read falls back to the cached answer, or else to the caller's standing.
 func isEssential(q remoteauth.Question) bool {
 	if q.Action == authorizer.ViewScheduler && len(q.Objects) == 1 {
 		return q.Objects[0]["part"] == Metrics || q.Objects[0]["part"] == Members
@@ -194,7 +197,7 @@ func undecided(err error) error {
 	return err
 }
 
-// noRules returns the answer of policies that say nothing about jobs.
+// noRules returns the answer that the master would give if the policies had no rules about jobs.
 func noRules(q remoteauth.Question) remoteauth.Answer {
 	answer := remoteauth.Answer{Filter: new(authorizer.Always()), CacheSeconds: freshTime.Seconds()}
 	for range q.Objects {

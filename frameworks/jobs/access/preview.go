@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// IsPreview reports whether a job is part of a preview copy of the group named original. That is true if the job's
-// group is already a preview, or if the job's group is new and the original exists.
+// IsPreview reports whether a job is part of a preview copy of the original group. That is true if the job's group is
+// already a preview, or if the job's group is new and the original group exists.
 //
-// A wrong answer would give the copy the original's data. So the answer takes hidden jobs into account if the caller may view this job.
+// A wrong answer would give the copy the original's data. So if the caller may view the named job, IsPreview also looks at hidden jobs.
 func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
 	view, err := t.List(ctx)
 	if err != nil {
@@ -52,7 +52,8 @@ func previewMakers(state *job.State) map[string]string {
 	return makers
 }
 
-// markPreviews sets Spec.PreviewBy. A job that joins an existing preview gets that preview's creator, who can thus remove all its jobs.
+// markPreviews sets Spec.PreviewBy. A job that joins an existing preview is credited to the preview's creator, so that
+// the creator can still remove all of the preview's jobs.
 func markPreviews(t *Team, jobs []job.Spec) {
 	state := t.state()
 	var makers map[string]string

@@ -13,7 +13,7 @@ import (
 // forecastTime is how long WaitingJobs waits for a team's estimates.
 const forecastTime = time.Second
 
-// WaitingJob is a job that lacks instances.
+// WaitingJob is a job that has fewer instances than it needs.
 type WaitingJob struct {
 	*job.Job
 
@@ -51,7 +51,6 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 
 func waits(j *job.Job) bool { return !j.Stopped && (j.Queued || j.Waiting != "" && j.Wanted > 0) }
 
-// visibleOf filters jobs down to those that the caller may view.
 func (t *Team) visibleOf(ctx context.Context, jobs []*job.Job) (visible []*job.Job, _ error) {
 	objects := make([]object, len(jobs))
 	for n, j := range jobs {

@@ -43,7 +43,7 @@ var (
 	opRestoreSecret     = operation{authorizer.ChangeSecret, "", "RESTORE_SECRET", "bring back an old value of"}
 )
 
-// replacing is the value of the "operation" field when the policies are asked about step.relabeled.
+// replacing is the "operation" in the policies' input when checking rights to a stored job, such as step.relabeled.
 const replacing = "replace"
 
 // step is a part of a request that has its own decision and audit record.
@@ -51,14 +51,14 @@ type step struct {
 	operation
 
 	object object
-	// target names the object in messages and audit records, as in "job web". Audit records append detail to it.
+	// target names the object in messages and audit records, as in "job web". detail is a suffix that only audit records include.
 	target, detail string
 	// job is the name of the job that the decision depends on, if there is one.
 	job string
-	// missing is the error that the core returns if the step's job doesn't exist. It's nil if the step would create the job.
+	// missing is the "not found" error to return if the step's job doesn't exist. It's nil if the step would create the job.
 	missing error
-	// relabeled is the stored job if the step would change its labels, or else nil. The policies are asked about the
-	// stored job, too. Otherwise, anyone who may run jobs with some label could overwrite all other jobs.
+	// relabeled is the stored job if the step would change its labels, or else nil. The caller needs rights to the stored job,
+	// too. Otherwise, anyone who may run jobs with a certain label could overwrite any job by submitting it with that label.
 	relabeled *job.Job
 }
 
@@ -70,7 +70,8 @@ func (s step) running() *job.Version {
 	return nil
 }
 
-// claiming returns the version whose claims the step makes, or nil. Restarting a job that isn't stopped makes no new claims.
+// claiming returns the version whose routes and front door must be authorized for this step, or nil if there is none. A
+// restart needs that authorization only if the job is stopped.
 func (s step) claiming(stored *job.Job) *job.Version {
 	if s.operation == opRestart && (stored == nil || !stored.Stopped) {
 		return nil
@@ -156,7 +157,7 @@ func (t *Team) onInstances(state *job.State, op operation, ids []string) (steps 
 	return steps
 }
 
-// onNote returns the step that changes a note. A note that isn't about a group concerns all of the team's jobs.
+// onNote returns the step that changes a note. Unless the note is about a group, it's authorized as a change to all of the team's jobs.
 func (t *Team) onNote(op operation, note string) step {
 	if id, ok := strings.CutPrefix(note, GroupNote); ok {
 		return step{operation: op, object: t.unstored(op.name, GroupName(id)), target: "group " + audit.ID(id)}

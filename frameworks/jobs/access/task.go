@@ -28,8 +28,8 @@ type demands struct {
 	mainImages, profiles []string
 }
 
-// describeTasks returns a job's policy input fields "users", "audiences" and "task". It reads the values from the tasks
-// that the master would get, so a Docker parameter can't hide a setting. It modifies the tasks.
+// describeTasks returns the "users", "audiences" and "task" fields of a job's policy input. So that a Docker parameter
+// can't hide a setting, it reads the tasks as the master would get them. It modifies the tasks in place.
 func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[string]any {
 	d := demands{lists: map[string][]string{}, amounts: map[string]float64{}}
 	for _, t := range tasks {
@@ -51,7 +51,8 @@ func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[st
 	return map[string]any{"users": distinct(d.users), "audiences": distinct(d.audiences), "task": present(task)}
 }
 
-// addBackupImages adds a job's backup images to the result of describeTasks, because those images can read the volume and the secret.
+// addBackupImages adds a job's backup images to the fields that describeTasks returned. The policies must see these
+// images, because a backup can read the volume's data and the backup's secret.
 func addBackupImages(fields map[string]any, t *job.Task) {
 	task, _ := fields["task"].(map[string]any)
 	for _, b := range t.Backups() {
@@ -61,7 +62,6 @@ func addBackupImages(fields map[string]any, t *job.Task) {
 	}
 }
 
-// common returns the value that all items of values share, or "" if they differ.
 func common(values []string) string {
 	if len(slices.Compact(slices.Clone(values))) != 1 {
 		return ""
@@ -98,7 +98,8 @@ func (d *demands) addResources(all []*mesos.Resource) {
 	}
 }
 
-// addGPUPart adds a task's GPU fraction to the gpus amount. The task has only a label for it; the GPU's holder has the actual resource.
+// addGPUPart adds a task's GPU fraction to the "gpus" amount. The fraction comes from a label, because the GPU resource
+// itself belongs to a separate holder task.
 func (d *demands) addGPUPart(labels *mesos.Labels) {
 	for _, l := range labels.GetLabels() {
 		if l.GetKey() == gpupart.FractionLabel {

@@ -15,17 +15,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Team is a team as one caller may use it, during one request. It isn't safe for concurrent use.
+// Team gives one caller access to a team for the duration of one request. It isn't safe for concurrent use.
 type Team struct {
 	team     *scheduler.Team
 	caller   Caller
 	standing Standing
 	// policies is nil if the request has no team.
 	policies *Policies
-	// outside is the message that an outsider gets instead of a denial.
+	// outside is the error message for a denied caller who isn't in the team.
 	outside string
 
-	// filter is the cached answer about view_job, and filtered is when it was fetched.
+	// filter caches the policies' answer for the view_job action. filtered is when that answer was fetched.
 	filter   remoteauth.Answer
 	filtered time.Time
 }
@@ -36,7 +36,8 @@ func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string)
 	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}
 }
 
-// NoTeam returns a stand-in for a caller who has no team. It denies every request with refusal, so the audit log shows what was tried.
+// NoTeam returns a stand-in Team for a caller who has no team. The stand-in denies every request with the given
+// message. Handlers can still run as usual, so the audit log shows what the caller tried to do.
 func NoTeam(c Caller, refusal string) *Team {
 	return &Team{team: &scheduler.Team{}, caller: c, outside: refusal}
 }
@@ -82,7 +83,7 @@ func (t *Team) decide(ctx context.Context, action authorizer.Action, objects []o
 	return t.policies.decide(ctx, t.caller, action, objects)
 }
 
-// sees is like decide for the action view_job, but its verdicts may lack reasons.
+// sees decides whether the caller may view each object. Unlike the verdicts from decide, its verdicts may lack reasons.
 func (t *Team) sees(ctx context.Context, objects ...object) ([]verdict, error) {
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil
@@ -119,8 +120,8 @@ func (t *Team) refuse(ctx context.Context, action, object, what string, v verdic
 	return rest.NewError(http.StatusForbidden, text)
 }
 
-// conceal returns the error for a job that is hidden or doesn't exist, so that the caller can't tell which. Outsiders
-// get a 403 error instead of notFound, unless the policies would let them view a job with that name.
+// conceal returns the same error for a hidden job as for a missing job, so that the caller can't tell them apart. The error is
+// normally notFound. An outsider gets a 403 error instead, unless the policies would let the outsider view a job with that name.
 func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 	if !t.IsOutsider() {
 		return notFound
@@ -136,5 +137,5 @@ func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 
 func jobID(name string) string { return "job " + audit.ID(name) }
 
-// notFound returns the same error that the core returns for a job that doesn't exist.
+// notFound returns the same error that the scheduler's core packages return for a job that doesn't exist.
 func notFound(name string) error { return fmt.Errorf("job %.130q: %w", name, job.ErrNotFound) }

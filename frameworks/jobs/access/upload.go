@@ -26,8 +26,8 @@ func (t *Team) UploadLimits(ctx context.Context) (job.UploadLimits, error) {
 	return t.team.Uploads.Limits(t.Name()), nil
 }
 
-// Upload stores an upload on a majority of the schedulers. If content is nil, Upload replicates this scheduler's copy.
-// If there is no such copy either, Upload only checks that the upload would be accepted.
+// Upload stores an upload on a majority of the schedulers. If content is nil, Upload replicates this scheduler's
+// existing copy. With neither content nor a copy, it only checks that the upload would be accepted.
 func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer, content io.Reader) (r job.UploadReceipt, _ error) {
 	if err := t.allowUpload(ctx, digest, offer, content != nil); err != nil {
 		return r, err

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// GroupNote is the prefix of the team's notes about groups of Marathon's apps. The group's ID follows it.
+// GroupNote is the key prefix for notes about Marathon app groups. The rest of the key is the group's ID.
 const GroupNote = "marathon.group:"
 
 // GroupName returns the name that policies see for the ID of a group: shop/ for /shop.
@@ -59,7 +59,7 @@ func (t *Team) hiddenJobs(ctx context.Context, state *job.State) (hidden []strin
 	return hidden, err
 }
 
-// hiddenGroups returns the change that deletes the notes of the groups that the caller may not view.
+// hiddenGroups returns the notes of the groups that the caller may not view. Use the result as job.Change.Notes to delete them.
 func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]string, error) {
 	var notes []string
 	var objects []object
@@ -78,8 +78,8 @@ func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]s
 	return hidden, err
 }
 
-// Admits reports whether the caller may use the team at all. An outsider is admitted only if allowed to view one of the
-// team's jobs, or a job with the given name. The name can be empty.
+// Admits reports whether the caller may use the team at all. An outsider must be allowed to view one of the team's
+// jobs, or a job with the given name. The name can be empty.
 func (t *Team) Admits(ctx context.Context, v View, name string) (bool, error) {
 	if !t.IsOutsider() || len(v.Visible.Jobs()) > 0 {
 		return true, nil
@@ -135,7 +135,7 @@ func (t *Team) Job(ctx context.Context, name string) (*job.Job, *job.State, erro
 	return nil, nil, err
 }
 
-// storedOrNot returns the object for an operation on a job. j is nil if no job has the name.
+// storedOrNot returns the authorization object for an operation on the named job. j is nil if the job doesn't exist.
 func (t *Team) storedOrNot(j *job.Job, operation, name string) object {
 	if j == nil {
 		return t.unstored(operation, name)
@@ -161,7 +161,7 @@ func (t *Team) CheckEndpoints(ctx context.Context, name string) error {
 	return notFound(name)
 }
 
-// sift is like sees, but for any read action.
+// sift decides whether the caller may perform a read action on each object. Its verdicts may lack reasons.
 func (t *Team) sift(ctx context.Context, action authorizer.Action, objects []object) (all []verdict, _ error) {
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil

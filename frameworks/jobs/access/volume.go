@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run the job.
-// Exporting, replacing or deleting the data requires the right to stop the job, which is also the right needed to abandon the data.
+// A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run the
+// job. Exporting, replacing or deleting the data requires the right to stop the job, just as abandoning the data does.
 var (
 	volumeOperations = map[job.OperationKind]operation{
 		job.BackUpVolume:  {authorizer.RunJob, "back_up_volume", "BACK_UP_VOLUME", "back up a volume of"},

@@ -21,8 +21,8 @@ const (
 type Watch struct {
 	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
-	// state is the last state whose jobs were checked, and checked is the time of the last full check. If each check needs
-	// a call to the master, versions records the job versions that don't need another check.
+	// state is the last state whose jobs were checked, and checked is the time of the last full check. versions holds
+	// the job versions checked since then, but only if each check requires a call to the master.
 	state    weak.Pointer[job.State]
 	checked  time.Time
 	versions map[weak.Pointer[job.Version]]bool
@@ -37,8 +37,8 @@ func (w *Watch) Hides(name string) bool {
 // Events returns the events of all jobs, unfiltered. Use Follow and Watch.Hides to find out which events the caller may get.
 func (t *Team) Events(ctx context.Context) <-chan *job.Event { return t.team.Events(ctx) }
 
-// Follow updates a watch, and returns the unfiltered state that the watch now describes. The names are those of the
-// jobs and groups that the next event is about. Those jobs and groups don't have to exist.
+// Follow updates a watch to match the team's current state, and returns that state unfiltered. The names argument lists
+// the jobs and groups that the next event is about, whether or not they exist.
 func (t *Team) Follow(ctx context.Context, w *Watch, names ...string) (*job.State, error) {
 	state, before := t.state(), len(w.hidden)+len(w.versions)
 	if time.Since(w.checked) >= freshTime {

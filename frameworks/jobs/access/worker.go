@@ -11,7 +11,7 @@ import (
 
 var opMarkIdle = operation{authorizer.DispatchJob, "idle", "MARK_IDLE", "mark idle dispatches of"}
 
-// Dispatches returns the dispatches of a job that the caller may view. The caller must be able to view the job itself, too.
+// Dispatches returns a job's dispatches, leaving out any that the caller may not view. The caller must be allowed to view the job.
 func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatus, error) {
 	source, state, err := t.Job(ctx, name)
 	if err != nil {
@@ -29,8 +29,8 @@ func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatu
 	return all, err
 }
 
-// MarkIdle marks which dispatches of a job are idle. Only denials go to the audit log, because a head sends this
-// request every few seconds, and it neither starts nor stops anything.
+// MarkIdle marks which dispatches of a job are idle. A head job sends this request every few seconds, and the request
+// doesn't start or stop anything. So only denials go to the audit log.
 func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opMarkIdle, name, "")(state)); err != nil {
@@ -39,7 +39,8 @@ func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	return scheduler.MarkIdle(ctx, t.team, name, ids)
 }
 
-// RenewLease renews a job's lease. That needs the right to stop the job, since the lease decides when it ends. Only denials are audited.
+// RenewLease renews a job's lease. The lease decides when the job ends, so the caller needs the right to stop the job.
+// Only denials are audited.
 func RenewLease(ctx context.Context, t *Team, name string) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opStop, name, "")(state)); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// from adds the caller to a request's context. The team is empty for a request that concerns all teams.
+// from adds the caller to a request's context. Pass an empty team name for a request that concerns all teams.
 func (s *Server) from(r *http.Request, who access.Caller, team string) *http.Request {
 	c := rest.Caller{Principal: server.Principal{Name: who.Principal, Groups: who.Groups}, Address: r.RemoteAddr, Auditor: s.Audit}
 	if team != "" {
@@ -55,8 +55,8 @@ func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who a
 	return refusal
 }
 
-// Strangers must not be able to push other records out of the audit files. So records of wrong credentials are
-// rate-limited, per address and overall: a burst is allowed, and then one record per interval.
+// Audit records of wrong credentials are rate-limited, so that strangers can't push other records out of the audit
+// files. There's a limit for each address and an overall limit. Each allows a burst, and then one record per interval.
 const (
 	burstOfOne, intervalOfOne = 10, time.Minute
 	burstOfAll, intervalOfAll = 100, 6 * time.Second
@@ -76,7 +76,6 @@ func newWrongSecrets() *wrongSecrets {
 	return &wrongSecrets{all: rate.NewLimiter(rate.Every(intervalOfAll), burstOfAll), addresses: addresses}
 }
 
-// allow reports whether an attempt from an address gets a record.
 func (w *wrongSecrets) allow(address string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

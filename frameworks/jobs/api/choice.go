@@ -12,13 +12,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// teamIn returns the name of the team that a request has chosen, or "".
 func teamIn(r *http.Request) string {
 	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
 }
 
-// chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams.
-// Otherwise, someone could add the sender to their own team, receive the sender's requests, and read the jobs and secrets in them.
+// chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams. If it did,
+// an attacker could add the sender to the attacker's team, receive the sender's requests, and read the jobs and secrets in them.
 func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	roster, name := s.Roster(), teamIn(r)
 	found := roster.candidates(who, name, isWatch(r))
@@ -67,8 +66,8 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 	return nil
 }
 
-// seenWhole returns the teams in which the policies let the caller view any job, whatever its name. The result doesn't
-// depend on the teams' actual jobs, so a team can't create jobs to attract other people's requests.
+// seenWhole returns the teams in which the policies let the caller view a job of any name. A team's actual jobs must not matter.
+// If they did, a team could create a job that someone may view, and chooseTeam would send that person's requests to the team.
 func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
 	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
 	if err != nil {
@@ -108,7 +107,7 @@ func (s *Server) notAMember(who access.Caller, name string) string {
 	return fmt.Sprintf("%s isn't a member of %s%s", who.Name(), which, where)
 }
 
-// payer returns whom admission control charges for a request. Only a team's members and load balancers may use up the team's share.
+// payer returns the name that admission control charges for a request. Only members and load balancers may use up a team's share.
 func payer(who access.Caller, s access.Standing, t *Team) string {
 	if s.Membership != "" {
 		return t.Name

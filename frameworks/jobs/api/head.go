@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// headRoutes maps each route that accepts a head's token to the action that a head can take there. Package access
-// limits those actions to the head's workers.
+// headRoutes maps each route that accepts a head job's token to the action that the head can perform there. Package
+// access only lets a head perform these actions on its own workers.
 var headRoutes = map[string]authorizer.Action{
 	"GET /v1/jobs": authorizer.ViewJob, "GET /v1/jobs/{name...}": authorizer.ViewJob, "GET /v1/dispatches/{name...}": authorizer.ViewJob,
 	"POST /v1/dispatch/{name...}": authorizer.DispatchJob, "POST /v1/idle/{name...}": authorizer.DispatchJob,
@@ -36,7 +36,8 @@ func isFromHead(r *http.Request) bool {
 	return ok && r.URL.Path != "/health"
 }
 
-// serveHead verifies the signature of a head's token. The leader does the other checks, because a follower may not know the task yet.
+// serveHead serves a request that has a head job's token. It verifies the token's signature, and leaves the other
+// checks to the leader, because a follower may not know the head's task yet.
 func (s *Server) serveHead(w http.ResponseWriter, r *http.Request) error {
 	token, _ := job.ParseHeadToken(bearer(r))
 	teams := s.Roster().Teams

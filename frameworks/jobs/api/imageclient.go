@@ -24,7 +24,7 @@ func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
 	return list, err
 }
 
-// TagImage tags a pushed image, which keeps the image stored until RemoveImage is called. name is NAME or NAME:TAG.
+// TagImage tags a pushed image as NAME or NAME:TAG. The tag keeps the image stored until RemoveImage is called.
 func (c *Client) TagImage(ctx context.Context, name, digest string) error {
 	return c.Post(ctx, imagesPath, job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
 }
@@ -52,8 +52,8 @@ type blob struct {
 	open   opener
 }
 
-// PushImage sends the image's missing blobs, and returns their size once a majority of the schedulers has the whole
-// image. The image is deleted after a while unless a job or a tag refers to it.
+// PushImage sends the blobs that the schedulers lack, waits until a majority has the whole image, and returns the
+// number of bytes sent. The image is deleted after a while unless a job or a tag refers to it.
 func (c *Client) PushImage(ctx context.Context, p Push) (sent int64, _ error) {
 	blobs, err := blobsOf(p.Image)
 	if err != nil {
@@ -89,8 +89,8 @@ func (p Push) report(sent, total int64) {
 	}
 }
 
-// offerBlobs returns the blobs that must be sent, and their total size. The size in each blob's offer includes the missing blobs
-// before it. That way, an image that doesn't fit is refused before anything is sent, and its last layers don't evict its first layers.
+// offerBlobs returns the blobs that must be sent, and their total size. The size in each offer includes the missing blobs before it.
+// That way, an image that doesn't fit is refused before anything is sent, and an image's last layers can't evict its first layers.
 func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []blob) (lacking []blob, size int64, _ error) {
 	for _, b := range blobs {
 		offer.Size = size + b.size

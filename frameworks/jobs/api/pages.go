@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
-// static holds the web app, which uses internal/server/webui to show its pages and polls the API for data. Its tests are in test/web.
+// static holds the web app. The app renders its pages with internal/server/webui, and polls the API for data. Its tests are in test/web.
 //
 //go:embed static
 var static embed.FS
@@ -50,8 +50,8 @@ func (s *Server) pages() map[string]http.Handler {
 	}
 }
 
-// pageAtMaster returns the URL of the job pages on the leading master, where users only have to sign in once. It returns "" if the master
-// doesn't serve those pages or doesn't answer. It also returns "" behind a reverse proxy, where the browser may not reach the master.
+// pageAtMaster returns the URL of the job pages on the leading master, where users only have to sign in once. It returns "" if
+// those pages are unavailable. It also returns "" behind a reverse proxy, because the browser might be unable to reach the master.
 func (s *Server) pageAtMaster(r *http.Request) string {
 	if s.IsListed == nil || !s.IsListed() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("X-Forwarded-Proto") != "" {
 		return ""
@@ -68,7 +68,7 @@ func (s *Server) pageAtMaster(r *http.Request) string {
 	return master.String()
 }
 
-// viewer tells a client who it's signed in as, and which master and teams it can use.
+// viewer is the response that tells a client who it's signed in as, and which master and teams it can use.
 type viewer struct {
 	Principal string `json:"principal"`
 	// Master is the URL at which the scheduler reaches a master.
@@ -96,8 +96,8 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that the caller belongs to or may view. If the caller may view only some of a team's jobs,
-// that team is listed only if the request names it, or if there is no other team.
+// usable returns the teams that the caller belongs to or may view. A team in which the caller may view only some jobs
+// is listed only if the request names that team, or if it's the only team in the roster.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)
@@ -135,7 +135,6 @@ type Demand struct {
 	Since       time.Time `json:"since"`
 }
 
-// demandOf returns what a queued job asks for, or nil if the job isn't in the queue.
 func demandOf(j *job.Job) *Demand {
 	if !j.Queued {
 		return nil
@@ -153,7 +152,7 @@ func needsOf(j *job.Job) *Demand {
 	return d
 }
 
-// expected returns the version that a request expects its job to have, as in job.Submission.Expect.
+// expected parses the "expect" query parameter, the version that the job must have, into the format of job.Submission.Expect.
 func expected(r *http.Request) (map[string]int, error) {
 	if !r.URL.Query().Has("expect") {
 		return map[string]int{}, nil

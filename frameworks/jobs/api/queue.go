@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// QueuedJob is a job that waits for instances.
+// QueuedJob is a job that has instances waiting to start.
 type QueuedJob struct {
 	Team string `json:"team"`
 	Name string `json:"name"`

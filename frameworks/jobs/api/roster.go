@@ -60,7 +60,7 @@ type Roster struct {
 
 var errNoTeams = fmt.Errorf("%w: it hasn't received the teams from the masters yet; if this lasts, see its log", job.ErrUnavailable)
 
-// SetRoster replaces the roster, and is safe to call while serving. The Teams must be new values, which callers must not modify afterward.
+// SetRoster replaces the roster, and is safe to call while serving. Pass newly created Team values, and don't modify them afterward.
 func (s *Server) SetRoster(r *Roster) {
 	for _, t := range r.Teams {
 		t.addRoutes()
@@ -114,7 +114,7 @@ func (r *Roster) membership(who access.Caller, part string) string {
 	return ""
 }
 
-// checkStanding returns an error if the caller has lost any of the roles that they had in a team under an earlier roster.
+// checkStanding returns an error if the caller has lost a role in a team. The last two arguments come from an earlier roster.
 func (r *Roster) checkStanding(who access.Caller, earlier *Team, had access.Standing) error {
 	at := slices.IndexFunc(r.Teams, func(t *Team) bool { return t.Name == earlier.Name })
 	switch {

@@ -116,7 +116,7 @@ func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request) error {
 	return s.serveCopy(w, r, r.PathValue("team"), s.Uploads.Serve)
 }
 
-// serveCopy admits a request that has a token for one of a team's uploads or images.
+// serveCopy applies admission control to an already authenticated download of an upload or image, and then runs the next handler.
 func (s *Server) serveCopy(w http.ResponseWriter, r *http.Request, team string, next handler) error {
 	ticket, err := s.Gate.Admit(r.Context(), admit.Streams, "(uploads) "+team, copyMemory)
 	if err != nil {

@@ -32,7 +32,7 @@ func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffe
 	return c.upload(ctx, digest, offer, open, progress)
 }
 
-// offer offers an upload, and reports whether a majority of the schedulers has it. If they're still copying the upload, offer waits.
+// offer announces an upload, and reports whether a majority of the schedulers already has it. It waits while they're still copying it.
 func (c *Client) offer(ctx context.Context, digest string, offer job.UploadOffer) (stored bool, _ error) {
 	for {
 		var receipt job.UploadReceipt
@@ -47,7 +47,7 @@ type opener func() (io.ReadCloser, error)
 
 func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffer, open opener, progress func(int64)) (sent bool, _ error) {
 	for attempt := 1; ; attempt++ {
-		// Sending the offer first also makes the client fail over to a working scheduler.
+		// c.offer checks whether the upload is already stored. It also finds a working scheduler for sendUpload, which doesn't fail over.
 		if stored, err := c.offer(ctx, digest, offer); err != nil || stored {
 			return attempt > 1, err
 		}

@@ -57,7 +57,6 @@ func (s *Server) recordedUsage(ctx context.Context, who access.Caller, chosen st
 	return usage, nil
 }
 
-// addReport adds a team's records to u, and extends u's time range to cover them.
 func addReport(u *job.UsageReport, team string, r ledger.Report[job.Consumer]) {
 	if u.Since.IsZero() || !r.Since.IsZero() && r.Since.Before(u.Since) {
 		u.Since = r.Since

@@ -31,7 +31,7 @@ func (c *Client) Volumes(ctx context.Context) (all []job.VolumeStatus, _ error) 
 	return all, err
 }
 
-// StartOperation starts a backup, a restore or a move. A leader change can't make it start twice. Poll Volumes for its progress.
+// StartOperation starts a backup, a restore or a move, at most once even if the leader changes. Poll Volumes for its progress.
 func (c *Client) StartOperation(ctx context.Context, r job.VolumeRequest) (o job.Operation, err error) {
 	r.ID = cmp.Or(r.ID, scheduler.NewDispatchID())
 	err = c.Post(ctx, volumesPath+"/"+string(r.Kind), r, &o)

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// directTimeout is the dial timeout for an agent if a tunnel is available. It's short because a firewall may silently drop packets.
+	// directTimeout limits a direct dial to an agent when a tunnel is available. It's short because firewalls may silently drop packets.
 	directTimeout = 2 * time.Second
-	// detourTime is how long an instance's connections go through the master before its agent is tried again.
+	// detourTime is how long to keep using the tunnel through the master before dialing an instance's agent directly again.
 	detourTime = time.Minute
 	// lingerTime is how long the tunnel to a removed target stays open, so that requests in flight can finish.
 	lingerTime = 5 * time.Minute
@@ -40,12 +40,11 @@ type detours struct {
 	byAddress map[string]*detour
 }
 
-// place is a port of an instance.
 type place struct{ instance, port string }
 
 type detour struct {
 	place
-	// since is when the agent was last found unreachable. It's guarded by detours.mu.
+	// since is when a direct connection to the agent last failed and the tunnel was used instead. It's guarded by detours.mu.
 	since time.Time
 
 	mu sync.Mutex
@@ -54,7 +53,7 @@ type detour struct {
 	closeTunnel func()
 }
 
-// use replaces the targets, keeping the tunnels of unchanged targets.
+// use sets the targets, which are keyed by address. A target that hasn't changed keeps its tunnel.
 func (ds *detours) use(targets map[string]place) {
 	if ds == nil {
 		return
@@ -109,7 +108,7 @@ func isTimeout(err error) bool {
 	return ok && failure.Timeout()
 }
 
-// dial connects through the tunnel. It first opens the tunnel if it's closed or broken.
+// dial connects through the tunnel. If the tunnel is closed or broken, dial opens it first.
 func (d *detour) dial(ctx context.Context, tunnel Tunnel) (net.Conn, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

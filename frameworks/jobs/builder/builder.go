@@ -26,7 +26,7 @@ import (
 // Variable is the environment variable that names the builder's program.
 const Variable = "MEZZO_BUILDER"
 
-// The kinds of builders. Any other program must work like Docker.
+// These are the known builders. Any other program must work like Docker.
 const (
 	docker  = "docker"
 	podman  = "podman"
@@ -95,7 +95,7 @@ func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (
 	}
 	args := []string{"build", "--iidfile", idFile, "--tag", tag}
 	if b.kind == podman || b.kind == buildah {
-		// Without --layers, nothing is cached and any change resends the whole image. Only Docker's format supports HEALTHCHECK.
+		// --layers enables caching, without which any change resends the whole image. --format docker is needed for HEALTHCHECK.
 		args = append(args, "--layers", "--format", "docker")
 	}
 	if err := b.run(ctx, dir, append(args, arguments(build)...)); err != nil {

@@ -9,28 +9,28 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The backoff quadruples with each attempt, so that a host fails at most five times an hour, which is Let's Encrypt's limit.
+// Let's Encrypt allows a host five failures an hour. To stay within that limit, the backoff quadruples with each attempt.
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
-	// shortPause is a lower cap on the backoff. It applies if the server was unreachable, or if the job has changed since the last attempt.
+	// shortPause replaces longestPause as the cap if the server was unreachable, or if the job has changed since the last attempt.
 	shortPause = 15 * time.Minute
 )
 
-// attempts counts a host's unsuccessful orders. Each is counted before it begins, so that the pauses apply even across failovers.
+// attempts counts a host's unsuccessful orders. An order is counted before it begins, so that the backoff survives a failover.
 type attempts struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
 	// Settings identifies the ACME settings that the attempts were made with.
 	Settings string `json:"settings"`
-	// Problem is why the last finished attempt failed. Refused is set if the server refused it, and wasn't just unreachable.
+	// Problem is why the last finished attempt failed. Refused is set if the server rejected the order, but not if it was unreachable.
 	Problem string `json:"problem,omitempty"`
 	Refused bool   `json:"refused,omitempty"`
-	// RetryAfter is the time that the server has asked for.
+	// RetryAfter is when a rate-limiting server allows the next attempt.
 	RetryAfter time.Time `json:"retry_after,omitzero"`
 }
 
-// next returns the earliest time for another attempt, given the time at which the route's job last changed.
+// next returns the earliest time for another attempt. The changed parameter is when the route's job last changed.
 func (a attempts) next(changed time.Time) time.Time {
 	if a.Count == 0 {
 		return time.Time{}

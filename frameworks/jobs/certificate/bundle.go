@@ -24,7 +24,7 @@ const maxCertificates = 10
 // bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable
 // file would make the proxy reject every new configuration.
 type bundle struct {
-	// PEM is empty in a host's entry if the PEM is stored in a separate entry, which Digest names.
+	// PEM is empty if the text is stored in a separate entry. In that case, Digest names the entry.
 	PEM       string    `json:"pem,omitempty"`
 	Digest    string    `json:"digest,omitempty"`
 	Issuer    string    `json:"issuer,omitempty"`
@@ -34,7 +34,6 @@ type bundle struct {
 
 func (b bundle) exists() bool { return b.PEM != "" || b.Digest != "" }
 
-// split returns a copy of the bundle with Digest in place of PEM, and the PEM text.
 func (b bundle) split() (_ bundle, text []byte) {
 	text = []byte(b.PEM)
 	b.PEM, b.Digest = "", fmt.Sprintf("%x", sha256.Sum256(text))
@@ -44,7 +43,7 @@ func (b bundle) split() (_ bundle, text []byte) {
 // renewal returns when to renew the certificate: after two thirds of its lifetime.
 func (b bundle) renewal() time.Time { return b.NotAfter.Add(-b.NotAfter.Sub(b.NotBefore) / 3) }
 
-// candidate is a bundle that has yet to be checked for a host.
+// candidate is a bundle whose names and dates haven't yet been checked for use with a particular host.
 type candidate struct {
 	bundle
 

@@ -21,8 +21,8 @@ const (
 	trialToken   = "mezzo-trial"
 )
 
-// awaitDoors waits until all front doors answer a host's challenges, because ACME servers rate-limit failed validations. If a door
-// stays unreachable, the order goes ahead after doorPatience: the door may be gone, or a firewall may block only the scheduler.
+// awaitDoors waits until all front doors answer a host's ACME challenges, because ACME servers rate-limit failed validations.
+// An unreachable door is ignored after doorPatience, because the door may be gone, or a firewall may block only the scheduler.
 func awaitDoors(ctx context.Context, doors []string, host, thumbprint string) error {
 	var all errgroup.Group
 	end := time.Now().Add(doorPatience)

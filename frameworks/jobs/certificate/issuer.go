@@ -33,7 +33,7 @@ type issuer struct {
 
 	// signingIn serializes registration, so that concurrent first orders don't each create an account.
 	signingIn sync.Mutex
-	// contactSent is set once the account is known to have the e-mail address.
+	// contactSent is set once the ACME server has been sent the account's e-mail address.
 	contactSent bool
 }
 
@@ -46,7 +46,7 @@ func newIssuer(settings job.ACME, key crypto.Signer) *issuer {
 	return &issuer{settings: settings, key: key, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
 }
 
-// order gets a certificate with a new key. The front doors must already answer challenges for the account.
+// order gets a certificate with a new key. Call it only once the front doors can answer the ACME account's challenges.
 func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
@@ -78,7 +78,7 @@ func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
 	return issued.bundle, issued.check(host, time.Now())
 }
 
-// signIn finds or creates the key's ACME account. Every order calls it, so that orders still work if the server has lost the account.
+// signIn finds or creates the ACME account for i.key. It's called for every order, in case the server has lost the account.
 func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
 	client := &acme.Client{Key: i.key, DirectoryURL: i.settings.Directory, HTTPClient: i.web, UserAgent: "mezzo", RetryBackoff: retryBackoff}
 	if _, err := client.Discover(ctx); err != nil {
@@ -141,7 +141,8 @@ func finalize(ctx context.Context, client *acme.Client, order *acme.Order, host 
 	if err == nil || errors.As(err, new(*acme.Error)) {
 		return chain, err
 	}
-	// The library can wait for the certificate only if the server repeats the order's URL, which not all servers do.
+	// CreateOrderCert can wait for the certificate only if the server's response repeats the order's URL. Not all
+	// servers repeat the URL, so wait again here with the original URL.
 	if finished, other := client.WaitOrder(ctx, order.URI); other == nil && finished.Status == acme.StatusValid {
 		return client.FetchCert(ctx, finished.CertURL, true)
 	}

@@ -19,7 +19,8 @@ const (
 	round = 500 * time.Millisecond
 	// retention is how long to keep an ACME certificate after its host's last route is gone, because ACME servers rate-limit reissues.
 	retention = 7 * 24 * time.Hour
-	// maxOutdated limits the bytes of certificates that a team still serves after removing them from its secrets. It equals the secret quota.
+	// maxOutdated limits the total size of a team's outdated certificates, in bytes. A certificate is outdated if a
+	// host still serves it after it was removed from the team's secret. The limit equals the quota for secrets.
 	maxOutdated = 4 << 20
 )
 
@@ -37,7 +38,7 @@ type Keeper struct {
 	orders *orderScheduler
 	// parsed caches the secrets parsed in the current pass. earlier is the previous pass's cache.
 	parsed, earlier map[secretName]parsedSecret
-	// texts has the certificates that hosts can refer to, by their digests.
+	// texts maps a digest to a certificate's PEM text. Hosts refer to these texts by digest.
 	texts map[string][]byte
 }
 
@@ -85,7 +86,7 @@ func (k *Keeper) load() {
 	}
 }
 
-// pass runs one round: it stores any changes, and returns the hosts whose certificates should be ordered now.
+// pass runs one round of checks, and stores any changes. It returns the hosts whose certificates should be ordered now.
 func (k *Keeper) pass(now time.Time) (due []string, _ error) {
 	demand := k.Demand()
 	changes, err := k.orders.configure(demand, Read(k.State(StoreName)))
@@ -118,7 +119,6 @@ func (k *Keeper) pass(now time.Time) (due []string, _ error) {
 	return due, k.Commit(job.Change{Secrets: changes})
 }
 
-// put adds a host to changes, unless it's already stored with that value. An empty host is deleted.
 func (k *Keeper) put(changes map[string][]byte, name string, h host) {
 	switch h {
 	case k.hosts[name]:
@@ -149,13 +149,14 @@ func (k *Keeper) putTexts(changes map[string][]byte) {
 	maps.DeleteFunc(k.texts, func(digest string, _ []byte) bool { return !used[digest] })
 }
 
-// outdatedCertificates adds up the sizes of certificates that hosts still serve after their secrets changed. Team quotas miss those.
+// outdatedCertificates adds up the sizes of the certificates that hosts still serve after their secrets changed. These
+// certificates need their own limit, because they no longer count toward a team's quota.
 type outdatedCertificates struct {
 	counted map[[2]string]bool // by team and digest
 	sizes   map[string]int     // by team
 }
 
-// add counts a host's outdated certificate, and reports whether the team is still within maxOutdated.
+// add counts a host's outdated certificate toward its team's limit, maxOutdated. It returns false if the certificate doesn't fit.
 func (o outdatedCertificates) add(h host, size int) bool {
 	key := [2]string{h.Team, h.Own.Digest}
 	if !o.counted[key] && o.sizes[h.Team]+size <= maxOutdated {
@@ -165,7 +166,7 @@ func (o outdatedCertificates) add(h host, size int) bool {
 	return o.counted[key]
 }
 
-// review updates a host's team, and loads the host's certificate from the claim's secret. It reports whether that certificate is valid.
+// review updates a host's team, and loads its certificate from the claim's secret. It reports whether the secret has a valid certificate.
 func (k *Keeper) review(h *host, c Claim, now time.Time) bool {
 	if h.Own.PEM != "" { // format 5 of the store has a copy for each host
 		own, text := h.Own.split()
@@ -211,7 +212,7 @@ func (k *Keeper) readSecret(s secretName) (candidate, error) {
 	return p.candidate, p.err
 }
 
-// retire strips a host that has no routes down to its ACME certificate and failed attempts, which are kept in case the routes come back.
+// retire updates a host that has no routes. The ACME certificate and failed attempts stay for a while, in case the routes return.
 func retire(h host, now time.Time) host {
 	h.Own, h.OwnProblem, h.Waiting, h.Unused = bundle{}, "", "", cmp.Or(h.Unused, now)
 	if now.Sub(h.Unused) >= retention || !h.Issued.exists() && h.Attempts.Count == 0 {

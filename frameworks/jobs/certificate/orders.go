@@ -36,7 +36,7 @@ type orderScheduler struct {
 	thumbprint string
 	doors      []string
 	buckets    map[string]*rate.Limiter
-	// running has a channel for the result of each host's order.
+	// running maps each host with an order in progress to the channel that receives the order's result.
 	running map[string]chan result
 }
 
@@ -92,7 +92,7 @@ func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error)
 	return key, err
 }
 
-// review reports whether to order a host's certificate now, and counts the attempt. If the order has to wait, review records why.
+// review reports whether to order a host's certificate now, and if so, counts an attempt. If the order is blocked, h.Waiting says why.
 func (o *orderScheduler) review(h *host, c Claim, now time.Time) bool {
 	h.Waiting = ""
 	if c.Secret != "" || o.running[c.Host] != nil {
@@ -148,7 +148,6 @@ func (o *orderScheduler) start(ctx context.Context, name string) func() {
 	}
 }
 
-// collect returns h updated with the result of its order, if the order has finished.
 func (o *orderScheduler) collect(name string, h host, now time.Time) host {
 	select {
 	case r := <-o.running[name]:

@@ -1,6 +1,6 @@
 // Package certificate manages the front door's certificates, which come from an ACME server or from the teams' secrets.
-// The leading scheduler runs a Keeper, which writes them to the store. All other code only reads them from the store.
-// From the scheduler's packages, this package imports only job and frontdoor.
+// The leading scheduler runs a Keeper, which writes the certificates to the store. All other code only reads them from
+// the store. The only scheduler packages that this package imports are job and frontdoor.
 package certificate
 
 import (
@@ -25,7 +25,7 @@ const (
 	// thumbprintEntry exists only while ACME is on.
 	thumbprintEntry = "thumbprint"
 	hostPrefix      = "host/"
-	// bundlePrefix, followed by a digest, names the entry with the PEM text of a secret's certificate. Many hosts can share that entry.
+	// bundlePrefix, followed by a digest, names an entry that holds the PEM text from a team's secret. Many hosts can share one entry.
 	bundlePrefix = "bundle/"
 )
 
@@ -33,7 +33,7 @@ const (
 type host struct {
 	// Team is the team that chooses the certificate: the team that has had routes for the host the longest.
 	Team string `json:"team"`
-	// Secret is the team's secret that should have the certificate, or "" for ACME.
+	// Secret names the team's secret that is expected to hold the certificate. It's "" for ACME.
 	Secret string `json:"secret,omitempty"`
 	// Own is the last good certificate from a secret, and OwnProblem says what is wrong with the secret now.
 	Own        bundle `json:"own,omitzero"`
@@ -99,7 +99,8 @@ func (s Stored) tls() frontdoor.TLS {
 	return all
 }
 
-// ForDoors returns the front doors' certificate source, given a function that returns the StoreName state. Don't modify the results.
+// ForDoors returns a function that gives the front doors their certificates. The state function must return the state
+// named StoreName. Callers must not modify the certificates.
 func ForDoors(state func() *job.State) frontdoor.Certificates {
 	var mu sync.Mutex
 	var decoded *job.State

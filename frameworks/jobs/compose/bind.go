@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// claimFolders records the bind mounts that the service writes to. Services that read those paths need a shared volume, not a copy.
+// claimFolders records which bind-mounted paths the service writes to. Other services that read such a path must share
+// a volume with this service, because they wouldn't see its writes in a copy.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
 		switch info, err := os.Stat(v.Source); {
@@ -28,8 +29,9 @@ func (s *service) claimFolders() {
 	}
 }
 
-// storageFor chooses a volume or a read-only copy for a mounted file. A service with replicas or routes gets a copy, because a volume
-// would pin it to one machine and make updates drop requests. Most such files are only read anyway. Call storageFor before translate.
+// storageFor chooses between a volume and a read-only copy for a mounted file. Call it before translate. A service with
+// replicas or routes gets a copy, because a volume would pin the service to one machine and make it drop requests
+// during updates. Most such files are never written to anyway.
 func (s *service) storageFor(target string) Storage {
 	if storage, chosen := s.storage[Mount{s.spec.Name, target}]; chosen {
 		return storage
@@ -41,7 +43,7 @@ func (s *service) storageFor(target string) Storage {
 	return InVolume
 }
 
-// isUsers reports whether a path is specific to the user's machine, like ./data, rather than valid on any machine, like /var/log.
+// isUsers reports whether a path is specific to the user's machine. For example, ./data is, but /var/log is valid on any machine.
 func (t *translator) isUsers(source, written string) bool {
 	return !filepath.IsAbs(written) && !path.IsAbs(written) || within(t.model.WorkingDir, source)
 }
@@ -51,7 +53,7 @@ func within(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// shortName returns a name for a local path that stays the same if the project's folder moves.
+// shortName returns a name for a local path. The name stays the same if the project's folder moves.
 func (t *translator) shortName(source, written string) string {
 	if relative, err := filepath.Rel(t.model.WorkingDir, source); err == nil && within(t.model.WorkingDir, source) {
 		return strings.TrimSuffix("./"+filepath.ToSlash(relative), "/.")
@@ -111,7 +113,7 @@ func (s *service) hostPath(v *types.ServiceVolumeConfig, name string, k key) {
 	}
 }
 
-// folderVolume uses a named volume in place of a folder that is written to, or that Docker would create.
+// folderVolume replaces a bind-mounted folder with a named volume. It's for folders that a service writes to, or that don't exist yet.
 func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key) {
 	volume := s.addVolumeFor(v, name)
 	switch entries, err := os.ReadDir(v.Source); {
@@ -131,7 +133,8 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 	}
 }
 
-// fileVolume stores a writable file in a named volume. Even a read-only mount gets the upload, which says which file to mount.
+// fileVolume stores a writable file in a named volume. It adds an upload even if this service mounts the file
+// read-only, because the upload says which file in the volume to mount.
 func (s *service) fileVolume(v *types.ServiceVolumeConfig, name string, k key) {
 	volume := s.addVolumeFor(v, name)
 	s.seed(v)
@@ -161,8 +164,8 @@ func (s *service) seed(v *types.ServiceVolumeConfig) {
 	u.Sync, u.Owner = true, s.ownerOf(v.Source)
 }
 
-// ownerOf returns who should own the files that a root service copies from source into a volume. If a non-root service writes to
-// them, its user owns them, since root can write to them anyway. Otherwise, the files keep their local owner, as under Docker.
+// ownerOf chooses an owner for the files that are copied from source into a volume. If a non-root service writes to the files, its user
+// becomes the owner. Root can write to them anyway. If there is no such service, the files keep their local owner, as under Docker.
 func (t *translator) ownerOf(source string) job.Owner {
 	for _, writer := range t.writers[source] {
 		uid, gid, _ := strings.Cut(t.model.Services[writer.name].User, ":")
@@ -176,7 +179,8 @@ func (t *translator) ownerOf(source string) job.Owner {
 	return ""
 }
 
-// checkOverlap warns if another service writes to a parent or subfolder of source, because that folder becomes a separate volume.
+// checkOverlap warns if another service writes to a parent or subfolder of source. This service won't see those writes,
+// because the other folder becomes a separate volume.
 func (s *service) checkOverlap(source, name string, k key) {
 	for _, folder := range sortedKeys(s.writers) {
 		n := slices.IndexFunc(s.writers[folder], func(writer *service) bool { return writer != s })

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// build translates the `build` key. If the service has no such key, but another service builds its image, it reuses that build.
+// build translates the `build` key. A service without that key reuses the build of another service that has the same image.
 func (s *service) build() {
 	owner := s.model.Services[s.name]
 	for _, name := range sortedKeys(s.model.Services) {

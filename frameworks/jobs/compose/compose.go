@@ -58,7 +58,7 @@ type Project struct {
 	Jobs []job.Spec
 	// Inactive lists the job names of the services whose profiles aren't enabled.
 	Inactive []string
-	// Replaced lists the volumes and host paths that a preview would share with its original. The preview gets empty volumes instead.
+	// Replaced lists the volumes and host paths that were replaced with empty volumes, so that a preview doesn't share its original's data.
 	Replaced []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret
@@ -82,7 +82,7 @@ const (
 	refusal Kind = "error"   // something can't work; Load returns it as an error
 )
 
-// Note tells the user what became of a key.
+// Note tells the user how a key in a Compose file was handled.
 type Note struct {
 	Kind Kind
 	File string

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// take removes a value from the model, so that it gets no warning.
+// take returns a field's value and clears the field, so that warnOfLeftovers doesn't report it as unused.
 func take[T any](field *T) T {
 	var zero T
 	value := *field
@@ -27,7 +27,7 @@ const (
 	noHooks      = "put the command into the entrypoint, or into a service of its own"
 )
 
-// reasons maps the last part of a key to why the key has no effect, or what to do instead.
+// reasons explains why a key has no effect, or what to do instead. It's indexed by the last part of the key.
 var reasons = map[string]string{
 	"attach": inSandbox, "logging": inSandbox, "log_driver": inSandbox, "log_opt": inSandbox,
 	"blkio_config": agentsKernel, "cgroup_parent": agentsKernel, "mem_swappiness": agentsKernel, "oom_kill_disable": agentsKernel,
@@ -105,7 +105,7 @@ func isUnset(v reflect.Value) bool {
 }
 
 func (r *report) noEffect(k key) {
-	// Notes are condensed by their format string, so the key's last part goes into the format, not the arguments.
+	// Notes with the same format string are condensed. To keep different keys apart, put the key's last part in the format.
 	last := k[len(k)-1]
 	format := "%s" + strings.ReplaceAll(last, "%", "%%") + " has no effect"
 	if reason := reasons[last]; reason != "" {

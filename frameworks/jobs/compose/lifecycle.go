@@ -19,7 +19,7 @@ func duration(d *types.Duration) job.Duration {
 	return job.Duration(time.Duration(*d).String())
 }
 
-// dependencies translates depends_on, to which compose-go has added links and volumes_from.
+// dependencies translates depends_on. That covers links and volumes_from too, because compose-go adds them to depends_on.
 func (s *service) dependencies() {
 	all := take(&s.config.DependsOn)
 	for _, name := range sortedKeys(all) {
@@ -64,7 +64,7 @@ func timeToUnhealthy(h *types.HealthCheckConfig) job.Duration {
 	return job.Duration(time.Duration(min(seconds, longest.Seconds()) * float64(time.Second)).String())
 }
 
-// startAfter makes s wait for other, unless that would create a cycle.
+// startAfter makes this service wait until the other service has started, unless that would create a cycle.
 func (s *service) startAfter(other *service) {
 	if !slices.Contains(other.appendTo(nil), s) && !slices.Contains(s.waitsFor, other) && other.count() > 0 {
 		s.waitsFor, s.spec.AfterStart = append(s.waitsFor, other), append(s.spec.AfterStart, other.spec.Name)
@@ -86,7 +86,7 @@ func (s *service) replicas() {
 	s.spec.Count = cmp.Or(take(&s.config.Scale), take(&d.Replicas))
 }
 
-// count returns the most replicas that the service can have.
+// count returns the service's maximum number of replicas.
 func (s *service) count() int {
 	if a := s.spec.Autoscale; a != nil {
 		return a.Max
@@ -97,7 +97,7 @@ func (s *service) count() int {
 // maxRetries is the highest retry limit that a job can have.
 const maxRetries = 100
 
-// restartPolicy returns the condition and attempts from deploy.restart_policy, or else from `restart`, and the key that they came from.
+// restartPolicy reads deploy.restart_policy, or `restart` if there is no such policy. The last result is the key that it read.
 func (s *service) restartPolicy() (condition, attempts string, from key) {
 	p := s.config.Deploy.RestartPolicy
 	if p == nil {
@@ -149,7 +149,7 @@ func (s *service) restart() {
 	}
 }
 
-// retries parses a retry limit. It returns nil, for no limit, if attempts is empty or 0, as Docker does.
+// retries parses a retry limit. As in Docker, "" and "0" mean no limit, for which it returns nil.
 func (s *service) retries(attempts string, from key) *int {
 	n, err := strconv.Atoi(cmp.Or(attempts, "0"))
 	switch {
@@ -181,7 +181,6 @@ func (s *service) healthcheck() {
 	default:
 		s.task.Ready, s.task.ImageHealthCheck = s.readyCheck(h), new(false)
 	}
-	// Extend the update's deadline only if start_period would use more than half of it.
 	const usualDeadline = 10 * time.Minute
 	if start := duration(take(&h.StartPeriod)).Value(); start > usualDeadline/2 {
 		s.spec.Update = &job.Update{Deadline: job.Duration((start + usualDeadline).String())}

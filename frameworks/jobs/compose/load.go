@@ -20,14 +20,14 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// model is a project as compose-go has loaded it.
+// model is a project that compose-go has loaded.
 type model struct {
 	*types.Project
 	// written holds the same services, but with their paths unresolved, as written in the files.
 	written types.Services
 }
 
-// load lets compose-go interpolate, merge and check the files.
+// load uses compose-go to interpolate, merge and validate the files.
 func load(ctx context.Context, options Options, r *report) (*model, error) {
 	defer captureWarnings(r)()
 	details, err := configDetails(options, r)
@@ -83,7 +83,7 @@ var (
 	unknownInError = regexp.MustCompile(`additional properties '([^']+)'`)
 )
 
-// explain adds a line number and advice to a compose-go error. The key has to be parsed out of the error's text.
+// explain adds a line number and advice to a compose-go error. To find the line, it has to parse the key out of the error's text.
 func (r *report) explain(err error) error {
 	var required *template.MissingRequiredError
 	if errors.As(err, &required) {
@@ -104,7 +104,7 @@ func (r *report) explain(err error) error {
 	if len(k) == 1 && !r.has(key{"services"}) {
 		err = fmt.Errorf(`%w; a Compose file has its services below the key "services"`, err)
 	}
-	// Add the earlier notes to the error, because they name unset variables, the usual cause of an empty image, port or path.
+	// An empty image, port or path is usually caused by an unset variable. The notes so far name those variables, so include them.
 	all := []error{r.find(k).wrap(err)}
 	for _, n := range r.notes {
 		all = append(all, errors.New(n.String()))
@@ -132,10 +132,10 @@ type warningHook struct{ *report }
 
 var unsetVariable = regexp.MustCompile(`^The "([^"]+)" variable is not set`)
 
-// Levels returns the level of warnings.
+// Levels implements logrus.Hook. The hook handles only warnings.
 func (warningHook) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
 
-// Fire adds a note.
+// Fire implements logrus.Hook. It turns a warning into a note.
 func (h warningHook) Fire(e *logrus.Entry) error {
 	switch found := unsetVariable.FindStringSubmatch(e.Message); {
 	case found != nil:

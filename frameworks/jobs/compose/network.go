@@ -72,7 +72,6 @@ func (s *service) ports() {
 		k := s.key("ports", strconv.Itoa(int(p.Target)))
 		address, _ := netip.ParseAddr(strings.Trim(p.HostIP, "[]"))
 		if address.IsLoopback() {
-			// Publishing a loopback port would expose what the file keeps private.
 			s.warn(k, "port %d isn't published, because other teams' tasks could reach it at the agent's %s; %s", p.Target, p.HostIP, s.wayIn(p))
 			continue
 		}
@@ -85,7 +84,7 @@ func (s *service) ports() {
 	}
 }
 
-// wayIn returns advice on how to reach a port that the file binds to loopback.
+// wayIn returns advice on how to reach a port that the Compose file publishes only on a loopback address.
 func (s *service) wayIn(p types.ServicePortConfig) string {
 	if protocol := strings.ToLower(p.Protocol); protocol != "" && protocol != "tcp" {
 		return "other services still reach it. To publish it on the agent's addresses, remove " + p.HostIP

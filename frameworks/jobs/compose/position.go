@@ -18,7 +18,7 @@ func (k key) String() string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(k), func(part string) bool { return part == "" }), ".")
 }
 
-// position is a key's location in a file. If the key isn't in the file, it's the location of the key's closest ancestor that is.
+// position is a key's location in a file. If the key isn't in the file, the location of its closest ancestor is used instead.
 type position struct {
 	file string
 	line int
@@ -63,7 +63,7 @@ func (all *sources) findIn(s *source, k key, hops int) (best position) {
 	return best
 }
 
-// extended returns the file and the service that an `extends` names.
+// extended returns the file and the service name that an `extends` key refers to.
 func (all *sources) extended(s *source, extends *yaml.Node) (*source, string) {
 	if extends == nil {
 		return nil, ""
@@ -134,7 +134,6 @@ func child(mapping *yaml.Node, name string) *yaml.Node {
 	return value
 }
 
-// children returns the items of a list, or the values of a mapping.
 func children(n *yaml.Node) (all []*yaml.Node) {
 	if n == nil {
 		return nil

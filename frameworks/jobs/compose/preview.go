@@ -25,7 +25,7 @@ func (t *translator) previewDefinitions() {
 	}
 }
 
-// makePreview keeps the job away from the original's ports, data, backups and hosts. Call it after the service's keys are translated.
+// makePreview stops a job from using the original project's ports, data, backups and hosts. Call it after the service is translated.
 func (s *service) makePreview() {
 	s.spec.Preview = true
 	for n := range s.task.Ports {

@@ -25,7 +25,7 @@ func (r *report) addAt(at position, n Note) {
 	}
 }
 
-// about adds a note that is prefixed with the key's owner, such as `service "web"`.
+// about adds a note about a key. The text starts with what the key belongs to, such as `service "web"`.
 func (r *report) about(kind Kind, k key, format string, args ...any) {
 	n := Note{Kind: kind, Text: fmt.Sprintf(format, args...), topic: format}
 	if len(k) > 1 {
@@ -54,7 +54,7 @@ func (r *report) finish() ([]Note, error) {
 	return r.notes, errors.Join(refusals...)
 }
 
-// Condense keeps only the first note on each topic, and appends the subjects of the dropped notes to that note's text.
+// Condense keeps only the first note on each topic. That note then lists the services, volumes or variables of the dropped notes.
 func Condense(all []Note) (short []Note) {
 	others := map[string][]string{}
 	for _, n := range all {

@@ -25,7 +25,7 @@ func (s *service) secrets() {
 	}
 }
 
-// storeSecret adds a secret to the result, unless it's external, and returns its name in the cluster.
+// storeSecret returns a secret's name in the cluster. Unless the secret is external, it also adds the secret to t.result.
 func (t *translator) storeSecret(name string) string {
 	definition, k := types.FileObjectConfig(t.model.Secrets[name]), key{"secrets", name}
 	t.used[k.String()] = true
@@ -105,7 +105,7 @@ func below(folder, target string) string {
 	return path.Join(folder, target)
 }
 
-// fileMode defaults to world-readable, as under Docker, because many entrypoints switch to another user.
+// fileMode converts a file's mode. As under Docker, the default is world-readable, because many entrypoints switch to another user.
 func fileMode(mode *types.FileMode) job.Mode {
 	if mode == nil {
 		return job.ReadableMode

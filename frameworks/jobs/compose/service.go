@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 )
 
-// service turns one service into a job.
+// service holds the state for translating one Compose service into a job.
 type service struct {
 	*translator
 	name string
@@ -56,7 +56,7 @@ func (s *service) translate() {
 	}
 }
 
-// finish validates the job. Call it after all services are translated, because they can modify each other's jobs.
+// finish validates the job. Call it after all services are translated, because translating one service can change another's job.
 func (s *service) finish() {
 	s.warnOfLeftovers(s.key(), s.config)
 	if k := s.key("mem_swappiness"); s.has(k) { // warnOfLeftovers misses an explicit 0
@@ -180,7 +180,7 @@ func (s *service) kernel() {
 
 const useSidecar = "to share namespaces between containers, run `mezzo job convert`, and make one a sidecar of the other"
 
-// parameter translates a Compose key's values into the named `docker run` option. It refuses the values that agents don't support.
+// parameter passes the values of a Compose key to the named `docker run` option. It refuses values that agents don't support.
 func (s *service) parameter(from, name string, values ...string) {
 	for _, value := range values {
 		if value == "" {

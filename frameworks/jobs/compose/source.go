@@ -24,7 +24,6 @@ type source struct {
 	firstTab int
 }
 
-// sources are the files of a project.
 type sources struct {
 	// merged are the files that the user named, and the override file.
 	merged []*source
@@ -59,7 +58,7 @@ func readSources(names []string, stdin []byte) (*sources, error) {
 	return all, nil
 }
 
-// withOverride adds the override file, as `docker compose up` does in the project's folder.
+// withOverride adds the override file, such as compose.override.yaml, if `docker compose up` would use it in the project's folder.
 func withOverride(names []string) []string {
 	if len(names) > 1 || !slices.Contains(cli.DefaultFileNames, filepath.Base(names[0])) {
 		return names
@@ -131,7 +130,8 @@ func (s *source) tabError() error {
 
 func (s *source) lineAt(offset int) int { return 1 + bytes.Count(s.content[:offset], []byte("\n")) }
 
-// readReferences reads the files that a file includes or extends. It skips missing files, whose names may contain unexpanded variables.
+// readReferences reads the files that a file includes or extends. It skips a missing file, because the name may contain
+// a variable that hasn't been expanded.
 func (all *sources) readReferences(from *source) error {
 	for _, name := range from.references() {
 		if all.named(name) != nil {
@@ -196,7 +196,6 @@ func (all *sources) named(name string) *source {
 	return nil
 }
 
-// findVariable returns where a variable is first used.
 func (all *sources) findVariable(name string) position {
 	use := regexp.MustCompile(`(?:^|[^$])\$\{?` + regexp.QuoteMeta(name) + `\b`)
 	for _, s := range slices.Concat(all.merged, all.others) {

@@ -149,7 +149,8 @@ func mounts(t *job.Task, path string) bool {
 		slices.ContainsFunc(t.Uploads, func(u job.Upload) bool { return u.Path == path })
 }
 
-// shareVolumes lets several instances write to a volume, as Docker does. The scheduler puts jobs with the same local volume on one agent.
+// shareVolumes lets several instances write to a volume, as Docker does. This works for a local volume too, because the
+// scheduler puts all jobs that use the volume on one agent.
 func (t *translator) shareVolumes() {
 	users, writers := map[string][]string{}, map[string]int{}
 	for _, s := range t.inOrder() {

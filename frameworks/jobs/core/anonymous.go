@@ -22,7 +22,7 @@ import (
 // maxImagePath limits the length of a path that an agent reports, because the path is stored with the job.
 const maxImagePath = 255
 
-// imageVolumesIn returns the image's VOLUME paths that have no mount in the task, according to the task's status.
+// imageVolumesIn reads a task's status, and returns the image's VOLUME paths at which the task has nothing mounted.
 func imageVolumesIn(s *mesos.TaskStatus) (paths []string) {
 	for _, l := range s.GetLabels().GetLabels() {
 		if l.GetKey() == job.ImageVolumesLabel && len(l.GetValue()) <= job.MaxSize {
@@ -33,7 +33,8 @@ func imageVolumesIn(s *mesos.TaskStatus) (paths []string) {
 	return paths[:min(len(paths), job.MaxVolumes)]
 }
 
-// noteImageVolumes records the unmounted VOLUME paths in a status, or adds volumes for them if the launch was refused.
+// noteImageVolumes handles a status that lists VOLUME paths with no mount. If the task is running, it records the
+// paths. If the agent refused the launch, it adds the missing volumes to the job.
 func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 	e, paths := c.cache.Jobs[i.Job], imageVolumesIn(s)
 	switch {
@@ -66,7 +67,7 @@ func volumesFor(s *job.Spec, paths []string) (more []job.Volume) {
 	return more
 }
 
-// inheritVolumes gives a new spec the anonymous volumes of the stored one, so that an update keeps their data.
+// inheritVolumes copies the stored spec's anonymous volumes to a new spec, so that an update keeps their data.
 func inheritVolumes(s, stored *job.Spec) {
 	s.Task.Volumes = slices.Clone(s.Task.Volumes)
 	for _, old := range stored.Task.Volumes {
@@ -104,7 +105,8 @@ func isForImage(s *job.Spec, v job.Volume) bool {
 	return volumesFor(&bare, []string{v.Path})[0].Name == v.Name
 }
 
-// checkAnonymous returns an error if two jobs would share an anonymous volume, or if a job's purge is still deleting its volumes.
+// checkAnonymous returns an error if two jobs would share an anonymous volume. It also rejects a job that has anonymous
+// volumes and is still being purged.
 func (c *Core) checkAnonymous(versions []*job.Version) error {
 	owners := map[string]string{}
 	for _, version := range versions {
@@ -130,8 +132,8 @@ func (c *Core) checkAnonymous(versions []*job.Version) error {
 	return nil
 }
 
-// replaceLost restarts a service's indexes with empty volumes if the machine with their anonymous volumes is lost. If
-// no other machine can run an index, the index keeps its volumes and waits, because the lost machine may come back.
+// replaceLost handles the loss of a machine that held a service's anonymous volumes: it restarts the affected indexes with empty
+// volumes. If no other machine can run an index, the index keeps its volumes and waits, because the lost machine may come back.
 func (c *Core) replaceLost(e *cache.Entry) {
 	s := e.Spec()
 	if !s.Task.HasVolume(isAnonymous) || !c.Fleet.Listed || e.Stopped && !e.Purge {
@@ -162,7 +164,7 @@ func highestIndex(instances []*job.Instance) int {
 	return highest
 }
 
-// giveUpIndex ends an index's unreachable instance after its timeout, and reports whether the index has no instance left.
+// giveUpIndex ends an index's instance if it has been unreachable for too long. It reports whether the index now has no instance.
 func (c *Core) giveUpIndex(e *cache.Entry, index int) (vacant bool) {
 	vacant = true
 	for _, i := range e.Instances {

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// SetClaims records the policies' verdict on a job's claims. If the team may no longer run a front door, SetClaims
-// stops the job, which would otherwise keep receiving the keys of all teams.
+// SetClaims records which of a job's claims the policies allow. If the job is a front door and its team may no longer
+// run one, SetClaims stops the job. Otherwise, the job would keep receiving the keys of all teams.
 func (c *Core) SetClaims(name string, claims *job.Claims) {
 	e := c.cache.Jobs[name]
 	if e == nil {
@@ -24,7 +24,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 	}
 }
 
-// SetGrantor records whose rights a head uses from now on.
+// SetGrantor sets the person whose rights a head job uses from now on.
 func (c *Core) SetGrantor(name string, g *job.Grantor) {
 	if e := c.cache.Jobs[name]; e != nil {
 		e.Grantor = g

@@ -58,8 +58,8 @@ func describeMember(i *job.Instance, n, main int) string {
 	return "task " + i.Containers[n].Name
 }
 
-// noteEnd sets the instance's message to the reason why task n ended. After one task fails, the agent kills the rest, and their statuses
-// can arrive in any order. So only the task that caused the failure may overwrite the message once the instance is being killed.
+// noteEnd sets the instance's message to the reason why task n ended. When one task fails, the agent kills the others, and the
+// statuses can arrive in any order. So while the instance is being killed, only the task that caused the failure may set the message.
 func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) {
 	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
@@ -71,8 +71,7 @@ func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) 
 	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
 }
 
-// outcome returns the index of the task that decides the instance's result. In order of preference, that is the main
-// task if it succeeded, the first task that failed by itself, the first lost task, or the main task.
+// outcome returns the index in i.Containers of the task that decides the instance's result.
 func outcome(i *job.Instance, main int) int {
 	if i.Containers[main].Phase == job.Succeeded {
 		return main
@@ -91,7 +90,7 @@ func outcome(i *job.Instance, main int) int {
 	return main
 }
 
-// endMembers ends an instance whose members have all ended, given the status of the member that ended last.
+// endMembers ends an instance once all of its tasks have ended. The given status is from the task that ended last.
 func (c *Core) endMembers(i *job.Instance, main int, last *mesos.TaskStatus) {
 	decisive := i.Containers[outcome(i, main)]
 	whole := &mesos.TaskStatus{
@@ -105,7 +104,7 @@ func (c *Core) endMembers(i *job.Instance, main int, last *mesos.TaskStatus) {
 	c.Update(whole)
 }
 
-// sidecarsAreReady reports whether each sidecar has finished, or runs and passes its health check.
+// sidecarsAreReady reports whether every sidecar has either succeeded, or is running and healthy.
 func sidecarsAreReady(i *job.Instance, main *job.Task) bool {
 	for n := main.InitSteps(); n < len(main.Containers); n++ {
 		s := i.Containers[n+1]

@@ -12,7 +12,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// assignGPU gives a new instance its part of a GPU, if it needs a part. If no shared GPU has room, it launches a holder first.
+// assignGPU gives a new instance a fraction of a shared GPU, if needed. If no shared GPU has room, it first launches a new holder task.
 func assignGPU(i *job.Instance, v *job.Version, at *placement.Candidate) {
 	i.GPU = at.Room.PartFor(at.Need, i.ID)
 	if at.Room.NeedsHolder(at.Need) {
@@ -23,7 +23,7 @@ func assignGPU(i *job.Instance, v *job.Version, at *placement.Candidate) {
 	at.Room.TakePart(i.GPU)
 }
 
-// noteHolders updates the shared GPUs from a task's status. It reports whether the status is fully handled.
+// noteHolders updates the shared GPUs from a task's status. It returns true if the caller shouldn't process the status any further.
 func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	holders, id, phase := &c.Fleet.Holders, s.GetTaskId().GetValue(), phaseOf(s)
 	i := c.cache.Instances[id]
@@ -32,7 +32,7 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	if settled := holders.SetUnaccounted(id, s.GetAgentId().GetValue(), stranger); settled && len(holders.ByID) > 0 {
 		c.Out.Revive = true
 	}
-	// The agent usually reports the end of the parts before the end of their holder.
+	// When a holder ends, the agent usually reports the instances on its GPU first. Dismiss them without waiting for the holder's status.
 	if i != nil && holders.ByID[i.GPU.Holder] != nil && strings.Contains(s.GetMessage(), gpupart.HolderGone) {
 		c.cache.DismissParts(holders.ByID[i.GPU.Holder], gpupart.HolderGone)
 	}
@@ -40,7 +40,7 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 		c.updateHolder(h, s)
 		return true
 	}
-	// Reconciliation doesn't say why a part has failed. Postpone the failure until we know whether the part's holder has ended, too.
+	// Reconciliation doesn't say why an instance failed. Postpone the failure until we know whether its GPU's holder has ended, too.
 	if i != nil && phase == job.Failed && s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION && holders.IsUnaccounted(i.GPU.Holder) {
 		c.failedParts[i.GPU.Holder] = append(c.failedParts[i.GPU.Holder], s)
 		return true
@@ -48,7 +48,6 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	return false
 }
 
-// updateHolder ends the parts of a holder that is ending.
 func (c *Core) updateHolder(h *fleet.Holder, s *mesos.TaskStatus) {
 	phase, cause := phaseOf(s), cmp.Or(s.GetMessage(), s.GetState().String())
 	notLaunched := s.GetState() == mesos.TaskState_TASK_ERROR || s.GetReason() == mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED

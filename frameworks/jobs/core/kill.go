@@ -50,8 +50,8 @@ func killReason(s *mesos.TaskStatus) job.KillReason {
 // program can itself crash a GPU, and with unlimited replacements it would crash one GPU after another.
 const maxGPUFailures = 3
 
-// excuseGPUFailure dismisses an instance whose GPU has failed, so that the replacement uses no retry. Instances that ran at the same time
-// count as one failure, because all of a machine's GPUs can fail together.
+// excuseGPUFailure dismisses an instance whose GPU has failed, so that replacing it doesn't use up a retry. All of a
+// machine's GPUs can fail together, so instances that ran at the same time count only once toward maxGPUFailures.
 func (c *Core) excuseGPUFailure(i *job.Instance, message string) {
 	c.Fleet.Refuse(i.Agent, "one of its GPUs has just failed") // offers that are under way still include that GPU
 	e := c.cache.Jobs[i.Job]

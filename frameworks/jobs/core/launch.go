@@ -44,7 +44,7 @@ func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidat
 	return i
 }
 
-// withFiles returns the version to launch an instance with: a copy in which each template is replaced by its rendered content.
+// withFiles returns the version to launch an instance with. If the job has templates, the result is a copy with their rendered content.
 func withFiles(e *cache.Entry, i *job.Instance, v *job.Version) *job.Version {
 	r := e.Rendering(v.Revision)
 	if r == nil {

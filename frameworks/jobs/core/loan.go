@@ -7,14 +7,14 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// mayBorrow reports whether a job can use borrowed offers. It stays true for the whole run, because each change costs a call to the master.
+// mayBorrow reports whether a job can use borrowed offers. The result is stable during a run, since each change needs a call to the master.
 func mayBorrow(e *cache.Entry) bool {
 	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
 }
 
-// noteTakeBack dismisses an instance that the master is killing to reclaim borrowed resources. The instance counts as
-// neither failed nor succeeded, because it may exit with 0 after a checkpoint. Reconciliation doesn't say why a task was
-// killed, so in that case any kill of a borrowing instance counts as preemption, unless the scheduler requested the kill.
+// noteTakeBack dismisses an instance that the master is killing to reclaim borrowed resources. The instance may save a checkpoint
+// and exit with 0, so its exit counts as neither a success nor a failure. A status from reconciliation doesn't say why a task was
+// killed, so noteTakeBack assumes preemption if the instance was borrowing and the scheduler didn't ask for the kill.
 func (c *Core) noteTakeBack(s *mesos.TaskStatus) {
 	reason, state := s.GetReason(), s.GetState()
 	preempted := reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED

@@ -10,7 +10,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// containerSize is about how many bytes an instance takes for each container, in the core and the store together.
+// containerSize estimates how many bytes each container adds to an instance, in the core and the store combined.
 const containerSize = 320
 
 func stage(i *job.Instance, pod *job.Task) {
@@ -63,8 +63,8 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	}
 }
 
-// updatePod applies a container's status to the instance, as if the pod were one task. If the container succeeded, the pod keeps running.
-// If the container ended in any other way, the pod's remaining containers are killed. The instance ends with its last container.
+// updatePod applies a container's status to the instance, as if the pod were one task. If a container ends without
+// succeeding, updatePod kills the other containers. The instance ends when its last container has ended.
 func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus) {
 	phase := phaseOf(s)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
@@ -80,7 +80,8 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
 		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}
-	// When a container fails, the agent kills the rest of the group. Their statuses can arrive before the failed container's status.
+	// When a container fails, the agent kills the other containers, and the statuses can arrive in any order. Make sure
+	// that the message ends up describing the container that failed.
 	failed, isCause := !phase.Active() && phase != job.Succeeded, s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if failed && !i.Dismissed && (isCause || i.Phase != job.Killing) {
 		i.Message = job.Shorten(whole.GetMessage())
@@ -96,7 +97,7 @@ func precedence(s job.ContainerState) int {
 	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // a kill only results from another container's failure
 }
 
-// isHealthy reports whether all of a pod's containers that haven't finished pass their health checks.
+// isHealthy reports whether a pod's containers pass their health checks. It ignores containers that have exited successfully.
 func isHealthy(i *job.Instance, pod *job.Task) bool {
 	for n, s := range i.Containers {
 		if len(pod.Containers[n].Task.Health) > 0 && s.Phase != job.Succeeded && (s.Healthy == nil || !*s.Healthy) {

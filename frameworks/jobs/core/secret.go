@@ -8,9 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkLooseSecrets returns an error if a submission would remove a secret that holds a route's certificate or a
-// backup's repository. Unlike a task's secrets, these aren't part of a version, because changing them doesn't restart
-// the service. The secrets argument has the team's secrets as they would be after the submission.
+// checkLooseSecrets returns an error if a submission would remove a secret that a route's certificate or a backup's
+// repository needs. These secrets are "loose": they aren't part of a version, because changing them doesn't restart the
+// service. The secrets argument holds the team's secrets as they would be after the submission.
 func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
 	if len(s.Secrets) > 0 {

@@ -94,7 +94,7 @@ func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 	}, s.GetState())
 }
 
-// Trim removes from a status the fields that Update doesn't read, because an executor can put megabytes into each of them.
+// Trim clears the status fields that Update doesn't read, because an executor can put megabytes into each of them.
 func Trim(s *mesos.TaskStatus) {
 	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
 	paths := imageVolumesIn(s)
@@ -141,8 +141,8 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 // killMargin is how long an agent may take to receive a kill request and to clean up.
 const killMargin = 5 * time.Second
 
-// awaitKill delays the replacement of an at_most_one instance whose end was reported by the master rather than by the agent. That happens
-// in a teardown, or when an operator marks the agent as gone. The task may still be running then, as the agent has only begun to kill it.
+// awaitKill delays the replacement of an at_most_one instance if the master, not the agent, reported its end. That happens in a teardown,
+// or when an operator marks the agent as gone. The agent has then only begun to kill the task, so the task may still be running.
 func (c *Core) awaitKill(i *job.Instance, s *mesos.TaskStatus) {
 	e := c.cache.Jobs[i.Job]
 	if e.Spec().AtMostOne && s.GetSource() == mesos.TaskStatus_SOURCE_MASTER && phaseOf(s) == job.Lost && !i.Started.IsZero() {
@@ -150,7 +150,7 @@ func (c *Core) awaitKill(i *job.Instance, s *mesos.TaskStatus) {
 	}
 }
 
-// likeAddress matches text that looks like an IP address. An executor could otherwise make us store any text, of any length.
+// likeAddress matches text that looks like an IP address. It keeps an executor from making us store arbitrary text as an address.
 var likeAddress = regexp.MustCompile(`^([0-9.]{7,15}|[[:xdigit:]]{0,4}:[[:xdigit:]:.]{1,40})$`)
 
 // addressOf returns the task's first IP address, or "".
@@ -242,7 +242,6 @@ const (
 	readyFailed  = "Ready check failed: "
 )
 
-// messageOf returns the message of a task's status.
 func messageOf(t *job.Task, s *mesos.TaskStatus) string {
 	message := job.Shorten(s.GetMessage())
 	if cause, found := strings.CutSuffix(message, job.RaiseMem); found && t.Limits["mem"] > 0 {
@@ -282,7 +281,7 @@ func describeResult(s *mesos.CheckStatusInfo) string {
 	return "the port doesn't accept connections"
 }
 
-// refusalMark precedes the reason in a task's status when the agent refuses the task, for example because its disk is full.
+// refusalMark is how a status message starts when the agent refuses a task, for example because its disk is full. The reason follows.
 const refusalMark = "Failed to launch container: the agent refuses new tasks: "
 
 // refusalIn returns why the agent has refused a task, or "" if the status says something else.

@@ -10,8 +10,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// The caller renders templates, and copies the content into running containers. The core stores the content, launches instances with it,
-// and replaces instances that can't be updated in place. A job's Renderings are shared with the store: replace them, never modify them.
+// The core's caller renders templates and copies the files into running containers. The core stores the files and
+// launches instances with them. It also replaces the instances that can't be updated in place. The store shares a job's
+// Renderings, so replace them instead of modifying them.
 
 // maxContainerID limits the length of a container ID. The IDs that agents generate are shorter.
 const maxContainerID = 64
@@ -42,7 +43,7 @@ func (c *Core) Rendered(v *job.Version, files []job.RenderedFile) {
 	c.cache.SetRendering(e, &r)
 }
 
-// lastGood returns the content that the same template has in another revision.
+// lastGood returns the last successfully rendered content of an identical template in another revision.
 func lastGood(e *cache.Entry, template job.File) (content string, found bool) {
 	for _, v := range slices.Backward(e.Versions) {
 		n := slices.IndexFunc(v.Spec.Task.Templates(), func(f job.File) bool { return f.Path == template.Path && f.Content == template.Content })
@@ -53,7 +54,7 @@ func lastGood(e *cache.Entry, template job.File) (content string, found bool) {
 	return "", false
 }
 
-// containerID returns a status's container ID with at most one parent. It returns nil if the ID is missing or too long.
+// containerID returns a status's container ID, without any ancestors above its parent. It returns nil if the ID is missing or too long.
 func containerID(s *mesos.TaskStatus) *mesos.ContainerID {
 	id := s.GetContainerStatus().GetContainerId()
 	if id == nil || max(len(id.GetValue()), len(id.GetParent().GetValue())) > maxContainerID {

@@ -37,8 +37,8 @@ func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
 }
 
-// CheckHead returns an error unless the named head job is still active and still dispatches all the given worker jobs.
-// The check catches a request that a head sent just before it ended, which would start a worker that nothing ever stops.
+// CheckHead returns an error unless the named head job is still active and still dispatches all the given worker jobs. A head
+// can send a request just before it ends. Without this check, that request would start a worker that nothing ever stops.
 func (c *Core) CheckHead(name string, workers ...string) error {
 	e := c.cache.Jobs[name]
 	if e == nil || slices.ContainsFunc(workers, func(worker string) bool { return !slices.Contains(c.workerJobs(e), worker) }) {
@@ -61,8 +61,8 @@ func (c *Core) workerJobs(e *cache.Entry) []string {
 	return s.Task.Dispatches
 }
 
-// releaseWorkers stops and returns the dispatches that head no longer needs, except those that another head needs. It
-// updates Job.WorkerJobs in the same stored change as the stops, so a change of leader can't leave the work half done.
+// releaseWorkers stops and returns the dispatches that the given head no longer needs, unless another head needs them.
+// The stops are stored in the same change as Job.WorkerJobs, so a new leader never finds the work half done.
 func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	before := head.WorkerJobs
 	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {

@@ -31,8 +31,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf keeps a head from gaining a worker that the head's author may not dispatch. Policies can only be asked about
-// the sender of a request. So whoever submits the worker must either be the head's author or submit the head along with it.
+// checkHeadsOf keeps a head from gaining a worker that the head's author isn't allowed to dispatch. The policies only
+// check the sender of a request. So whoever submits the worker must either be the head's author or submit the head, too.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

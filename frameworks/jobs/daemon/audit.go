@@ -21,12 +21,13 @@ func (c *Config) checkAudit() error {
 	return nil
 }
 
-// openAudit opens the audit records. Open the store first, because the store holds the lock on data_dir.
+// openAudit opens the audit log. The caller must open the store first, because the store holds the lock on data_dir.
 func (c *Config) openAudit(log *slog.Logger) *audit.Auditor {
 	return audit.Open(c.DataDir, cmp.Or(c.AuditSizeMiB<<20, audit.DefaultSize), audit.Daemon{Kind: audit.Scheduler, Name: c.Advertise}, log)
 }
 
-// keepAddresses makes the leader's audit records name a request's client, instead of the scheduler that forwarded the request.
+// keepAddresses wraps api so that a forwarded request keeps its client's address. Otherwise, the leader's audit records
+// would show the address of the scheduler that forwarded the request.
 func (c *Config) keepAddresses(api http.Handler) (http.Handler, error) {
 	if c.RaftKeyFile == "" {
 		return api, nil

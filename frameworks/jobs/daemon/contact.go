@@ -20,10 +20,10 @@ const (
 	// contactInterval is the interval between health checks of the leading master, and contactTimeout is their timeout.
 	contactInterval = 2 * time.Second
 	contactTimeout  = 5 * time.Second
-	// handOverTime is how long the leader must fail to reach the masters before it hands over. Its successor must have reached them
-	// for just as long. The delay avoids a handover when the masters fail or return for all schedulers at about the same time.
+	// handOverTime is how long the leader must be cut off from the masters before it hands over. The successor must have been in
+	// contact for just as long. The delay avoids a handover when all schedulers lose or regain the masters at about the same time.
 	handOverTime = 10 * time.Second
-	// maxProblem limits the text that says why a scheduler can't run jobs, in characters.
+	// maxProblem is the maximum length, in characters, of the message that says why a scheduler can't run jobs.
 	maxProblem = 500
 )
 
@@ -37,7 +37,6 @@ type contact struct {
 	ofTeams func() string
 }
 
-// note records the result of a call to the masters.
 func (c *contact) note(err error, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,14 +46,12 @@ func (c *contact) note(err error, began time.Time) {
 	c.failure = err
 }
 
-// isLost reports whether the calls have failed for long enough to hand over.
 func (c *contact) isLost(now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failure != nil && now.Sub(c.since) >= handOverTime
 }
 
-// describe fills in the fields ReachesMasters and CannotRun, and returns the updated copy.
 func (c *contact) describe(a group.About, now time.Time) group.About {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,12 +64,11 @@ func (c *contact) describe(a group.About, now time.Time) group.About {
 	return a
 }
 
-// addTo wraps about so that its result goes through describe.
 func (c *contact) addTo(about func() group.About) func() group.About {
 	return func() group.About { return c.describe(about(), time.Now()) }
 }
 
-// watch polls the masters until ctx ends. If this scheduler is the leader but can't reach them, it hands over to a scheduler that can.
+// watch polls the masters until ctx ends. If this scheduler leads but can't reach the masters, it hands leadership to one that can.
 func (c *contact) watch(ctx context.Context, t *teams) error {
 	c.mu.Lock()
 	c.ofTeams = t.firstProblem

@@ -50,8 +50,8 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *tea
 	return l, nil
 }
 
-// streamAddresses returns where to serve DNS over TCP. names is the address of DNS over UDP, and api is the API's address.
-// shared is set if DNS must share the API's listener. own has the addresses on which DNS needs separate listeners.
+// streamAddresses decides where to serve DNS over TCP. Its arguments are the DNS server's UDP address and the API's address.
+// It reports whether DNS must share the API's listener, and returns the addresses on which DNS needs its own listeners.
 func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPort) {
 	switch {
 	case names.Port() != api.Port():
@@ -61,7 +61,7 @@ func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPo
 	case !names.Addr().IsUnspecified():
 		return false, []netip.AddrPort{names}
 	}
-	// The API already has the port on one address, so DNS can't listen on the wildcard address. List the other addresses instead.
+	// The API already uses this port on one address, so DNS can't listen on the wildcard address. Listen on the other addresses instead.
 	all, _ := net.InterfaceAddrs() // without them, resolvers use only UDP
 	for _, a := range all {
 		prefix, _ := netip.ParsePrefix(a.String())

@@ -73,7 +73,7 @@ func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
 	return rest, scope, problems
 }
 
-// warningsOf is a log handler that adds the messages to a report.
+// warningsOf is a log handler that adds each log message to a report's warnings.
 type warningsOf struct {
 	slog.Handler
 	report *Report

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// tendLeftovers logs the jobs and secrets that belong to no team, but never deletes them. If their team was a shared
-// team that an administrator has removed, it also revokes the jobs' routes.
+// tendLeftovers logs a warning about jobs and secrets whose team no longer exists, but never deletes them. If the team
+// was shared and an administrator removed it, tendLeftovers also revokes the jobs' routes.
 func (t *teams) tendLeftovers(open map[string]*openTeam, commit store.Commit) {
 	for name, state := range t.server.Store.States() {
 		if open[name] != nil || !state.HasData() || name == certificate.StoreName {
@@ -24,14 +24,14 @@ func (t *teams) tendLeftovers(open map[string]*openTeam, commit store.Commit) {
 	}
 }
 
-// wasRemoved reports whether an administrator has removed a shared team. A team can also be missing because this scheduler's copy of the
-// teams is old, or because the masters were restored from a backup.
+// wasRemoved reports whether an administrator has removed a shared team. It's not enough that the team is missing from
+// this scheduler's list, because the list could be out of date, or the masters could have been restored from a backup.
 func (t *teams) wasRemoved(name string) bool {
 	shared, err := t.documents.teams.Get()
 	return err == nil && slices.Contains(shared.Removed, name)
 }
 
-// withoutHosts returns the change that revokes all of a team's routes. If the team is added again, it regains the allowed routes.
+// withoutHosts returns a change that revokes all of a team's routes. If the team is added again, it regains the routes it's allowed.
 func withoutHosts(state *job.State) (change job.Change) {
 	for _, j := range state.Jobs() {
 		if j.Claims == nil || len(j.Routes()) == 0 {

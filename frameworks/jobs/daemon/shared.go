@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// minClusterKey is the minimum length of a key, in characters, as for raft_key_file.
+	// minClusterKey is the minimum number of characters in a cluster key. raft_key_file has the same minimum.
 	minClusterKey = 32
 	// awaitTime is the timeout for fetching a document. It must be longer than a master's long poll.
 	awaitTime = 40 * time.Second
@@ -35,9 +35,8 @@ type documents struct {
 	replica    *replica.Replica
 	teams      *replica.Decoded[team.Document]
 	schedulers *replica.Decoded[team.Schedulers]
-	// key is nil without cluster_key_file.
-	key []byte
-	// teamsCurrent and listCurrent are set while the masters confirm these documents.
+	key        []byte
+	// teamsCurrent is set if the latest fetch of the teams succeeded. listCurrent is the same for the list of schedulers.
 	teamsCurrent, listCurrent atomic.Bool
 }
 
@@ -57,7 +56,7 @@ func (c *Config) openDocuments() (_ *documents, err error) {
 	return d, nil
 }
 
-// readClusterKey returns the first key in a file. The scheduler needs only one, although the masters accept all of the file's keys.
+// readClusterKey returns the first key in a file. The masters accept any of the file's keys, so the scheduler needs only one.
 func readClusterKey(path string) ([]byte, error) {
 	if err := ownfolder.CheckSecret("cluster_key_file", path); err != nil {
 		return nil, err
@@ -73,7 +72,7 @@ func readClusterKey(path string) ([]byte, error) {
 	return []byte(keys[0]), nil
 }
 
-// signIn returns the settings with which the scheduler signs in as a team, or as itself.
+// signIn returns the client config with a principal's credentials added. The principal is either a team or the scheduler itself.
 func (d *documents) signIn(login leader.Config, principal string) leader.Config {
 	login.Principal, login.Secret = principal, team.Secret(d.key, principal)
 	return login
@@ -92,7 +91,7 @@ func (d *documents) list() store.List {
 
 func (d *documents) teamsRevision() string { return d.replica.Get(replica.Teams).Revision() }
 
-// follow keeps the copy of a document up to date until ctx ends. It sets current while the masters answer.
+// follow keeps the local copy of a document up to date until ctx ends. It stores in *current whether the latest fetch succeeded.
 func (d *documents) follow(ctx context.Context, masters replica.Client, key document.Key, current *atomic.Bool, log *slog.Logger) {
 	var reported string
 	for pause := (backoff.Backoff{First: 100 * time.Millisecond, Last: 2 * time.Second}); ; {
@@ -112,7 +111,7 @@ func (d *documents) follow(ctx context.Context, masters replica.Client, key docu
 	}
 }
 
-// fetch stores the masters' version of a document. If current is set, it first waits for the document to change.
+// fetch updates the local copy of a document from the masters. If the copy is already current, fetch first waits for a change.
 func (d *documents) fetch(ctx context.Context, masters replica.Client, key document.Key, current bool, log *slog.Logger) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTime)
 	defer cancel()
@@ -135,7 +134,7 @@ func (d *documents) fetch(ctx context.Context, masters replica.Client, key docum
 	return nil
 }
 
-// explain returns an error's text. For an authentication error, it replaces the advice meant for CLI users with advice for a scheduler.
+// explain returns an error's text. Authentication errors contain advice for CLI users, so explain gives advice for a scheduler instead.
 func explain(err error) string {
 	if refusal, refused := errors.AsType[*leader.StatusError](err); refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden) {
 		return fmt.Sprintf(`%s refused the scheduler (%s); the masters need authentication "shared", with the key of cluster_key_file in scheduler_key_file`,

@@ -29,13 +29,13 @@ import (
 // quotaShare limits a team's stored state to one eighth of the machine's memory. With 4 GiB, that fits 200,000 instances with a port.
 const quotaShare = 8
 
-// teams merges the teams from the config file and from the shared document. The API, the DNS servers and the leader use the result.
+// teams combines the teams in the config file with those in the shared document, for use by the API, the DNS servers and the leader.
 type teams struct {
 	config    *Config
 	documents *documents
 	server    *api.Server
 	log       *slog.Logger
-	// login is the master client config, without credentials. secrets maps each team block's name to its secret.
+	// login configures the client for the masters, but has no credentials. secrets holds each team block's secret, keyed by team name.
 	login   leader.Config
 	secrets map[string]func() string
 	ca      []byte
@@ -53,7 +53,6 @@ type teams struct {
 	changed chan struct{}
 }
 
-// wanted is a team's desired settings, from the config file or the shared document.
 type wanted struct {
 	Team
 
@@ -104,7 +103,6 @@ func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Co
 	return t, nil
 }
 
-// follow updates the teams whenever a shared document changes, until ctx ends.
 func (t *teams) follow(ctx context.Context) error {
 	return t.documents.replica.Watch(ctx, func(document.Key) bool { return true }, func(document.Update) error {
 		if err := t.update(); err != nil {
@@ -114,8 +112,8 @@ func (t *teams) follow(ctx context.Context) error {
 	})
 }
 
-// update applies the current document. A team keeps its connection to the master unless its role, user or dns setting
-// has changed. If update fails, the teams are unchanged.
+// update applies the current shared document of teams. A team keeps its connection to the master unless its role, user
+// or dns setting has changed. If update fails, the teams are unchanged.
 func (t *teams) update() error {
 	shared, err := t.documents.teams.Get()
 	if err != nil && t.open != nil {
@@ -144,8 +142,8 @@ func (t *teams) update() error {
 	return nil
 }
 
-// merge combines the team blocks and the shared teams. A shared team replaces the block with the same name if both have
-// the same principal. Otherwise, the block wins, because a framework can't change its principal without losing its tasks.
+// merge combines the config file's team blocks with the shared teams. If a block and a shared team have the same name and principal,
+// the shared team wins. If the principals differ, the block wins, because a framework loses its tasks when its principal changes.
 func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted) {
 	for _, block := range blocks {
 		all = append(all, wanted{Team: block})
@@ -180,8 +178,8 @@ func wantedOf(name string, s team.Team) wanted {
 	return w
 }
 
-// usualUser returns the user for a shared team's tasks that have neither an image nor a user. Unlike for a team block, the scheduler
-// doesn't ask the master for this user, because the master's authorizer may not have seen the latest change to the team yet.
+// usualUser picks a shared team's default user, which applies to tasks that specify neither an image nor a user. The scheduler
+// doesn't ask the master for this user, because the master's authorizer may not have seen the team's latest change yet.
 func usualUser(allowed []string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, team.Nobody) {
 		return team.Nobody
@@ -189,7 +187,6 @@ func usualUser(allowed []string) string {
 	return allowed[0]
 }
 
-// openTeam reuses the existing team if its framework settings are unchanged. Otherwise, it creates a new one.
 func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	if old := t.open[w.Name]; old != nil && old.wanted.sameFramework(w) {
 		return old, nil

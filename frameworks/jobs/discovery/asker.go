@@ -31,19 +31,19 @@ func ViewOf(t *job.Task) View {
 // asker is the sender of a DNS query. The zero value is a client that nothing is known about.
 type asker struct {
 	view View
-	// job is empty unless the asker is a task. machine is the address of its agent, if that is known.
+	// job is empty unless the asker is a task. machine is the address of the task's agent, if known.
 	job, machine string
 	// task is the task ID that the asker has sent.
 	task string
 	// relative is set if the asker has left out the team's domain.
 	relative bool
-	// follows is set if the asker's resolver redirects the address of an ended instance to another instance.
+	// follows is set if the asker's resolver can redirect traffic from an instance that has ended to another instance.
 	follows bool
 	// ownTeam is set if the asker is a task that asks for a name of its own team.
 	ownTeam bool
 }
 
-// askerOf returns the team's task that has sent a signed query.
+// askerOf identifies which of the team's tasks sent a signed query.
 func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	_, a.relative = taskdns.Relative.In(query)
 	_, a.follows = taskdns.Follow.In(query)
@@ -58,16 +58,16 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	return a
 }
 
-// isRemote reports whether an endpoint's address is valid only on another machine. On the asker's machine, it may lead elsewhere.
+// isRemote reports whether an endpoint's address is valid only on another machine. Such an address could lead to the wrong container.
 func (a asker) isRemote(e Endpoint) bool {
 	return a.job != "" && e.behind != "" && e.behind != a.machine
 }
 
-// marathonDomain is where Mesos-DNS has the names of Marathon's apps.
+// marathonDomain is the domain that Mesos-DNS uses for Marathon's apps.
 const marathonDomain = ".marathon.mesos"
 
-// findInGroup resolves a relative name in the asker's own group, or else in the nearest enclosing group. For shop/web,
-// db means shop/db, or else the jobs in shop with the alias db. This applies only on the "cluster" network.
+// findInGroup resolves a relative name for an asker on the "cluster" network. It searches the asker's group, and then each enclosing
+// group. For example, if the job shop/web asks for "db", it gets shop/db, or else the jobs in shop that have the alias "db".
 func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	if !a.relative || a.view != Inside {
 		return nil
@@ -89,7 +89,7 @@ func (a asker) find(state *job.State, dnsName string) *job.Job {
 	return state.JobInDNS(dnsName)
 }
 
-// findAll is like find, but also knows the aliases of jobs without a group.
+// findAll is like find, but it also matches the aliases of top-level jobs.
 func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	var aliased []*job.Job
 	if a.relative && a.view == Inside {
@@ -98,8 +98,8 @@ func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	return namedOrAliased(a.find(state, dnsName), aliased)
 }
 
-// namedOrAliased returns the named job, or else the jobs that have its name as an alias. The aliases apply only if named is nil
-// or stopped. That way, a user who may deploy only some of a team's jobs can't use an alias to take another job's requests.
+// namedOrAliased prefers a job with the queried name over jobs with that alias, unless the named job is stopped. If
+// aliases won, a user who may deploy only some of a team's jobs could use an alias to steal another job's requests.
 func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	if named == nil || named.Stopped && len(aliased) > 0 {
 		return aliased
@@ -107,7 +107,7 @@ func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	return []*job.Job{named}
 }
 
-// findApp returns the job for a Mesos-DNS name, or nil. The app /shop/db is db.shop or db-shop.
+// findApp returns the job for a Mesos-DNS name, or nil. For example, both db.shop and db-shop refer to the app /shop/db.
 func findApp(state *job.State, name string) *job.Job {
 	if j := state.JobInDNS(name); j != nil || !strings.Contains(name, "-") {
 		return j

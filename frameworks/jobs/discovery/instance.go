@@ -16,13 +16,13 @@ const (
 	maxWaiting = 2048
 )
 
-// likeInstance matches the names that instances get.
+// likeInstance matches the DNS names of individual instances.
 var likeInstance = regexp.MustCompile(`^[a-z2-7]{8}-[0-9]+\.`)
 
 var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnavailable)
 
-// instance resolves an instance's own DNS name. Peers that start together may look each other up too early, so it waits
-// until the instance has an address. It also waits for an unknown instance, because a follower's store can lag.
+// instance resolves an instance's own DNS name. It waits for the instance's address, because peers that start together
+// may look each other up too early. It also waits if the instance is unknown, because a follower's store can lag.
 func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0
@@ -54,7 +54,6 @@ func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]E
 	}
 }
 
-// isAddress reports whether the text that an executor reported is a valid IP address.
 func isAddress(reported string) bool {
 	_, err := netip.ParseAddr(reported)
 	return err == nil

@@ -22,15 +22,15 @@ var likeContainer = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{1
 
 // match is the result of looking up a member name in one state.
 type match struct {
-	// exists is set even if the name has no instance now.
+	// exists is set if the name is valid, even if it has no instance right now.
 	exists    bool
 	instances []*job.Instance
 	// soon is set if an instance is worth waiting for, because it's about to launch or this follower's store may be behind.
 	soon bool
 }
 
-// members returns the endpoints for a member name, and whether the name exists. It waits for an address, because
-// members that start together look each other up too early.
+// members returns the endpoints for a member name, and whether the name exists. Members that start together look each
+// other up before they have addresses, so the lookup waits briefly for an address.
 func (d *Directory) members(dnsName string, from asker) (endpoints []Endpoint, exists bool) {
 	wait := startWait
 	if from.relative {
@@ -76,8 +76,8 @@ func (a asker) match(state *job.State, dnsName string) match {
 	return m
 }
 
-// findMembersJob returns the job for the JOB part of INDEX.JOB or tasks.JOB, or nil. It ignores an alias with a dot,
-// which would shadow hosts in an outside domain. It also ignores an alias that several jobs share.
+// findMembersJob returns the job for the JOB part of INDEX.JOB or tasks.JOB, or nil. JOB can be an alias if only one
+// job has that alias. An alias with a dot is ignored, because it would shadow the hosts of an outside domain.
 func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	if !a.ownTeam {
 		return state.JobInDNS(dnsName)
@@ -92,8 +92,8 @@ func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	return jobs[0]
 }
 
-// matchIndex picks one instance for an index, which can have two during an update. An instance that asks for its own
-// index always gets itself, so that it can listen on the resulting address.
+// matchIndex picks the instance for an index. During an update, an index can have two instances. An instance that asks
+// for its own index always gets itself, so that it can listen on the resulting address.
 func (a asker) matchIndex(state *job.State, j *job.Job, index int) match {
 	if self := state.InstanceOfTask(a.task); self != nil && self.Job == j.Name && self.Index == index {
 		return match{exists: true, instances: []*job.Instance{self}}
@@ -115,12 +115,13 @@ func holderOf(state *job.State, j *job.Job, index int) (best *job.Instance) {
 	return best
 }
 
-// rankOf is lowest for the instance most likely to answer. An ending instance still counts, as it may be handing work to its peers.
+// rankOf ranks an instance by how likely it is to answer. Lower is better. An instance that is shutting down still gets
+// a rank, because it may be handing work to its peers.
 func rankOf(i *job.Instance) int {
 	return slices.Index([]bool{i.Serving(), i.Phase == job.Draining, i.Phase == job.Running, i.Phase == job.Starting, true}, true)
 }
 
-// matchHost looks up a name without dots, which only the team's own tasks can do.
+// matchHost looks up a name without dots. Only the team's own tasks can resolve such names.
 func (a asker) matchHost(state *job.State, name string) match {
 	if !a.ownTeam {
 		return match{}
@@ -135,8 +136,9 @@ func (a asker) matchHost(state *job.State, name string) match {
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
 }
 
-// findDispatch returns the dispatch whose ID and host name both equal name, or nil. Only the job's head and its other dispatches can
-// resolve such a name. Whoever dispatches the job chooses the ID, and could otherwise capture a host name that unrelated jobs use.
+// findDispatch returns the dispatch that has the given name as both its ID and its host name, or nil. Anyone who
+// dispatches a job can choose the ID, and could use it to hijack a host name that unrelated jobs rely on. So the name
+// resolves only for the job's head and for other dispatches of the same job.
 func (a asker) findDispatch(state *job.State, name string) *job.Job {
 	own := state.Job(a.job)
 	if own == nil {
@@ -170,8 +172,8 @@ func findComposeName(state *job.State, name string) (_ *job.Job, index int) {
 	return nil, 0
 }
 
-// findExposing returns the job for a name in another team, or nil. It also accepts INDEX.JOB, because clustered
-// software redirects clients to single members.
+// findExposing returns the job for a DNS name that belongs to another team, or nil. It also accepts INDEX.JOB, because
+// clustered software redirects clients to individual members.
 func (a asker) findExposing(state *job.State, dnsName string) *job.Job {
 	j := a.find(state, dnsName)
 	label, rest, _ := strings.Cut(dnsName, ".")

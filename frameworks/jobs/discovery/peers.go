@@ -41,7 +41,7 @@ func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 	}
 }
 
-// peersIn does the lookup for Directory.peers in one state. early is set if an address that the asker needs isn't known yet.
+// peersIn is one attempt of Directory.peers. The early result means that the asker needs an address that isn't known yet.
 func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
 	var own []Endpoint
 	for _, j := range a.findInGroup(state, dnsName) {
@@ -65,7 +65,7 @@ func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, 
 	}
 	endpoints = shuffled(endpoints)
 	if len(own) > 0 {
-		// A server that listens on its own name binds the first address. So list the asker first, ahead of the instance that it replaces.
+		// List the asker's own address first, because a server that listens on its own name binds to the first address.
 		endpoints = append(own, slices.DeleteFunc(endpoints, func(e Endpoint) bool { return e.Instance == own[0].Instance })...)
 	}
 	return endpoints, early && len(endpoints) == 0

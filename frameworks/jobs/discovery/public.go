@@ -7,7 +7,7 @@ type Public struct {
 	teams atomic.Pointer[map[string]*Directory]
 }
 
-// Set replaces the teams.
+// Set replaces the set of public teams.
 func (p *Public) Set(teams []*Directory) {
 	byName := map[string]*Directory{}
 	for _, d := range teams {

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// reverseDomain is the suffix of reverse lookups for IPv4. Resolvers append the team's domain to it, as to any short name.
+// reverseDomain is the suffix of IPv4 reverse lookups. Resolvers treat such a name as a short name, and append the team's domain.
 const reverseDomain = ".in-addr.arpa"
 
 // reverse answers a PTR query for the address of a team's container on the "cluster" network. It returns the response code.
@@ -26,7 +26,7 @@ func (d *Directory) reverse(m *dns.Msg, dnsName, domain string) int {
 	if len(found) == 0 {
 		return dns.RcodeNameError
 	}
-	// After a reboot, a new instance can have the address before the old instance is known to have ended.
+	// Pick the newest instance. After a reboot, it can reuse an address before the old instance is known to have ended.
 	owner := slices.MaxFunc(found, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
 	m.Answer = []dns.RR{&dns.PTR{Hdr: header(m.Question[0].Name, dns.TypePTR), Ptr: nameOf(state, owner) + "." + d.Team + "." + domain}}
 	return dns.RcodeSuccess

@@ -26,7 +26,6 @@ const (
 
 // rosters caches the rosters for the resolvers that watch a Directory's jobs. The zero value is ready to use.
 type rosters struct {
-	// held counts the waiting queries that the team has sent.
 	held atomic.Int64
 
 	mu    sync.Mutex
@@ -40,7 +39,7 @@ type taggedRoster struct {
 	tag    string
 }
 
-// addOrigins adds the instances behind an answer's addresses, so that the resolver can redirect an address when its instance ends.
+// addOrigins adds records that say which instance owns each address, so that the resolver can redirect traffic when an instance ends.
 func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string, from asker) {
 	if !from.follows || from.view != Inside || len(m.Answer) == 0 {
 		return
@@ -66,7 +65,7 @@ func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string,
 	}
 }
 
-// scopeOf returns which instances may take over a name's addresses. Only a job's own name and its aliases can move to any instance.
+// scopeOf returns which instances may take over the addresses for a name. For a job's name or alias, any instance may.
 func (a asker) scopeOf(state *job.State, dnsName string) taskdns.Scope {
 	switch {
 	case len(a.findInGroup(state, dnsName)) > 0 || len(a.findAll(state, dnsName)) > 0:
@@ -85,8 +84,8 @@ func memberOf(j *job.Job, i *job.Instance) (taskdns.Member, bool) {
 	return member, address.Is4() && j.TaskOf(i).OnCluster()
 }
 
-// watch answers a long poll. request is the value of the query's taskdns.Watch option. It waits until the roster
-// differs from the resolver's copy.
+// watch answers a long poll for a roster, and waits until the roster differs from the resolver's copy. The request
+// argument is the value of the query's taskdns.Watch option.
 func (v taskView) watch(query *dns.Msg, request string) *dns.Msg {
 	m := new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	known, service, _ := strings.Cut(request, " ")
@@ -111,7 +110,7 @@ func (v taskView) watch(query *dns.Msg, request string) *dns.Msg {
 	return m
 }
 
-// awaitRoster returns a job's roster as soon as its tag differs from known, or once hold has elapsed.
+// awaitRoster waits until a job's roster has a tag other than the known tag, or until the hold time is up. Then it returns the roster.
 func (d *Directory) awaitRoster(name, known string, hold time.Duration) taggedRoster {
 	for timeout := time.After(hold); ; {
 		_, changed := d.Store.State(d.Team)
@@ -128,7 +127,7 @@ func (d *Directory) awaitRoster(name, known string, hold time.Duration) taggedRo
 	}
 }
 
-// roster returns a job's roster, cached per state because many resolvers may wait for it. A missing job has an empty roster.
+// roster returns a job's roster, which is empty if the job doesn't exist. It caches the result, because many resolvers may ask for it.
 func (d *Directory) roster(name string) taggedRoster {
 	r := &d.rosters
 	r.mu.Lock()

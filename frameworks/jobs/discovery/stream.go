@@ -59,8 +59,9 @@ func readQuery(in io.Reader) ([]byte, error) {
 	return raw, err
 }
 
-// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener, on which a DNS connection
-// appears to end without a request. The first byte tells the protocols apart: it's 0, 1 or 2 for DNS, but never for HTTP or TLS.
+// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener. To that server, a
+// DNS connection looks like a client that hung up without a request. A connection is DNS if its first byte is 0, 1 or
+// 2, because HTTP and TLS never start that way.
 func (d *TaskDNS) Share(l net.Listener) net.Listener { return sharedListener{l, d} }
 
 type sharedListener struct {

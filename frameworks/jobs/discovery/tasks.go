@@ -20,7 +20,7 @@ type TaskDNS struct {
 	self string
 
 	mu sync.RWMutex
-	// teams has each team's view, by the name of the team's TSIG key.
+	// teams holds each team's view, keyed by the name of the team's TSIG key.
 	teams map[string]taskView
 	// peers has the hosts of the other schedulers.
 	peers []string
@@ -36,13 +36,13 @@ type taskView struct {
 	own *Directory
 }
 
-// NewTaskDNS returns a server on a UDP socket. Each team sees its own jobs, and those in public.Public. self is the host that this
-// scheduler advertises.
+// NewTaskDNS returns a DNS server that uses the given UDP socket. Each team can resolve its own jobs and the jobs of
+// the public teams. The self argument is the host that this scheduler advertises.
 func NewTaskDNS(packets net.PacketConn, public *DNS, self string) *TaskDNS {
 	return &TaskDNS{packets: packets, public: public, self: self}
 }
 
-// SetTeams replaces the teams that may ask.
+// SetTeams replaces the set of teams whose tasks may send queries.
 func (d *TaskDNS) SetTeams(teams []*Directory) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *TaskDNS) SetTeams(teams []*Directory) {
 	d.teams = views
 }
 
-// exposingTo returns the DNS.exposing function for a client team. It lets that team resolve the jobs that expose a port to it.
+// exposingTo returns the DNS.exposing hook for a client team. The hook lets that team resolve any job that exposes a port to the team.
 func (d *TaskDNS) exposingTo(client string) func(team, dnsName string, from asker) *Directory {
 	return func(team, dnsName string, from asker) *Directory {
 		view, found := d.view(team + "." + d.public.Domain)
@@ -83,7 +83,6 @@ func (d *TaskDNS) SetPeers(peers []string) {
 	d.hosts.resolve(len(all), func(n int) string { return all[n] }) // so that they're known by the first launch
 }
 
-// schedulers returns the hosts of all schedulers, starting with this scheduler.
 func (d *TaskDNS) schedulers() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -165,7 +164,7 @@ func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
 	return all[:min(len(all), taskdns.MaxServers)]
 }
 
-// source returns the local address from which this machine would reach an address, or the zero Addr without a route. It sends no packets.
+// source returns this machine's source address for packets to the given address, or the zero Addr if there's no route. It sends nothing.
 func (d *TaskDNS) source(to netip.Addr) (from netip.Addr) {
 	if known, found := d.sources.Load(to); found {
 		return known.(netip.Addr) //nolint:forcetypeassert // see below

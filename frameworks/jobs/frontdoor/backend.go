@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxServers limits the servers in the backends of one job, so that its entry fits into a part.
+// maxServers limits the total number of servers in a job's backends, so that the job's entry fits into one part (see part.go).
 const maxServers = 600
 
 var (
@@ -53,7 +53,7 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 	share := maxServers / (len(backends) + len(tcpRoutes))
 	for n, servers := range backends {
 		servers = sample(servers, share)
-		// Use a new connection per request. An instance may close an idle connection just as a request arrives, which looks like a crash.
+		// Use a new connection per request. If an instance closed an idle connection just as a request arrived, it would look like a crash.
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), "option http-server-close", servers)
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), "timeout server 1h\ndefault-server proto h2", servers)
 	}
@@ -112,7 +112,7 @@ func targetsOf(state *job.State, name string) (all targets) {
 	return all
 }
 
-// servers returns the sorted addresses that a route leads to.
+// servers returns the sorted addresses of the instances that serve a route.
 func (all targets) servers(r job.Route) (servers []netip.AddrPort) {
 	ports := map[*job.Spec]string{}
 	for _, t := range all {
@@ -139,7 +139,7 @@ func portOf(s *job.Spec, r job.Route) string {
 	return r.Port
 }
 
-// sample returns at most the given number of servers. It picks them by hash, so that they are spread over many machines and rarely change.
+// sample picks up to the given number of servers. It picks by hash, so the chosen servers are spread over many machines and rarely change.
 func sample(servers []netip.AddrPort, most int) []netip.AddrPort {
 	if len(servers) <= most {
 		return servers

@@ -7,7 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// door is a running instance of a front door.
 type door struct {
 	job      *job.Job
 	instance *job.Instance
@@ -34,8 +33,8 @@ func doorsOf(states map[string]*job.State) (running []door, installed bool) {
 	return running, installed
 }
 
-// Targets returns the addresses that the running front doors send requests to. known is false while a front door still
-// has outdated files. Only the latest files are stored, so that door's targets can't be known.
+// Targets returns the addresses that the running front doors send requests to. The known result is false while any
+// front door still has outdated files, because only the latest files are stored.
 func Targets(states map[string]*job.State) (addresses map[string]bool, known bool) {
 	addresses, read := map[string]bool{}, map[*job.Rendering]bool{}
 	doors, _ := doorsOf(states)

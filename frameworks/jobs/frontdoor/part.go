@@ -9,13 +9,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// HAProxy needs a file per certificate, but the scheduler can only replace files in a running container, not add any. So a front door has
-// a fixed number of files, called parts, which run.sh unpacks. An entry stays in its part, so a change usually resends only one part.
+// HAProxy needs a file per certificate, but the scheduler can't add files to a running container. It can only replace
+// them. So it packs everything into a fixed number of files, called parts, which run.sh unpacks. An entry usually stays
+// in the same part, so most changes resend only one part.
 
 // entry has the lines that a job or a certificate adds to HAProxy's files. It doesn't depend on other entries.
 type entry struct {
 	team string
-	// key is unique, and chooses the entry's part.
+	// key is unique. Its hash determines which part the entry goes into.
 	key string
 	// An entry is for either a job or a certificate. For a certificate, certifies lists its hosts.
 	job       jobID
@@ -74,7 +75,7 @@ func (e *entry) findPart(used []int) int {
 	return -1
 }
 
-// join concatenates entries in key order, so that a part stays the same when the order of the teams changes.
+// join concatenates entries in key order, so that a part's text doesn't depend on the order of the teams.
 func join(entries []*entry) string {
 	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.key, b.key) })
 	var part strings.Builder

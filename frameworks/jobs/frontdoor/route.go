@@ -16,7 +16,7 @@ type Route struct {
 	job.Route
 
 	Team, Job string
-	// Since is when the job got the host and the path.
+	// Since is when the job acquired this host and path.
 	Since time.Time
 }
 
@@ -28,11 +28,11 @@ type TLS struct {
 	Certificates map[string][]byte
 }
 
-// Certificates returns the TLS for the routes that are served. It's called at every change of the store, so it must be quick.
+// Certificates returns the TLS data for the routes being served. It's called whenever the store changes, so it must be quick.
 type Certificates func(routes []Route) TLS
 
-// Routes returns the routes to serve, sorted by host, path and TCP port. states has the teams by their names. If several jobs have the
-// same route, the job that has had it the longest keeps it.
+// Routes returns the routes to serve, sorted by host, path and TCP port. The states are keyed by team name. If several
+// jobs have the same route, the job that got the route first keeps it.
 func Routes(states map[string]*job.State) (all []Route) {
 	for team, state := range states {
 		for _, j := range state.Jobs() {
@@ -50,7 +50,7 @@ func Routes(states map[string]*job.State) (all []Route) {
 	return slices.CompactFunc(all, func(a, b Route) bool { return a.Same(b.Route) })
 }
 
-// holderFor describes the route's job to a member of a team. It doesn't name the jobs of other teams.
+// holderFor describes who holds the route, in a message for the given team. It doesn't reveal the job names of other teams.
 func (r Route) holderFor(team string) string {
 	if r.Team == team {
 		return "the job " + r.Job
@@ -58,8 +58,8 @@ func (r Route) holderFor(team string) string {
 	return "another team"
 }
 
-// Conflict returns an error if a team's submission asks for a route that another job holds. The team can move a route
-// between its own jobs by submitting both.
+// Conflict returns an error if a team's submission asks for a route that another job holds. To move a route between two
+// of its own jobs, a team can submit both jobs together.
 func Conflict(held []Route, team string, s job.Submission) error {
 	holders, submitted := map[string]Route{}, map[string]bool{}
 	for _, spec := range s.Jobs {

@@ -34,7 +34,7 @@ type Table struct {
 	routes     []Route
 	exceptions exceptions
 	certified  map[string]bool
-	// crowded has the wildcards whose certificates are left out, because they have too many exceptions.
+	// crowded is the set of wildcards that have too many exceptions. Their certificates aren't served.
 	crowded map[string]bool
 	// parts maps each part's path to its content. omitted has the jobs that didn't fit into the parts.
 	parts   map[string]string
@@ -43,7 +43,7 @@ type Table struct {
 
 type jobID struct{ team, name string }
 
-// New returns the table for the states of all teams, by their names. certificates can be nil.
+// New builds the table for all teams. The states are keyed by team name. The certificates function can be nil.
 func New(states map[string]*job.State, certificates Certificates) *Table {
 	t := &Table{states: states, routes: Routes(states), certified: map[string]bool{}, parts: map[string]string{}, omitted: map[jobID]bool{}}
 	t.exceptions, t.crowded = exceptionsOf(t.routes), map[string]bool{}
@@ -115,7 +115,7 @@ func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
 	return entries
 }
 
-// certificateEntries returns an entry for each certificate that a route's host uses. The entry is charged to the first such route's team.
+// certificateEntries returns an entry for each certificate in use. The entry's size counts against the first team that uses it.
 func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
 	byFile, files := map[string]*entry{}, map[*byte]string{} // hosts that share a certificate share its memory, so it's hashed once
 	for _, r := range t.routes {
@@ -136,7 +136,7 @@ func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
 			byFile[file] = &entry{team: r.Team, key: file}
 			byFile[file].add(file, string(pem))
 		}
-		// HAProxy uses the certificate only for this host, whatever other names it has.
+		// HAProxy uses the certificate only for this host, even if the certificate covers other names.
 		e := byFile[file]
 		e.add("certificates.list", file+" "+filter)
 		e.certifies = append(e.certifies, r.Host)

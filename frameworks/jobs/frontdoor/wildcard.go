@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// If a host has its own route, a wildcard route gets none of that host's requests or TLS handshakes, whatever the routes' paths
-// and certificates. These exceptions are listed in the wildcard's entries, so they apply even if the host's own entries don't fit.
+// A host that has its own route is an exception to a wildcard route: the wildcard gets none of the host's requests or TLS
+// handshakes. The exceptions are listed in the wildcard's entries, so they apply even if there's no room for the host's own entries.
 
 // These limits keep a certificate list's lines under 64 KiB and 2,048 words. A longer line stops HAProxy from loading any team's changes.
 const (
@@ -17,7 +17,7 @@ const (
 	maxExceptionsBytes = 60 << 10
 )
 
-// exceptions maps each wildcard to the exact hosts of routes that it would otherwise cover.
+// exceptions maps each wildcard to the matching hosts that have their own routes.
 type exceptions map[string][]string
 
 // exceptionsOf returns the exceptions for all wildcards. routes must be sorted by host.
@@ -31,7 +31,7 @@ func exceptionsOf(routes []Route) exceptions {
 	return all
 }
 
-// addExceptions keeps a job's wildcard routes from getting the requests for exact hosts. routes must be sorted by host.
+// addExceptions excludes the hosts that have their own routes from a job's wildcard routes. The routes must be sorted by host.
 func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	for _, r := range slices.CompactFunc(slices.Clone(routes), func(a, b job.Route) bool { return a.Host == b.Host }) {
 		for _, host := range all[r.Host] {
@@ -40,8 +40,8 @@ func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	}
 }
 
-// filter returns the SNI filter for a host's certificate. A wildcard's filter must exclude its exceptions, because HAProxy
-// prefers a wildcard's ECDSA certificate even to an exact host's RSA certificate. fits is false if there are too many exceptions.
+// filter returns the SNI filter for a host's certificate. A wildcard's filter must exclude the exceptions. Otherwise, HAProxy would
+// choose the wildcard's ECDSA certificate over an exact host's RSA certificate. fits is false if there are too many exceptions.
 func (all exceptions) filter(host string, certificates map[string][]byte) (_ string, fits bool) {
 	words := []string{host}
 	for _, exact := range all[host] {

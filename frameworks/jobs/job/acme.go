@@ -8,14 +8,13 @@ import (
 	"strings"
 )
 
-// letsEncrypt is the default ACME directory.
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
 // emailAddress only catches typos. The certificate authority decides what it accepts.
 var emailAddress = regexp.MustCompile(`^[^@\s<>,]+@[^@\s<>,]+$`)
 
-// ACME has the scheduler get and renew certificates for the routes of all teams. By setting `email` or `directory`, you turn it on, and
-// accept the terms of the certificate authority.
+// ACME makes the scheduler get and renew certificates for the routes of all teams. Setting `email` or `directory` turns
+// it on, and means that you accept the certificate authority's terms.
 type ACME struct {
 	// Email is the address at which the certificate authority can reach you.
 	Email string `json:"email,omitempty" hcl:"email,optional"`
@@ -25,7 +24,7 @@ type ACME struct {
 	CA string `json:"ca,omitempty" hcl:"ca,optional"`
 }
 
-// normalizeACME checks the acme block. It removes an empty block, so that a package can fill the block from optional variables.
+// normalizeACME checks the acme block. It removes an empty block, because a package may build the block from variables that aren't set.
 func (d *FrontDoor) normalizeACME(p *problems) {
 	if d.ACME == nil || *d.ACME == (ACME{}) {
 		d.ACME = nil

@@ -9,7 +9,7 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// aliasName is more lenient than the pattern for job names, because applications' settings can have host names with underscores.
+// aliasName is more lenient than the pattern for job names, because an application may be configured with host names that have underscores.
 var aliasName = regexp.MustCompile(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
 // normalizeAliases checks, sorts and lowercases the aliases. DNS is case-insensitive.
@@ -33,8 +33,8 @@ func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
 	return jobs
 }
 
-// NameOfAlias returns the name that a job would need for its DNS name to equal one of the named job's aliases. For the
-// job shop/web, the alias my_db gives shop/my-db, and db.billing gives shop/billing/db.
+// NameOfAlias converts a job's alias to the equivalent job name in the same group. For the job shop/web, the alias
+// my_db becomes shop/my-db, and db.billing becomes shop/billing/db.
 func NameOfAlias(name, alias string) string {
 	parts := strings.Split(strings.ReplaceAll(alias, "_", "-"), ".")
 	slices.Reverse(parts)

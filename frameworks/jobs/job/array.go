@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// MaxArray is the largest count of an array. MaxCount of them can run at once.
+	// MaxArray is the most indexes that an array can have. At most MaxCount indexes run at once.
 	MaxArray = 1_000_000
-	// defaultFailed and mostFailed are the default and maximum of Restart.MaxFailed. They're low, as each step stores all failed indexes.
+	// defaultFailed and mostFailed are the default and limit of Restart.MaxFailed. Each commit stores all failed indexes, so both are low.
 	defaultFailed, mostFailed = 100, 1000
 )
 
-// IsArray reports whether the job is an array: a batch job that runs at most MaxParallel indexes at a time, each failing independently.
+// IsArray reports whether the job is an array. An array is a batch job that runs at most MaxParallel indexes at a time.
+// Its indexes fail independently of each other.
 func (s *Spec) IsArray() bool { return s.MaxParallel > 0 }
 
 // AtOnce returns how many instances of the job run at the same time. It doesn't apply to system jobs.
@@ -45,8 +46,8 @@ func (s *Spec) normalizeCount(p *problems) {
 	p.require(s.IsArray() || s.Restart.MaxFailed == nil, "restart.max_failed needs max_parallel")
 }
 
-// Array is the progress of an array. Its size doesn't depend on the count: an index below Next has succeeded unless it has an
-// instance, or is in Again or Failed.
+// Array tracks the progress of an array job. It doesn't list the successful indexes, so its size doesn't depend on the
+// count. An index below Next has succeeded unless it has an instance, or is in Again or Failed.
 type Array struct {
 	Count int `json:"count"`
 	// Next is the first index that has never been launched. No higher index has been launched either.
@@ -55,7 +56,7 @@ type Array struct {
 	Again []Retry `json:"again,omitempty"`
 	// Failed has the indexes that have used up their retries, in order.
 	Failed []int `json:"failed,omitempty"`
-	// Since is the start time of the earliest run that this progress includes.
+	// Since is when the array last started from scratch. A run that continues an earlier run keeps this time.
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -84,10 +85,10 @@ func (a *Array) Take(index int) (failures int) {
 // Count returns how many indexes an active run has.
 func (r *Run) Count() int { return max(len(r.Attempts), r.Array.Count) }
 
-// ListFailed returns the failed indexes as in "3, 7-9".
+// ListFailed formats the failed indexes, as in "3, 7-9".
 func (a *Array) ListFailed() string { return ListIndexes(a.Failed) }
 
-// ListIndexes returns sorted indexes as in "3, 7-9".
+// ListIndexes formats a sorted list of indexes, as in "3, 7-9".
 func ListIndexes(indexes []int) string {
 	var parts []string
 	for rest := indexes; len(rest) > 0; {

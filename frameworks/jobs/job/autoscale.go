@@ -21,17 +21,17 @@ type Autoscale struct {
 	WarmUp Duration `json:"warm_up,omitempty" hcl:"warm_up,optional"`
 }
 
-// Scaling is what Autoscale has seen and done.
+// Scaling is the autoscaler's state for a job: its latest measurements and its latest decision.
 type Scaling struct {
-	// Count is the number of instances. It overrides the count of the versions that have Autoscale.
+	// Count is the number of instances. In a version that has Autoscale, it overrides the spec's count.
 	Count int `json:"count"`
 	// Decision says how and why Count last changed. Decided is the time of that change.
 	Decision string    `json:"decision,omitempty"`
 	Decided  time.Time `json:"decided,omitzero"`
-	// CPU and Mem are the latest average use, in percent of what the task asks for. They are nil without data or a target.
+	// CPU and Mem are the latest average usage, in percent of the task's request. Each is nil if it has no data or no target.
 	CPU *int `json:"cpu,omitempty"`
 	Mem *int `json:"mem,omitempty"`
-	// Note says why Count isn't following the usage, if it isn't.
+	// Note is set when Count isn't following the usage, and explains why.
 	Note string `json:"note,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp) // it stays empty, so that a file equals the job that an older release made of it
 }
 
-// SetCount changes the count of the submission's only job. A job that autoscales gets no new version, and continues from that count.
+// SetCount sets the count of the submission's only job. For an autoscaled job, it creates no new version, and scaling resumes from n.
 func (s *Submission) SetCount(n int) {
 	if spec := &s.Jobs[0]; spec.Autoscale == nil {
 		spec.Count = &n

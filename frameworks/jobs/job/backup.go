@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Backup copies a local volume to a repository of restic. Changing it restarts nothing. See docs/job-volumes.md#back-up-a-volume.
+// Backup copies a local volume to a restic repository. Changing this block restarts nothing. See docs/job-volumes.md#back-up-a-volume.
 type Backup struct {
 	// Schedule says when to make backups, in the same syntax as `cron`. Without it, only `mezzo job volume backup` makes backups.
 	Schedule string `json:"schedule,omitempty" hcl:"schedule,optional"`
@@ -22,13 +22,13 @@ type Backup struct {
 	TimeZone string `json:"time_zone,omitempty" hcl:"time_zone,optional"`
 	// Keep is how many of the latest backups to keep in the repository. By default, all backups are kept.
 	Keep int `json:"keep,omitempty" hcl:"keep,optional"`
-	// Secret is the team's secret with restic's variables, one NAME=VALUE in each line. It needs RESTIC_REPOSITORY and RESTIC_PASSWORD.
+	// Secret names the team's secret with restic's variables, one NAME=VALUE per line. It must set RESTIC_REPOSITORY and RESTIC_PASSWORD.
 	Secret string `json:"secret" hcl:"secret"`
-	// Live copies the files while they change, and never pauses the writers. A database may not start from such a copy.
+	// Live backs up the files without pausing the writers. A database might fail to start from such a backup.
 	Live bool `json:"live,omitempty" hcl:"live,optional"`
 	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell. By default, it's restic's own image.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
-	// CPUs is what restic gets on the volume's machine. By default, it's 0.25.
+	// CPUs is how many CPUs restic gets on the volume's machine. By default, it's 0.25.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
 	// Mem is restic's memory, in MB. By default, it's 512.
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
@@ -83,14 +83,14 @@ func (t *Task) WithoutBackups() Task {
 // KeptSnapshots is how many of a volume's latest backups the scheduler remembers. The repository can have more.
 const KeptSnapshots = 30
 
-// overdueAfter is how long a backup may be late.
+// overdueAfter is how late a backup can be before it counts as overdue.
 const overdueAfter = time.Hour
 
-// Backups is how the backups of a volume are going.
+// Backups is the status of a volume's backups.
 type Backups struct {
 	// Job is the name of the job that has the backup block.
 	Job string `json:"job"`
-	// Series is the snapshots' restic host name, without the team. It names the volume's job and index at its first backup or restore.
+	// Series is the snapshots' restic host name, without the team. It's JOB/INDEX or JOB/HOST, and is fixed at the first backup or restore.
 	Series string `json:"series,omitempty"`
 	// Schedule is the backup block's schedule and time zone. It's empty while the job is stopped.
 	Schedule string `json:"schedule,omitempty"`
@@ -99,7 +99,7 @@ type Backups struct {
 	Due  time.Time `json:"due,omitzero"`
 	// Last is the point in time that the latest successful backup captures.
 	Last time.Time `json:"last,omitzero"`
-	// Failure says why the latest backup has failed, if it has.
+	// Failure is the reason why the latest backup failed. It's empty if the backup didn't fail.
 	Failure string `json:"failure,omitempty"`
 	// Snapshots lists the latest snapshots in the repository, with the newest last.
 	Snapshots []Snapshot `json:"snapshots,omitempty"`
@@ -111,7 +111,7 @@ type Snapshot struct {
 	Time time.Time `json:"time"`
 }
 
-// BackupOverdue reports whether a scheduled backup is missing. A backup that is still running has until the next scheduled time.
+// BackupOverdue reports whether a scheduled backup is overdue. A running backup isn't overdue until the next one is scheduled to start.
 func (v *LocalVolume) BackupOverdue(now time.Time) bool {
 	b := v.Backups
 	underWay := v.Busy() && v.Operation.Kind == BackUpVolume && b.Failure == "" && now.Before(b.Next)
@@ -138,7 +138,7 @@ var (
 	remote = regexp.MustCompile(`^[a-z0-9]{2,}:`)
 )
 
-// RepositoryIn returns the repository in one of a team's secrets.
+// RepositoryIn parses the repository settings in the team's secret with the given name.
 func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	if secrets[name] == nil {
 		return nil, fmt.Errorf("its backups need the secret %.100q; see docs/job-volumes.md#back-up-a-volume", name)
@@ -150,8 +150,8 @@ func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	return r, nil
 }
 
-// ParseRepository reads the value of a Backup's secret. It removes quotes around values, but expands nothing, so that a
-// password with a dollar sign stays as its owner wrote it. Errors never quote the text.
+// ParseRepository parses the value of a Backup's secret. It removes quotes around values. It doesn't expand variables,
+// so a password can contain a dollar sign. Errors never include the secret's text.
 func ParseRepository(secret []byte) (Repository, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), secret) // Windows PowerShell saves files as UTF-16
 	if err != nil {

@@ -5,7 +5,7 @@ import "cmp"
 // UnbuiltImage is the placeholder image of a task whose Build hasn't run yet. Its host can't be a real registry.
 const UnbuiltImage = "not-built.invalid/image"
 
-// Build says how `mezzo job run` builds a task's image, with the Docker, Podman or Buildah of your machine.
+// Build says how `mezzo job run` builds a task's image. The build uses Docker, Podman or Buildah on your machine.
 type Build struct {
 	// Context is the folder with the image's files, relative to the job file, or the URL of a Git repository. By default, it's ".".
 	Context string `json:"context,omitempty" hcl:"context,optional"`
@@ -31,7 +31,7 @@ func (s *Spec) normalizeBuilds(p *problems) {
 	}
 }
 
-// WithBuild returns the tasks that have a Build: t itself and its containers' tasks.
+// WithBuild returns every task that has a Build, looking at both t and its containers.
 func (t *Task) WithBuild() (all []*Task) {
 	if t.Build != nil {
 		all = append(all, t)

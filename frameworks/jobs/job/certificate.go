@@ -7,7 +7,7 @@ type CertificateStatus struct {
 	Host string `json:"host"`
 	// Source is acme or secret. It's empty if the host has no certificate.
 	Source string `json:"source,omitempty"`
-	// Secret is the team's secret that should have the certificate.
+	// Secret names the team's secret that is expected to contain the certificate.
 	Secret  string    `json:"secret,omitempty"`
 	Issuer  string    `json:"issuer,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`

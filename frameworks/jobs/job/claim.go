@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// A claim is a cluster-wide resource that a job takes: a Route.Claim, or DoorClaim. The team must have the right to a
-// claim for as long as the job holds it.
+// A claim is a cluster-wide resource that a job holds: either a Route.Claim or DoorClaim. The job's team must have
+// permission for the claim the whole time, not just when the job is submitted.
 
 // DoorClaim is the claim of a front door. It can't collide with a host name, because those have no underscores.
 const DoorClaim = "front_door"
 
-// Claims lists a job's claims that the policies deny its team. It's never modified.
+// Claims lists the claims of a job that the policies don't allow the job's team to make. It's never modified.
 type Claims struct {
 	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`
@@ -33,7 +33,7 @@ func (c *Claims) Equal(o *Claims) bool {
 	return slices.Equal(c.Exempt, o.Exempt) && slices.Equal(c.Lost, o.Lost) && c.Reason == o.Reason
 }
 
-// Checked returns the Claims that result from a check by the policies. denied maps each denied claim to a reason. On a
+// Checked returns the new Claims after a policy check. The denied map holds the reason for each denied claim. On a
 // job's first check, c is nil, and denied claims become exempt instead of lost.
 func (c *Claims) Checked(denied map[string]string) *Claims {
 	next := &Claims{}
@@ -48,8 +48,8 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the Claims after a user was allowed to make the claims in made. exempt has those of them that the
-// team itself isn't allowed to make. c can be nil.
+// Renewed returns the new Claims after the policies have allowed a user to make claims. The first slice lists all of
+// those claims. The second lists the ones that the team itself isn't allowed to make. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {
@@ -74,7 +74,7 @@ func (s *Spec) Claimed() (claims []string) {
 	return slices.Compact(claims)
 }
 
-// Claiming returns the versions whose claims a job holds. For a stopped job, it returns the same versions as if the job were running.
+// Claiming returns the versions whose claims the job holds. The result is the same whether or not the job is stopped.
 func (j *Job) Claiming() (versions []*Version) {
 	for _, v := range j.Versions {
 		inUse := v == j.Current() || v.Number == j.Stable

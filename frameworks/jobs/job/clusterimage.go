@@ -14,7 +14,7 @@ import (
 const ImageHost = clusterimage.Host
 
 const (
-	// tagNote is the prefix of the notes that map NAME:TAG to a digest. Tags are notes because earlier releases preserve unknown notes.
+	// tagNote prefixes the notes that map NAME:TAG to a digest. Tags are stored as notes because older releases preserve unknown notes.
 	tagNote = "image:"
 	// maxImageName limits the length of an image's full name.
 	maxImageName = 512
@@ -57,7 +57,7 @@ func (i ClusterImage) String() string {
 // TagNote returns the name of the note that stores the digest for the image's tag.
 func (i ClusterImage) TagNote() string { return tagNote + i.Name + ":" + i.Tag }
 
-// ClusterImages returns the fields of the task, its containers and their backups that name an image at ImageHost.
+// ClusterImages returns pointers to all Image fields that refer to ImageHost. It looks at the task, its containers and their backups.
 func (t *Task) ClusterImages() (all []*string) {
 	if IsClusterImage(t.Image) {
 		all = append(all, &t.Image)

@@ -17,7 +17,7 @@ const (
 	Sidecar Lifecycle = "sidecar" // for as long as the main task
 )
 
-// IsPod reports whether the task only holds containers, as Marathon's pods do.
+// IsPod reports whether the task is just a group of containers with no main task, like a Marathon pod.
 func (t *Task) IsPod() bool { return len(t.Containers) > 0 && !t.HasCompanions() }
 
 // HasCompanions reports whether t is a main task with init steps or sidecars.
@@ -66,7 +66,7 @@ func (t *Task) Request() Request {
 	if !t.HasCompanions() {
 		return Request{t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, t.Resources}
 	}
-	// Round each task's amounts as the master does, so that rounding errors don't come out of the executor's resources.
+	// Round each task's amounts as the master does. Otherwise, rounding errors could leave the executor short of resources.
 	round := func(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 	sum := Request{CPUs: MinExecutorCPUs, Mem: MinExecutorMem, Custom: map[string]float64{}}
 	for _, m := range t.Members() {
@@ -136,7 +136,7 @@ func (c *Container) normalizeCompanion(p *problems, main *Task) {
 	t.Ports = nil
 }
 
-// settingOfInstance returns the name of a setting in t that applies to the whole instance, or "" if t has none.
+// settingOfInstance returns the name of an instance-wide setting that t uses, or "" if t uses none.
 func (t *Task) settingOfInstance() string {
 	for _, setting := range []struct {
 		name string
@@ -154,7 +154,7 @@ func (t *Task) settingOfInstance() string {
 	return ""
 }
 
-// checkSharing checks that a member doesn't leave the instance's network, or mount a volume over the shared folder.
+// checkSharing rejects a member that leaves the instance's network or mounts a volume over the shared folder.
 func (c *Container) checkSharing(p *problems, main *Task) {
 	for _, parameter := range c.Task.DockerParameters {
 		key, _, _ := strings.Cut(parameter, "=")

@@ -7,13 +7,13 @@ type Dependency struct {
 	Job string `json:"job" hcl:"job,label"`
 	// Restart replaces this service's instances when the other job is updated or restarted, but not when that job crashes.
 	Restart bool `json:"restart,omitempty" hcl:"restart,optional"`
-	// Optional lets this job go on if the other job is stopped, has failed, or was rolled back.
+	// Optional lets this job start or update even if the other job is stopped, has failed, or was rolled back.
 	Optional bool `json:"optional,omitempty" hcl:"optional,optional"`
-	// Timeout is how long to wait for an optional job that runs but isn't ready. By default, the wait ends when that job's update fails.
+	// Timeout limits the wait for an optional job that is running but not ready. By default, the wait lasts until that job's update fails.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 }
 
-// DependencyOn returns the settings for the dependency on the named job. They're all unset if there is no dependency block for it.
+// DependencyOn returns the dependency block for the named job, or the zero value if there is none.
 func (s *Spec) DependencyOn(name string) Dependency {
 	if n := slices.IndexFunc(s.Dependencies, func(d Dependency) bool { return d.Job == name }); n >= 0 {
 		return s.Dependencies[n]

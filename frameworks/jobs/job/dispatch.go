@@ -13,7 +13,7 @@ const dispatchMark = "/dispatch-"
 // idAsHostname is a placeholder for a parameterized job's hostname. Each dispatch replaces it with the dispatch's ID.
 const idAsHostname = "{id}"
 
-// maxDispatchID limits a dispatch's ID. maxParameterized limits a parameterized job's name, so that the ID can be appended.
+// maxDispatchID is the maximum length of a dispatch's ID. maxParameterized, the limit for the job's name, leaves room to append the ID.
 const (
 	maxDispatchID    = 40
 	maxParameterized = 128 - len(dispatchMark) - maxDispatchID
@@ -41,7 +41,7 @@ type Dispatched struct {
 // IsParameterized reports whether the job never runs by itself, but is dispatched.
 func (s *Spec) IsParameterized() bool { return len(s.Parameters) > 0 && s.DispatchOf == "" }
 
-// CheckParameterized returns an error for the user unless the job can have dispatches.
+// CheckParameterized returns a user-facing error if the job can't be dispatched.
 func (s *Spec) CheckParameterized() error {
 	if !s.IsParameterized() {
 		return fmt.Errorf("%w %q: it has no parameter blocks, or is a dispatch", ErrInvalid, s.Name)
@@ -70,7 +70,7 @@ func (s *Spec) normalizeParameters(p *problems) {
 	}
 }
 
-// Dispatch returns the normalized spec of the job that a dispatch of s creates.
+// Dispatch returns the normalized spec of a new job that runs s with d's parameters.
 func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
 	if err := s.CheckParameterized(); err != nil {
 		return Spec{}, fmt.Errorf("%w; to run a batch job again, use `mezzo job restart`", err)
@@ -100,7 +100,7 @@ func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
 	return child, err
 }
 
-// Usage returns a parameterized job's parameters as in `INPUT=... [MODE="fast"]`.
+// Usage formats a parameterized job's parameters, as in `INPUT=... [MODE="fast"]`.
 func Usage(parameters []Parameter) string {
 	var parts []string
 	for _, p := range parameters {

@@ -37,8 +37,8 @@ func (t *Task) ExposesTo(team string) bool {
 	})
 }
 
-// IsReservedNetworkLabel reports whether only the scheduler may set a network label. Such labels open ports, so they
-// must come from settings that the policies check.
+// IsReservedNetworkLabel reports whether a network label is reserved for the scheduler. Such labels open ports, so the
+// scheduler derives them from settings that the policies check.
 func IsReservedNetworkLabel(key string) bool {
 	return key == clusternet.ExposeLabel || key == clusternet.RoutedLabel || key == clusternet.FrontDoorLabel
 }

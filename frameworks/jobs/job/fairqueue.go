@@ -5,34 +5,32 @@ import (
 	"slices"
 )
 
-// A person's usage is a single number. One CPU counts as much as memPerCPU MB of memory, and one GPU as much as cpusPerGPU CPUs.
+// A person's usage is a single number. One CPU counts the same as memPerCPU MB of memory. One GPU counts the same as cpusPerGPU CPUs.
 const memPerCPU, cpusPerGPU = 8192, 16
 
-// lead lets a person's job keep starting instances until that person's usage is this many times a competitor's. Without this
-// margin, two large arrays would alternate after every instance, and each switch between jobs means looking at all offers again.
+// lead is how far a person's usage may exceed a competitor's, as a factor, before the person's job must yield. Without this margin,
+// two large arrays would take turns after every instance. That would be slow, because each switch means looking at all offers again.
 const lead = 1.05
 
-// FairQueue orders a team's waiting jobs like InOrder, except that among the batch jobs of one priority, the person who uses
-// the least comes first. If two people use the same amount, the person who was served longer ago comes first.
+// FairQueue orders a team's waiting jobs like InOrder. But among batch jobs of the same priority, the job whose owner has
+// the lowest usage comes first. If two owners have the same usage, the one who was served least recently comes first.
 type FairQueue struct {
-	people map[string]*person
-	// waiting has the people who have jobs in the queue.
+	people  map[string]*person
 	waiting []*person
 	// latest is the highest value of person.served.
 	latest int64
 }
 
-// person is the owner of some jobs.
 type person struct {
 	// jobs has the person's waiting jobs, sorted by InOrder.
 	jobs []*Job
 	// usage is the total weight of the person's batch instances.
 	usage int64
-	// served is when one of those instances last started or ended, in Unix nanoseconds.
+	// served is when one of the person's batch instances last started or ended, in Unix nanoseconds.
 	served int64
 }
 
-// NewFairQueue returns a queue of the waiting jobs, with everyone's usage at zero. Next, call Count for each of the team's jobs.
+// NewFairQueue returns a queue of the waiting jobs. All usage starts at zero, so the caller must call Count for each of the team's jobs.
 func NewFairQueue(waiting []*Job) *FairQueue {
 	f := &FairQueue{people: map[string]*person{}}
 	slices.SortFunc(waiting, InOrder)
@@ -54,7 +52,7 @@ func (f *FairQueue) ownerOf(j *Job) *person {
 	return f.people[name]
 }
 
-// Count adds some instances of a job to its owner's usage. instances can be negative. Services belong to the team, and don't count.
+// Count adds instances of a job to its owner's usage. The number can be negative. Services don't count, because they belong to the team.
 func (f *FairQueue) Count(j *Job, instances int) {
 	if j.Spec().Type != Batch || instances == 0 && len(j.Ended) == 0 {
 		return
@@ -67,14 +65,14 @@ func (f *FairQueue) Count(j *Job, instances int) {
 	}
 }
 
-// Serve is like Count, for instances that start now.
+// Serve is like Count, but also marks the job's owner as the most recently served. Call it for instances that are starting now.
 func (f *FairQueue) Serve(j *Job, instances int) {
 	f.Count(j, instances)
 	f.latest++
 	f.ownerOf(j).served = f.latest
 }
 
-// First returns the job that gets room next, or nil if the queue is empty.
+// First returns the job that is next in line for resources, or nil if the queue is empty.
 func (f *FairQueue) First() *Job {
 	if len(f.waiting) == 0 {
 		return nil
@@ -106,7 +104,7 @@ func (f *FairQueue) Drain() (jobs []*Job) {
 	return jobs
 }
 
-// Compare compares two jobs by which gets room first, given what their owners use now. The jobs needn't be in the queue.
+// Compare orders two jobs as the queue would, given their owners' current usage. The jobs don't have to be in the queue.
 func (f *FairQueue) Compare(a, b *Job) int { return inFairOrder(a, b, f.ownerOf(a), f.ownerOf(b)) }
 
 func inFairOrder(a, b *Job, ownerA, ownerB *person) int {
@@ -121,13 +119,13 @@ func Compete(a, b *Job) bool {
 	return a.Spec().Type == Batch && b.Spec().Type == Batch && a.Spec().Priority == b.Spec().Priority
 }
 
-// MustYield reports whether a job has to let another person's job go before it starts more instances.
+// MustYield reports whether j must wait for another person's job before j can start more instances.
 func (f *FairQueue) MustYield(j *Job) bool {
 	usage := float64(f.ownerOf(j).usage)
 	return slices.ContainsFunc(f.waiting, func(p *person) bool { return usage > lead*float64(p.usage) && Compete(j, p.jobs[0]) })
 }
 
-// UsingMore returns the people who use clearly more than a job's owner: over one and a half times as much.
+// UsingMore returns the people whose usage is more than 1.5 times the usage of the job's owner.
 func (f *FairQueue) UsingMore(j *Job) (names []string) {
 	usage := f.ownerOf(j).usage
 	for name, p := range f.people {

@@ -18,7 +18,7 @@ const (
 // maxRoutePorts limits a front door's TCP ports, so that their list fits into a network label.
 const maxRoutePorts = 1000
 
-// The files in a front door's sandbox, besides those that DoorPart names.
+// Paths of the files in a front door's sandbox. DoorPart returns the paths of the remaining files.
 const (
 	DoorScript        = "front-door/run"
 	DoorConfiguration = "front-door/haproxy.cfg"
@@ -33,14 +33,14 @@ const (
 	MaxDoorPart = 96 << 10
 )
 
-// FrontDoor makes a task a front door. Its image or its machine must have HAProxy 2.6 or newer, sh and awk. It needs no command: by default,
-// it runs a script from the scheduler, which starts the program that the variable HAPROXY names, or else haproxy.
+// FrontDoor makes a task a front door. The task's image or machine must have HAProxy 2.6 or newer, sh and awk. The task needs no
+// command. By default, it runs a script from the scheduler. The script starts haproxy, or the program named in the variable HAPROXY.
 type FrontDoor struct {
-	// HTTPPort is the port of the machine for HTTP. By default, it's 80.
+	// HTTPPort is the machine's port for HTTP. By default, it's 80.
 	HTTPPort int `json:"http_port,omitempty" hcl:"http_port,optional"`
-	// HTTPSPort is the port of the machine for HTTPS. By default, it's 443.
+	// HTTPSPort is the machine's port for HTTPS. By default, it's 443.
 	HTTPSPort int `json:"https_port,omitempty" hcl:"https_port,optional"`
-	// RedirectPort is the port in redirects to HTTPS, for a front door behind a router or a load balancer. By default, it's `https_port`.
+	// RedirectPort is the port to use when redirecting to HTTPS. Set it behind a router or a load balancer. By default, it's `https_port`.
 	RedirectPort int `json:"redirect_port,omitempty" hcl:"redirect_port,optional"`
 	// TCPPorts lists the machine's ports that TCP routes can use, such as "5432,7000-7009". The limit is 1,000 ports.
 	TCPPorts string `json:"tcp_ports,omitempty" hcl:"tcp_ports,optional"`

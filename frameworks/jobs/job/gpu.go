@@ -10,18 +10,17 @@ import (
 
 // GPUPart is an instance's fraction of a GPU that the team's tasks share.
 type GPUPart struct {
-	// Holder is the ID of the task that holds the whole GPU. Holders aren't stored separately: one runs as long as an instance names it.
+	// Holder is the ID of the task that holds the whole GPU. A holder has no stored record, and runs as long as any instance refers to it.
 	Holder string `json:"holder"`
 	// Fraction is the instance's share of the GPU, between 0 and 1.
 	Fraction float64 `json:"fraction"`
-	// Borrowed is set if another role has lent the GPU, and can take it back.
+	// Borrowed is set if the GPU is on loan from another role, which can take it back.
 	Borrowed bool `json:"borrowed,omitempty"`
 }
 
 // GPUAmount returns the number of GPUs, which is below 1 for a part of a GPU.
 func (r Request) GPUAmount() float64 { return float64(r.GPUs) + r.GPUFraction }
 
-// checkGPUs validates the settings for fractional GPUs.
 func (s *Spec) checkGPUs(p *problems) {
 	t := &s.Task
 	checkGPULabels(p, t)
@@ -41,7 +40,7 @@ func (s *Spec) checkGPUs(p *problems) {
 		"a part of a GPU doesn't work with gang, roles, revocable or persistent volumes; use gpus = 1")
 }
 
-// checkGPULabels rejects the reserved GPU labels. With them, a task could use its team's shared GPUs without the scheduler counting it.
+// checkGPULabels rejects the reserved GPU labels, because they would let a task use its team's shared GPUs without being counted.
 func checkGPULabels(p *problems, t *Task) {
 	var reserved string
 	for key := range t.Labels {
@@ -57,7 +56,7 @@ func checkGPULabels(p *problems, t *Task) {
 	p.require(reserved == "", "only the scheduler sets the label %.60q; for a part of a GPU, write gpus = 0.25", reserved)
 }
 
-// The resources of a holder, besides its GPU.
+// The resources that a GPU's holder task needs besides the GPU. See GPUPart.Holder.
 const (
 	HolderCPUs = 0.01
 	HolderMem  = 32
@@ -74,12 +73,12 @@ func NewHolderID(instance string) string {
 // IsHolder reports whether a task ID is that of a holder.
 func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".") }
 
-// HolderOf describes the task that holds a shared GPU as if that task were an instance. part is the first instance to
-// use the GPU. The holder joins part's networks, because policies may not allow the team any other networks.
+// HolderOf returns an Instance and a Version that describe the holder of a shared GPU. The part argument is the first
+// instance to use the GPU. The holder joins that instance's networks, because policies may forbid all others.
 //
 // When a holder ends, the agent immediately kills the instances on its GPU. So the holder ignores SIGTERM, which gives
-// those instances their full kill_timeout in a drain or a take-back. Once the last of them has ended, the scheduler
-// kills the holder without a grace period.
+// the instances their full kill_timeout when the agent is drained or the GPU is taken back. After the last instance
+// ends, the scheduler kills the holder without a grace period.
 func HolderOf(part *Instance, v *Version) (Instance, *Version) {
 	t := &v.Spec.Task
 	task := Task{

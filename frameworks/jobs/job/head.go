@@ -11,7 +11,7 @@ const (
 	HeadCAFile    = ".mezzo-head/ca.pem"
 )
 
-// Grantor is the person who last ran, restarted or rolled back a head, with the identity that they had at that time.
+// Grantor is the person who last ran, restarted or rolled back a head. It records the person's identity as of that time.
 type Grantor struct {
 	Principal string            `json:"principal"`
 	Groups    []string          `json:"groups,omitempty"`
@@ -31,7 +31,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	if !s.IsHead() {
 		return
 	}
-	// With both, anyone who may dispatch the job would get its token, and could start its workers without a policy check.
+	// Anyone who may dispatch a parameterized head would get the head's token, and could start its workers without a policy check.
 	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}
@@ -65,5 +65,5 @@ func (j *Job) Workers() []string {
 	return s.Task.Dispatches
 }
 
-// DispatchName returns the job name for the dispatch of a job with the given ID.
+// DispatchName returns the name of a dispatch, given the parameterized job's name and the dispatch's ID.
 func DispatchName(of, id string) string { return of + dispatchMark + id }

@@ -38,8 +38,8 @@ func (h HeadToken) Signed(s *State, text string) bool {
 	return s.UploadKey() != "" && hmac.Equal([]byte(text), []byte(h.Sign(s)))
 }
 
-// Rights returns the head that the token belongs to, and the workers that the token may dispatch. A worker must be named both
-// by the head's current version and by the version that the token's task runs. Both results are nil once that task has ended.
+// Rights returns the token's head, and the workers that the token may dispatch. To qualify, a worker must be listed in both
+// the head's current version and the version that the token's task runs. Both results are nil once that task has ended.
 func (h HeadToken) Rights(s *State) (head *Job, workers []string) {
 	i := s.InstanceOfTask(h.Task)
 	if i == nil || !i.Phase.Active() {

@@ -7,7 +7,7 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// InstancesWithHostname returns the instances whose containers have the given generated host name, up to a limit. name must be lowercase.
+// InstancesWithHostname returns a limited number of the instances that have the given generated host name. The name must be lowercase.
 func (s *State) InstancesWithHostname(name string, most int) []*Instance {
 	return s.instancesUnder("name "+name+" ", most)
 }
@@ -25,8 +25,9 @@ func (s *State) instancesUnder(prefix string, most int) (found []*Instance) {
 	return found
 }
 
-// NoteHostname records the ID of an instance's outermost container as its host name, if the instance has its own network. It ignores a
-// host name that the job chose, which could attract requests meant for another host. Jobs must use aliases instead, which policies check.
+// NoteHostname records the outermost container's ID as the instance's host name, if the instance has its own network.
+// It never records a host name that the job chose, because the job could use that name to attract requests meant for
+// another host. A job that needs a name must use an alias, which the policies check.
 func (i *Instance) NoteHostname(t *Task, container string) {
 	name := strings.ToLower(container)
 	if t.Hostname == "" && len(t.Networks) > 0 && hostname.MatchString(name) {

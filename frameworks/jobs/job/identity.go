@@ -13,12 +13,12 @@ import (
 // Identity gives the task a token that proves its team and job to another service. The token is a JWT in a file, which the agent renews
 // before it expires, so read the file again each time you need it.
 type Identity struct {
-	// Audience names the service that the token is for, such as "vault" or "sts.amazonaws.com". Policies decide which ones a team may use.
+	// Audience names the service that the token is for, such as "vault" or "sts.amazonaws.com". Policies decide a team's allowed audiences.
 	Audience string `json:"audience" hcl:"audience"`
 	// Path is the file's path in the sandbox or the image. By default, it's identity/AUDIENCE.jwt in the sandbox, with dashes in place of
 	// characters such as slashes.
 	Path string `json:"path,omitempty" hcl:"path,optional"`
-	// Env is a variable that gets the file's absolute path, such as "AWS_WEB_IDENTITY_TOKEN_FILE".
+	// Env names an environment variable to set to the file's absolute path, such as "AWS_WEB_IDENTITY_TOKEN_FILE".
 	Env string `json:"env,omitempty" hcl:"env,optional"`
 	// Mode is the file's permissions. By default, only the task's user can read it.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`

@@ -32,7 +32,7 @@ func (t *Task) checkImageReady(p *problems) {
 // ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 
-// DropDefaults unsets image_user and image_health_check if they equal their defaults. That way, writing out a default restarts nothing.
+// DropDefaults unsets image_user and image_health_check if they equal their defaults. Then spelling out a default causes no restart.
 func (s *Spec) DropDefaults(imageDefaults bool) {
 	t := &s.Task
 	if t.ImageUser != nil && *t.ImageUser == imageDefaults {
@@ -43,8 +43,8 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 	}
 }
 
-// lacksCheck reports whether a job has no real health or ready check. The default ready check doesn't count, because it only connects.
-// For a batch job, lacksCheck returns false: such a job often reuses a service's image, and would fail that image's HEALTHCHECK.
+// lacksCheck reports whether a job has no real health or ready check. The default ready check only connects, so it doesn't count. The
+// result is always false for a batch job, because such a job often reuses a service's image and would fail the image's HEALTHCHECK.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
 	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")

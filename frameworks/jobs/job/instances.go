@@ -43,7 +43,7 @@ func Count(all []*Instance, match func(*Instance) bool) (n int) {
 	return n
 }
 
-// Without returns the instances in all that haven't ended and aren't in some.
+// Without returns the active instances of the first slice that aren't in the second slice.
 func Without(all, some []*Instance) []*Instance {
 	skip := make(map[*Instance]bool, len(some))
 	for _, i := range some {
@@ -62,7 +62,8 @@ func IndexesOf(instances []*Instance) map[int]bool {
 	return taken
 }
 
-// FreeIndexes returns the n lowest indexes from first on that have no instance. It skips those marked Done in attempts, which can be nil.
+// FreeIndexes returns the n lowest indexes that have no instance, starting at the given first index. It also skips the
+// indexes that the attempts slice marks as Done. That slice can be nil.
 func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []int) {
 	if n <= 0 {
 		return nil
@@ -79,7 +80,7 @@ func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []i
 // SerialOf returns an instance's ID without the name of its job.
 func SerialOf(i *Instance) string { return i.ID[strings.LastIndex(i.ID, ".")+1:] }
 
-// Slot is the place that an instance passes on to its replacement: a revision and an index, as in "3/0".
+// Slot is a revision and an index, as in "3/0". When an instance is replaced, the replacement inherits its slot.
 type Slot string
 
 // Slot returns the instance's slot.

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// LocalVolume is the scheduler's record of one local volume on one machine. State.Homes says which jobs use it. A stored record is never
-// modified.
+// LocalVolume is the scheduler's record of a local volume on one machine. State.Homes says which jobs use the volume. A
+// stored record is never modified.
 type LocalVolume struct {
 	// Key is the record's key in State.Volumes. It stays the same when the volume is moved or restored.
 	Key  string `json:"key"`
@@ -24,21 +24,21 @@ type LocalVolume struct {
 	Listed bool `json:"listed,omitempty"`
 	// Written is set if one of the team's jobs has written to the volume. Otherwise, the data belongs to someone else.
 	Written bool `json:"written,omitempty"`
-	// Drained is set for an anonymous volume whose agent was last seen drained or deactivated. That machine is expected back.
+	// Drained is set for an anonymous volume if its agent was drained or deactivated when last seen. Such an agent is expected to return.
 	Drained bool `json:"drained,omitempty"`
-	// Unexpected is set if the scheduler found the volume after its store was restored, while the jobs have a volume of
-	// that name elsewhere. A user must decide which copy is the right one.
+	// Unexpected is set if the jobs already used a volume of this name on another machine when the scheduler found this
+	// copy. That can happen after the scheduler's store is restored. A user must decide which copy is the right one.
 	Unexpected bool `json:"unexpected,omitempty"`
 	// Size is in bytes. It's 0 if it isn't known, or if nothing limits the volume.
 	Size uint64 `json:"size,omitempty"`
-	// Staged is the name that the data has on its machine while the state is VolumeArriving.
+	// Staged is the copy's temporary name on its machine while the state is VolumeArriving.
 	Staged string `json:"staged,omitempty"`
 	// Operation is the volume's latest operation, or nil.
 	Operation *Operation `json:"operation,omitempty"`
 	Backups   Backups    `json:"backups,omitzero"`
 }
 
-// VolumeState says what a machine has of a volume, and what will happen to it next.
+// VolumeState says where a machine's copy of a volume is in its life cycle.
 type VolumeState string
 
 // The states of volumes.
@@ -52,7 +52,7 @@ const (
 	VolumeDeleting VolumeState = "deleting" // it's deleted as soon as its agent can be reached
 )
 
-// InService reports whether jobs can get the volume, as opposed to a leftover or a scratch copy.
+// InService reports whether jobs can use the volume. It's false for leftover and scratch copies.
 func (v *LocalVolume) InService() bool {
 	return v.State == VolumeNew || v.State == VolumePresent || v.State == VolumeArriving
 }
@@ -66,11 +66,11 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the name of the note that marks a team's state as restored from a backup. Its value is JustRestored until the
-// agents have listed their volumes. After that, its value is the time when the scheduler stops surveying agents that connect late.
+// RestoredNote is the name of the note that marks a team's state as restored from a backup. The note's value is
+// JustRestored until the agents have listed their volumes. Then it's the deadline for surveying agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
-// Doubt returns a warning that v, an Unexpected volume, may be newer than the volume of the same name that the jobs use.
+// Doubt returns the warning for an Unexpected volume, which may be newer than the copy that the jobs use.
 func (v *LocalVolume) Doubt() string {
 	return fmt.Sprintf("%.200s has a volume %.100q that is newer than the restored backup of the cluster; "+
 		"to choose the right copy, run: mezzo job volume adopt %.100[2]s --to MACHINE", v.At.Host, v.Name)
@@ -84,7 +84,7 @@ func IsScratch(name string) bool {
 	return strings.Contains(name, scratchMark) && RetiredFrom(name) == ""
 }
 
-// Stem returns the common prefix of a volume block's names: the name itself, or for an anonymous volume, the part before the index.
+// Stem returns the part of the volume's name that is the same for every index. Unless the volume is anonymous, that's the whole name.
 func (v Volume) Stem() string {
 	if v.Anonymous {
 		return v.Name + anonymousMark
@@ -100,7 +100,7 @@ func (v Volume) NameFor(index int) string {
 	return v.Stem() + strconv.Itoa(index)
 }
 
-// SplitVolumeName undoes Volume.NameFor, and returns the Volume.Stem. The index is -1 unless the volume is anonymous.
+// SplitVolumeName splits a name from Volume.NameFor into its stem and index. The index is -1 unless the volume is anonymous.
 func SplitVolumeName(name string) (stem string, index int) {
 	at := strings.LastIndex(name, anonymousMark)
 	if at < 0 {
@@ -113,8 +113,8 @@ func SplitVolumeName(name string) (stem string, index int) {
 	return name[:at+len(anonymousMark)], index
 }
 
-// RetiredName returns the new name for a copy that is retired now. The name keeps the team's prefix, so a job can still
-// mount the copy by asking for this name.
+// RetiredName returns the name that a copy gets if it's retired at the given time. The name keeps the team's prefix, so
+// a job can still mount the copy under its new name.
 func RetiredName(name string, now time.Time) string {
 	return name + retiredMark + now.UTC().Format("20060102-150405")
 }
@@ -145,22 +145,22 @@ func mergeVolumes(old, changes map[string]*LocalVolume) map[string]*LocalVolume 
 	return merged
 }
 
-// Hold is a service's claim on a volume that it writes to. It lasts between instances, so that no other writer gets in.
+// Hold is a service's claim on a volume that it writes to. It keeps other writers out even while the service has no instance.
 type Hold struct {
 	Driver string `json:"driver"`
 	Name   string `json:"name"`
 	Shared bool   `json:"shared,omitempty"`
 }
 
-// VolumeStatus is how a local volume is doing.
+// VolumeStatus is the status of a local volume, as shown to users.
 type VolumeStatus struct {
 	Name string `json:"name"`
 	// ID is the volume's ID, which is stored with the data. Agents of version 0.2.0 don't report it.
 	ID string `json:"id,omitempty"`
 	// Host is the machine where the data is, or was last seen.
 	Host string `json:"host"`
-	// State is "new" until an instance has run with the volume, and then "present". A copy that was replaced is "retired". The states
-	// "arriving", "retiring" and "deleting" last until the machine has done its part.
+	// State is "new" until an instance has run with the volume, and then "present". A copy that was replaced is
+	// "retired". The states "arriving", "retiring" and "deleting" last until the machine has renamed or deleted the copy.
 	State VolumeState `json:"state"`
 	// Jobs lists the jobs that use the volume.
 	Jobs []string `json:"jobs,omitempty"`
@@ -177,7 +177,7 @@ type VolumeStatus struct {
 	Progress Progress `json:"progress,omitzero"`
 }
 
-// VolumeNotes returns warnings about a job's data: which backups are missing, and which data isn't kept or was lost.
+// VolumeNotes returns warnings about a job's data, such as missing backups, lost data, and paths whose files aren't kept.
 func (s *State) VolumeNotes(j *Job, now time.Time) (notes []string) {
 	if t := &j.Spec().Task; len(t.Backups()) > 0 || s.Notes[RestoredNote] != "" && t.HasVolume(Volume.Local) {
 		for _, v := range s.Volumes {

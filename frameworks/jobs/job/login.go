@@ -19,7 +19,7 @@ type Login struct {
 // LoginSecret returns the name of the secret with the team's Login for a registry. Docker Hub is docker.io.
 func LoginSecret(registry string) string { return loginPrefix + registry }
 
-// CheckLogin returns an error if a secret has a login's name, but its value isn't a Login. An empty value, for deletion, is allowed.
+// CheckLogin returns an error if a secret is named like a login but doesn't hold a Login. It allows an empty value, which means deletion.
 func CheckLogin(name string, value []byte) error {
 	if !strings.HasPrefix(name, loginPrefix) || len(value) == 0 {
 		return nil

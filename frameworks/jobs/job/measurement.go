@@ -8,7 +8,7 @@ type Measurement struct {
 	Running int `json:"running"`
 	// Instances lists the usage of up to 50 running instances.
 	Instances []InstanceUsage `json:"instances"`
-	// Problem says why an instance is missing from the list, if its agent refused the request or didn't answer.
+	// Problem is set if an instance is missing from the list because its agent refused the request or didn't answer.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -34,8 +34,8 @@ type Day struct {
 	// End is the time of the last point, in Unix time. Step is the seconds between two points.
 	End  int64 `json:"end,omitempty"`
 	Step int   `json:"step,omitempty"`
-	// Series has the keys cpus, mem (in bytes) and gpus, each also with the suffix _requested. The keys failures and
-	// kills_REASON count instances. Times without data have no point.
+	// Series has the keys cpus, mem (in bytes) and gpus, as well as cpus_requested, mem_requested and gpus_requested.
+	// The keys failures and kills_REASON count instances. Times without data have no point.
 	Series map[string][]Point `json:"series,omitempty"`
 }
 

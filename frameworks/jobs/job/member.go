@@ -13,19 +13,18 @@ import (
 const NameVariable = "MEZZO_NAME"
 
 const (
-	// maxMemberText limits the total size of a job's placeholders once they are expanded. Each launch has a copy.
+	// maxMemberText limits the total size of a job's member variables after expansion, because each launch carries a copy of them.
 	maxMemberText = 32 << 10
-	// maxDNSName is the maximum length of a DNS name.
-	maxDNSName = 253
+	maxDNSName    = 253
 )
 
-// Peers is a variable that lists all indexes of a service, the instance's own included. With it, a new `count` replaces the instances.
-// See docs/clustered.md.
+// Peers defines an environment variable that lists all indexes of a service, including the instance's own. If a service
+// has such a variable, changing `count` replaces its instances. See docs/clustered.md.
 type Peers struct {
 	Variable string `json:"variable" hcl:"variable,label"`
 	// Format is the text for each index, with the placeholders of `member_env`. By default, it's "{name}".
 	Format string `json:"format,omitempty" hcl:"format,optional"`
-	// Separator comes between the texts. By default, it's a comma.
+	// Separator goes between the entries of the list. By default, it's a comma.
 	Separator string `json:"separator,omitempty" hcl:"separator,optional"`
 }
 
@@ -90,7 +89,7 @@ func (l Peers) separator() string { return cmp.Or(l.Separator, ",") }
 // Reference returns the text that refers to a MemberEnv or Peers variable in Task.Args, such as "$(PEERS)".
 func Reference(variable string) string { return "$(" + variable + ")" }
 
-// FillReferences replaces the references to variables in arguments, because an image may have no shell to do that.
+// FillReferences expands each $(NAME) in args from env. The scheduler does this itself because an image may have no shell.
 func FillReferences(args []string, env map[string]string) []string {
 	if len(env) == 0 {
 		return args

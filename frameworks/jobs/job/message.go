@@ -18,7 +18,7 @@ const RaiseMem = "raise the task's mem"
 // overDisk matches Mesos's message for a task that has written more than its disk resource.
 var overDisk = regexp.MustCompile(`Disk usage \(\w+\) exceeds quota \(\w+\)$`)
 
-// OneLine returns a message as one printable line. It shortens a long message in the middle, because an error's cause comes last.
+// OneLine turns a message into one printable line. It cuts the middle out of a long message, because an error's cause comes last.
 func OneLine(message string) string {
 	const looked = 2 * maxLine // a message can have megabytes
 	head := message[:min(len(message), looked)]
@@ -46,7 +46,6 @@ func describeOutOfMemory(limit string) string {
 
 const gap = " ... "
 
-// withoutMiddle shortens a line to maxLine. It cuts between words, unless they are very long.
 func withoutMiddle(line string) string {
 	const half = (maxLine - len(gap)) / 2
 	first, last := line[:half], line[len(line)-half:]

@@ -10,13 +10,12 @@ func NameOfInstance(id string) string {
 	return strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")
 }
 
-// InstanceDNSName returns an instance's own name in DNS, without its team and domain: k3j2h4g5-17.train for train.k3j2h4g5-17.
+// InstanceDNSName returns an instance's DNS name, without the team and domain. The ID train.k3j2h4g5-17 becomes k3j2h4g5-17.train.
 func InstanceDNSName(i *Instance) string {
 	return i.ID[strings.LastIndexByte(i.ID, '.')+1:] + "." + DNSName(i.Job)
 }
 
-// InstanceInDNS returns the instance with the given InstanceDNSName, and its job. If there is no such instance, the
-// instance is nil. The job is still returned if the rest of the name matches a job.
+// InstanceInDNS looks up an instance and its job by InstanceDNSName. If the job exists but the instance doesn't, it returns only the job.
 func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	label, rest, _ := strings.Cut(dnsName, ".")
 	matches := s.names.Root().Iterator()
@@ -30,7 +29,7 @@ func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	return nil, j
 }
 
-// InstanceOfTask returns the instance that a task ID belongs to, including the tasks of a pod. It returns nil if the instance has ended.
+// InstanceOfTask returns the instance for a task ID, or nil if the instance has ended. It also accepts the ID of a pod's task.
 func (s *State) InstanceOfTask(id string) *Instance {
 	if i := s.instanceWithID(id); i != nil {
 		return i

@@ -12,8 +12,8 @@ import (
 // hostNetwork is the name by which a job asks for its agents' network.
 const hostNetwork = "host"
 
-// Site is what a scheduler knows about its cluster's networks. The network names "cluster" and "host" have a special meaning only if
-// the operator has opted in, because a site's own CNI networks can have these names, too. In the zero Site, neither name is special.
+// Site is what a scheduler knows about its cluster's networks. An operator's own CNI networks may be named "cluster" or
+// "host", so these names have a special meaning only if the operator has opted in. In the zero Site, neither name is special.
 type Site struct {
 	// Default is the scheduler's default network, which is only for jobs with an image. It can be empty.
 	Default string
@@ -56,8 +56,8 @@ const (
 	hostnameNeedsNetworks = "hostname needs networks; on the agent's network, a task has the agent's host name"
 )
 
-// ChooseNetwork resolves the special network names in a normalized spec, and applies the default network. stored is nil for a new job.
-// It's idempotent. Normalize can't do this work, because clients also call Normalize, and they don't know the site or the stored job.
+// ChooseNetwork resolves the special network names in a normalized spec, applies the default network, and is idempotent. The stored job is
+// nil for a new job. Normalize can't do this work, because clients also call Normalize, and they don't know the site or the stored job.
 func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	t, before := &s.Task, &Spec{}
 	if stored != nil && !stored.Purge {
@@ -72,7 +72,7 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	if t.Hostname != "" && t.Image == "" && len(t.Networks) == 0 {
 		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
 	}
-	// A new leader hasn't listed the agents yet, so also check whether the stored job already uses the "cluster" network.
+	// A new leader may not have listed the agents yet, so HasCluster isn't enough. Also check whether the stored job is on the network.
 	isMezzos := site.HasCluster || site.Default == clusternet.Name || site.TeamDefault == clusternet.Name || before.Task.OnCluster()
 	t.ClusterNetwork = t.needsCluster() || isMezzos && slices.Contains(t.Networks, clusternet.Name)
 	if t.ClusterNetwork && len(t.Networks) > 1 {
@@ -81,8 +81,9 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	return s.chooseInnerPorts()
 }
 
-// chooseHostNetwork replaces the network name "host" with HostNetwork, unless "host" is a CNI network. Afterward, a task with
-// Networks always has its own network. It skips Marathon's apps, which use a network mode instead. before is the job's stored spec.
+// chooseHostNetwork moves the name "host" from Networks to the HostNetwork flag, unless "host" is a CNI network. As a
+// result, a task with Networks always has its own network. The function skips Marathon's apps, which use a network mode
+// instead. The second argument is the job's stored spec.
 func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
 	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
@@ -114,8 +115,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with this spec would get by default, or "". If it still returns a
-// network after ChooseNetwork, the job is an existing job that was left on its agents' network.
+// DefaultNetwork returns the network that a new job with this spec would get by default, or "". Once ChooseNetwork has
+// run, the result is "" unless ChooseNetwork left an existing job on its agents' network.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {
@@ -127,12 +128,13 @@ func (s *Spec) DefaultNetwork(site Site) string {
 	return name
 }
 
-// keepsAgentsNetwork reports whether a stored job is on its agents' network by default. Moving such a job could cut off its clients.
+// keepsAgentsNetwork reports whether a stored job uses its agents' network by default. A new default network doesn't
+// apply to such a job, because moving the job could cut off its clients.
 func keepsAgentsNetwork(j *Job) bool {
 	return j != nil && !j.Purge && len(j.Spec().Task.Networks) == 0 && !j.Spec().HostNetwork
 }
 
-// leavesNetworkOpen reports whether a default network can apply.
+// leavesNetworkOpen reports whether the spec leaves the choice of network to the scheduler, so that a default can apply.
 func (s *Spec) leavesNetworkOpen() bool {
 	t := &s.Task
 	namesNetwork := func(p string) bool { return strings.HasPrefix(p, "network=") || strings.HasPrefix(p, "net=") }
@@ -160,13 +162,13 @@ func (s *Spec) allowsWindows() (allowed bool) {
 	return allowed
 }
 
-// KeepsPorts reports whether a task has a port with Keep.
+// KeepsPorts reports whether any of the task's ports has Keep set.
 func (t *Task) KeepsPorts() bool {
 	return slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Keep })
 }
 
-// normalizeKeptPorts makes an old instance release its Keep ports before its replacement starts. Otherwise, the replacement
-// would need another machine. That would change the service's address, or block the update forever in a cluster of one machine.
+// normalizeKeptPorts makes an old instance release its Keep ports before its replacement starts. Otherwise, the replacement would
+// need another machine, so the service's address would change. In a cluster with only one machine, the update would never finish.
 func (s *Spec) normalizeKeptPorts(p *problems) {
 	if s.Type != Service || !s.Task.KeepsPorts() {
 		return

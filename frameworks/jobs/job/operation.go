@@ -59,7 +59,7 @@ type Operation struct {
 	Ended   time.Time `json:"ended,omitzero"`
 }
 
-// KeepsJobsDown reports whether no instance may use the volume.
+// KeepsJobsDown reports whether the operation currently bars all instances from using the volume.
 func (o *Operation) KeepsJobsDown() bool {
 	return o != nil && (o.Step == StepStopping || o.Step == StepMoving)
 }
@@ -70,7 +70,7 @@ type Progress struct {
 	Total uint64 `json:"total,omitempty"`
 }
 
-// VolumeRequest asks for something to be done with a local volume.
+// VolumeRequest asks for an operation on a local volume.
 type VolumeRequest struct {
 	// ID is an optional ID for the operation, so that a repeated request doesn't start a second operation. It can have
 	// up to 20 lowercase letters and digits.
@@ -79,8 +79,8 @@ type VolumeRequest struct {
 	Volume string `json:"volume"`
 	// On is the volume's machine. It's needed only if several machines have a volume of that name.
 	On string `json:"on,omitempty"`
-	// To is the machine for the new copy. A move or an adoption requires it. For other operations, the default is the
-	// volume's own machine if that is working, or else any machine that suits the volume's job.
+	// To is the machine for the new copy. It's required for a move or an adoption. Other operations default to the
+	// volume's own machine. If that machine isn't working, they use any machine that suits the volume's job.
 	To string `json:"to,omitempty"`
 	// Snapshot is restic's ID of the backup to restore. By default, it's the latest.
 	Snapshot string `json:"snapshot,omitempty"`
@@ -122,7 +122,7 @@ func (r *VolumeRequest) Check() error {
 	return invalidRequest(problem)
 }
 
-// NoSuchVolume returns the error for a request whose volume doesn't exist, or is hidden from its author.
+// NoSuchVolume returns the error for a volume that doesn't exist, or that the request's author isn't allowed to see.
 func NoSuchVolume(r VolumeRequest) error {
 	where := strings.TrimSuffix(" on "+r.On, " on ")
 	return fmt.Errorf("local volume %.100q%.200s: %w; `mezzo job volume list` shows the team's volumes", r.Volume, where, ErrNotFound)

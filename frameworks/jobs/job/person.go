@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// workspaceMark reserves the name of a job or a volume for one person. The person's key follows the mark.
+// workspaceMark marks a job name or volume name as reserved for one person. That person's WorkspaceKey follows the mark.
 const workspaceMark = "workspace-of-"
 
-// maxPlainKey keeps a workspace's name within the 63 characters that a part of a job's name can have.
+// maxPlainKey keeps a workspace's name within 63 characters, which is the limit for each part of a job name.
 const maxPlainKey = 40
 
 var (
@@ -25,11 +25,12 @@ func (j *Job) Owner() string { return cmp.Or(j.Current().Owner, j.Author()) }
 // WorkspaceName returns the name of a person's workspace, and of its home volume. The name is reserved for that person.
 func WorkspaceName(principal string) string { return workspaceMark + WorkspaceKey(principal) }
 
-// IsWorkspace reports whether the job is its person's workspace, which the scheduler stops when it's idle.
+// IsWorkspace reports whether the job is the workspace of Spec.Person. The scheduler stops idle workspaces.
 func (s *Spec) IsWorkspace() bool { return s.Name == WorkspaceName(s.Person) }
 
-// WorkspaceKey returns the text that stands for a person in the names of jobs and volumes. If the principal isn't valid in such a
-// name, the key is a simplified form plus "--" and a hash. No other key contains "--", so two principals never have the same key.
+// WorkspaceKey returns the key that identifies a person in job and volume names. If the principal is valid in a name,
+// it's used as is. Otherwise, the key is a simplified form, then "--" and a hash. A valid principal never contains
+// "--", so the two kinds of keys can't collide.
 func WorkspaceKey(principal string) string {
 	if principal == "" {
 		return "anonymous"

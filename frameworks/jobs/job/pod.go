@@ -7,19 +7,21 @@ import (
 	"time"
 )
 
-// Container is a task of a pod. A pod is a Task with Containers, and each of its instances is a task group. The pod has the ports, the
-// networks and the persistent volumes. Its resources are the total, so the group's executor gets what the containers leave.
+// Container is one task of a pod. A pod is a Task that has Containers, and each of its instances runs as a task group.
+// The ports, networks and persistent volumes belong to the pod. The pod's resources are the total for the group, so the
+// executor gets whatever the containers don't ask for.
 type Container struct {
 	Name string `json:"name"`
 	Task Task   `json:"task"`
-	// Lifecycle makes the container an init step or a sidecar of a main task, not part of a pod. The fields below are then unset.
+	// Lifecycle is set if the container is an init step or a sidecar of a main task. Such a container isn't part of a
+	// pod, so the fields below are unset.
 	Lifecycle Lifecycle `json:"lifecycle,omitempty"`
 	// Ports names the pod's ports that this container listens on.
 	Ports  []string `json:"ports,omitempty"`
 	Mounts []Mount  `json:"mounts,omitempty"`
 	// Entrypoint makes Task.Args replace the image's ENTRYPOINT, too.
 	Entrypoint bool `json:"entrypoint,omitempty"`
-	// ShareCgroups gives the pod one CPU and memory limit, instead of one per container. All containers must have the same value.
+	// ShareCgroups gives the pod one CPU and memory limit, instead of one per container. All of a pod's containers must agree on it.
 	ShareCgroups bool `json:"share_cgroups,omitempty"`
 }
 
@@ -30,7 +32,7 @@ type Mount struct {
 	ReadOnly bool   `json:"read_only,omitempty"`
 }
 
-// ContainerState is what has become of a Container in an instance.
+// ContainerState is the state of one of an instance's containers.
 type ContainerState struct {
 	Name string `json:"name"`
 	// Lifecycle is a copy of Container.Lifecycle.
@@ -47,7 +49,7 @@ type ContainerState struct {
 // TaskID returns the ID of a container's task.
 func (i *Instance) TaskID(container string) string { return i.ID + "." + container }
 
-// TaskIDs returns the IDs of an instance's tasks that haven't ended. For a single task, it always returns the instance's ID.
+// TaskIDs returns the IDs of an instance's active tasks. If the instance has no Containers, it always returns the instance's ID.
 func (i *Instance) TaskIDs() (ids []string) {
 	if len(i.Containers) == 0 {
 		return []string{i.ID}

@@ -14,8 +14,8 @@ func (t *Task) PullsWithSecret() bool {
 	return slices.ContainsFunc(t.Secrets, func(s Secret) bool { return s.Pull })
 }
 
-// DockerArguments returns the Version.DockerArguments of a job's next version. j is nil for a new job. An unchanged
-// task keeps its old value, so that a restart, a new secret or a new count can't change the command that it runs.
+// DockerArguments returns the value of Version.DockerArguments for a job's next version. j is nil for a new job. A restart,
+// a new secret or a new count must not change the command that a task runs, so an unchanged task keeps its previous setting.
 func DockerArguments(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {

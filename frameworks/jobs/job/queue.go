@@ -8,12 +8,11 @@ import (
 
 const (
 	// GangPort is the name of the rendezvous port of a gang on the agents' network.
-	GangPort = "gang"
-	// gangRetries is the default of Restart.Retries for a gang.
+	GangPort    = "gang"
 	gangRetries = 3
 	maxPriority = 1000
-	// maxVariable is Linux's size limit for an environment variable. It limits a gang's size, because TF_CONFIG lists all
-	// instances, and each entry takes up to peerSize bytes plus the job's name.
+	// maxVariable is Linux's size limit for an environment variable. TF_CONFIG lists all of a gang's instances, so this
+	// also limits the gang's size. Each entry takes up to peerSize bytes plus the length of the job's name.
 	maxVariable, peerSize = 128 << 10, 64
 )
 
@@ -49,7 +48,8 @@ func (s *Spec) CanQueue() bool {
 // Queues reports whether the queue reserves room for the job as soon as the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
-// InOrder sorts one person's jobs for the queue. System jobs come first. Other jobs go by priority, then services before batch, then age.
+// InOrder compares two of one person's jobs by their order in the queue. System jobs come first, and the rest are sorted
+// by priority. At the same priority, services come before batch jobs, and then older jobs come before newer ones.
 func InOrder(a, b *Job) int {
 	rank := func(j *Job) (priority, kind int, since time.Time) {
 		switch v := j.Current(); v.Spec.Type {
@@ -66,7 +66,7 @@ func InOrder(a, b *Job) int {
 	return cmp.Or(priorityB-priorityA, kindA-kindB, sinceA.Compare(sinceB), cmp.Compare(a.Name, b.Name))
 }
 
-// Positions returns the place in the queue of each job that waits for room, by name. The first is 1.
+// Positions returns the queue position of each job that is waiting for room, keyed by job name. Positions start at 1.
 func (s *State) Positions() map[string]int {
 	jobs := s.Jobs()
 	queued := NewFairQueue(slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return !j.Queued }))

@@ -15,7 +15,7 @@ const (
 	Oldest   = "oldest"
 )
 
-// Persistent is a volume that each instance has for itself, on reserved disk space. It lasts until it's wiped, or the job is purged.
+// Persistent is a volume on reserved disk space. Each instance has its own, which lasts until it's wiped or the job is purged.
 type Persistent struct {
 	// Path is the folder's name in the sandbox.
 	Path string `json:"path" hcl:"path,label"`
@@ -48,7 +48,7 @@ func (j *Job) CheckPersistent(next *Spec) error {
 	return nil
 }
 
-// Residences returns the homes of a job's reservations, by index. For the name "", it returns the reservations that are being released.
+// Residences returns where a job's reservations are, by instance index. Pass "" to get the reservations that are being released.
 func (s *State) Residences(job string) []Home { return s.Homes[job+" "] }
 
 // OnlyRoles returns Roles if the job can't use unreserved resources, and otherwise nil.

@@ -18,7 +18,7 @@ func (r *Restart) checkPolicy(p *problems, t Type) {
 		`only batch jobs have retries and a timeout; others always restart, but a service with when = "failure" can have retries`)
 }
 
-// Predecessors returns the jobs of After and AfterStart. A name can appear twice.
+// Predecessors returns the job names listed in After and AfterStart. A name can appear twice.
 func (s *Spec) Predecessors() []string { return slices.Concat(s.After, s.AfterStart) }
 
 // CountOutcomes returns how many indexes of the current version have permanently ended in the given phase.

@@ -21,10 +21,10 @@ const (
 	TLSNone   = "none"
 )
 
-// Route brings the requests for a host and a path, or the connections to a TCP port, to a port of the job's ready instances.
+// Route forwards traffic to a port of the job's ready instances. It matches either requests by host and path, or connections by TCP port.
 type Route struct {
-	// Host is the name that clients ask for, such as "shop.example.com". It's stored in lowercase ASCII, without a dot at the end.
-	// "*.example.com" stands for all names with one more label that have no route of their own. A route needs a host or a `tcp_port`.
+	// Host is the name that clients ask for, such as "shop.example.com". It's stored in lowercase ASCII, without a trailing dot.
+	// "*.example.com" matches any name one level below example.com that has no route of its own. A route needs a host or a `tcp_port`.
 	Host string `json:"host" hcl:"host,optional"`
 	// TCPPort makes this a TCP route, which gets all connections to that port of the front doors. The port must be in
 	// the front doors' `tcp_ports`. A TCP route has no host, path or certificate.
@@ -32,11 +32,11 @@ type Route struct {
 	// Path limits the route to a path and everything below it: "/api" matches /api and /api/cart, but not /apix. The longest path wins,
 	// and the service gets the whole path. By default, it's "/".
 	Path string `json:"path,omitempty" hcl:"path,optional"`
-	// Port is the name of one of the task's ports, or the number of a port in its container. By default, it's the task's first port.
-	// If the task has none, it's `tcp_port`.
+	// Port is the name of one of the task's ports, or the number of a port in the task's container. The default is the
+	// task's first port. If the task has no ports, the default is `tcp_port`.
 	Port string `json:"port,omitempty" hcl:"port,optional"`
-	// TLS says where the host's certificate comes from: "acme", "secret" or "none". By default, it's "secret" if there is a `secret`,
-	// and otherwise "acme". If the operator hasn't set up ACME, that is the same as "none".
+	// TLS says where the host's certificate comes from: "acme", "secret" or "none". The default is "secret" if `secret`
+	// is set, and "acme" otherwise. If the operator hasn't set up ACME, "acme" is the same as "none".
 	TLS string `json:"tls,omitempty" hcl:"tls,optional"`
 	// Secret names the team's secret that has the certificate, its chain and its private key, in PEM.
 	Secret string `json:"secret,omitempty" hcl:"secret,optional"`
@@ -48,7 +48,7 @@ func (r Route) String() string { return r.Claim() + r.Path }
 // IsTCP reports whether the route has a TCP port instead of a host.
 func (r Route) IsTCP() bool { return r.TCPPort != 0 }
 
-// Claim returns what the route's team needs the right to: its host, or its TCP port, as in tcp:5432.
+// Claim returns the host or TCP port that a team must be allowed to use for this route. A port is written as in tcp:5432.
 func (r Route) Claim() string {
 	if r.IsTCP() {
 		return "tcp:" + strconv.Itoa(r.TCPPort)
@@ -59,7 +59,7 @@ func (r Route) Claim() string {
 // IsWildcard reports whether a route's host is a wildcard, such as *.example.com.
 func IsWildcard(host string) bool { return strings.HasPrefix(host, "*.") }
 
-// WildcardOf returns the wildcard that stands for an exact host: *.example.com for shop.example.com. It's "" if there is none.
+// WildcardOf returns the wildcard that matches an exact host, such as *.example.com for shop.example.com, or "" if there is none.
 func WildcardOf(host string) string {
 	_, parent, hasParent := strings.Cut(host, ".")
 	if !hasParent || IsWildcard(host) {
@@ -108,7 +108,6 @@ func (t *Task) RoutedPort(port string, i *Instance) uint16 {
 	return uint16(number) //nolint:gosec // it's a port
 }
 
-// portNumber parses a port number. It returns 0 if text isn't valid.
 func portNumber(text string) uint16 {
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
@@ -148,7 +147,6 @@ func (s *Spec) normalizeRoutes(p *problems) {
 	t.Routed = slices.Compact(t.Routed)
 }
 
-// joinCluster puts the task on the "cluster" network, and reports a problem if the task names any other network.
 func (t *Task) joinCluster(p *problems, what string) {
 	if len(t.Networks) == 0 {
 		t.Networks = []string{clusternet.Name}
@@ -164,7 +162,7 @@ func (r *Route) normalizeTCP(p *problems, t *Task) {
 	r.Port = r.PortIn(t)
 }
 
-// PortIn returns the route's Port. For a TCP route, the default is TCPPort if the task has no ports.
+// PortIn returns the route's Port. If a TCP route has no Port and the task has no ports either, it returns TCPPort.
 func (r Route) PortIn(t *Task) string {
 	if r.IsTCP() && r.Port == "" && len(t.Ports) == 0 {
 		return strconv.Itoa(r.TCPPort)
@@ -218,7 +216,7 @@ func (r Route) Same(o Route) bool {
 	return r.Host == o.Host && r.Path == o.Path && r.TCPPort == o.TCPPort
 }
 
-// Routes returns the routes that a job holds: its WantedRoutes, minus the routes for hosts and ports that its team has lost.
+// Routes returns the job's WantedRoutes, except for those whose host or TCP port the team may no longer use.
 func (j *Job) Routes() []Route {
 	if j.Claims == nil || len(j.Claims.Lost) == 0 {
 		return j.WantedRoutes()
@@ -243,7 +241,7 @@ func (j *Job) WantedRoutes() []Route {
 	return routes
 }
 
-// RoutedSince returns when a job got a route's host and path, as far as its stored versions tell.
+// RoutedSince returns the time since which the job has had a route with r's host and path. It looks back only through stored versions.
 func (j *Job) RoutedSince(r Route) (since time.Time) {
 	for _, v := range slices.Backward(j.Versions) {
 		if slices.ContainsFunc(v.Spec.Routes, r.Same) {
@@ -283,7 +281,7 @@ func (j *Job) DrainEnd(i *Instance) time.Time {
 	return i.Unrouted.Add(max(drain, doorReload))
 }
 
-// RouteStatus is how a route is doing.
+// RouteStatus is the current status of a route.
 type RouteStatus struct {
 	Host string `json:"host"`
 	Path string `json:"path"`

@@ -14,18 +14,19 @@ const (
 	OnChangeNone    = "none"
 )
 
-// Rendering has the content of a revision's templates. It isn't part of a Version, so its changes leave the history alone.
+// Rendering holds the output of a revision's templates. It's kept outside of Version, so new output doesn't change the job's history.
 type Rendering struct {
 	Revision int            `json:"revision"`
 	Files    []RenderedFile `json:"files"`
 	// Generation counts the changes to Files. Changed is the time of the latest change.
 	Generation int       `json:"generation,omitempty"`
 	Changed    time.Time `json:"changed,omitzero"`
-	// Round is the generation at which the latest round of replacements began. A round replaces the instances launched
-	// before that generation, if they need the new files. Rounds counts the recent rounds.
+	// Round is the generation at which the scheduler last began a round of replacing instances. Instances launched
+	// before that generation are replaced if they need the new files. Rounds counts the recent rounds.
 	Round  int `json:"round,omitempty"`
 	Rounds int `json:"rounds,omitempty"`
-	// Loop is set once rounds have stopped because of a restart cycle. It names the other job in the cycle, which may be this job itself.
+	// Loop is set when the scheduler has stopped replacing instances, because each round triggers another through a cycle
+	// of jobs. It names the job in the cycle whose template reads this job's endpoints. That can be this job itself.
 	Loop string `json:"loop,omitempty"`
 	// Undelivered says why an instance couldn't receive its files. The next successful delivery clears it.
 	Undelivered string `json:"undelivered,omitempty"`
@@ -34,17 +35,17 @@ type Rendering struct {
 // RenderedFile is the result of a template.
 type RenderedFile struct {
 	Path string `json:"path"`
-	// Content is the last content that rendered without errors. Since is its generation, or 0 if there is none.
+	// Content is the last result that rendered without errors. Since is the generation when Content last changed, or 0 if it never did.
 	Content string `json:"content,omitempty"`
 	Since   int    `json:"since,omitempty"`
 	// Problem says why the template fails now.
 	Problem string `json:"problem,omitempty"`
-	// Jobs lists the jobs whose endpoints the template reads. Missing names one of those jobs if it doesn't exist.
+	// Jobs lists the jobs whose endpoints the template reads. If any of them don't exist, Missing names one.
 	Jobs    []string `json:"jobs,omitempty"`
 	Missing string   `json:"missing,omitempty"`
 }
 
-// Templated says which content of its templates an instance has.
+// Templated tracks which generation of the rendered files an instance has.
 type Templated struct {
 	// Launched is the Rendering's generation at the instance's launch. Delivered is the latest generation that the instance received.
 	Launched  int `json:"launched"`
@@ -78,7 +79,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns one version for each revision whose templates must be rendered, because it has instances or may start some.
+// Templating returns one version of each revision whose templates must be rendered because it has instances or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil
@@ -139,7 +140,7 @@ func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// Behind maps the host of each serving instance with outdated files to the generation that the instance has.
+// Behind finds the serving instances whose files are outdated. It maps each one's host to the last generation that it received.
 func (j *Job) Behind(instances []*Instance) map[string]int {
 	hosts := map[string]int{}
 	for _, i := range instances {

@@ -20,17 +20,18 @@ type Upload struct {
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
-	// Sync applies to an upload that fills a volume. It makes `mezzo job run` send later changes too, which replaces
-	// the instances. The volume gets the new files only if no task has changed anything in it.
+	// Sync makes `mezzo job run` also send later changes to an upload that fills a volume. Sending changes replaces the
+	// instances. The volume gets the new files only if no task has changed anything in it.
 	Sync bool `json:"sync,omitempty" hcl:"sync,optional"`
-	// Owner is the UID:GID of the files in a volume, if the task that fills the volume runs as root. Otherwise, the task's user owns them.
+	// Owner is the UID:GID of the files uploaded to a volume. It applies only if the task runs as root; otherwise, the
+	// task's user owns them.
 	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Digest identifies the content, as in "sha256:9f86...". `mezzo job run` computes it. If you set it, the source isn't read, and the
 	// scheduler must have that content already.
 	Digest string `json:"digest,omitempty" hcl:"digest,optional"`
 	// File is the file's name, if the source is a single file. It's computed along with `digest`.
 	File string `json:"file,omitempty" hcl:"file,optional"`
-	// Omit is a file that the command leaves out of the folder. The scheduler never gets this field.
+	// Omit is a file that the CLI skips when it packs the folder. The scheduler never gets this field.
 	Omit string `json:"-"`
 }
 
@@ -75,7 +76,7 @@ func (u Upload) Folder() string {
 	return fmt.Sprintf(".uploads/%.6x", sha256.Sum256([]byte(path.Clean(u.Path))))
 }
 
-// FilledBy returns the named volume at an upload's path, or nil.
+// FilledBy returns the named volume that u fills, which is the one mounted at u's path. It returns nil if there is none.
 func (t *Task) FilledBy(u Upload) *Volume {
 	for n, v := range t.Volumes {
 		if v.Name != "" && v.Path == u.Path {
@@ -99,10 +100,10 @@ func (t *Task) AllUploads() (all []*Upload) {
 // UploadKeyNote is the name of the note that stores the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
-// UploadKey returns the key that signs the team's tokens for uploads and head jobs, or "". The key never leaves the schedulers.
+// UploadKey returns the key that signs the team's upload tokens and head job tokens, or "". The key never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 
-// UsedUploads returns the digests of the uploads that any stored version of the team's jobs uses.
+// UsedUploads returns the digests of all uploads in the stored versions of the team's jobs.
 func (s *State) UsedUploads() map[string]bool {
 	used := map[string]bool{}
 	for _, j := range s.Jobs() {
@@ -117,9 +118,9 @@ func (s *State) UsedUploads() map[string]bool {
 
 // UploadOffer announces an upload before it's sent.
 type UploadOffer struct {
-	// Job is a job that uses the upload or the image. The policies authorize the offer against it. It's optional for an image.
+	// Job is a job that uses the upload or image. The policies use this job to authorize the offer. It's optional for an image.
 	Job Spec `json:"job,omitzero"`
-	// Image is set if the upload is the manifest, the config or a layer of an image. It's the image's name, without the host and the team.
+	// Image is set if the upload is an image's manifest, config or layer. It holds the image's name, without the host and the team.
 	Image string `json:"image,omitempty"`
 	// Size is the size of the archive, in bytes.
 	Size int64 `json:"size"`
@@ -127,7 +128,7 @@ type UploadOffer struct {
 
 // UploadReceipt is the answer to an offer or an upload.
 type UploadReceipt struct {
-	// Stored is set if a majority of the schedulers has the upload. Otherwise, it must be sent.
+	// Stored is set if a majority of the schedulers has the upload. Otherwise, the client must send the upload.
 	Stored bool `json:"stored"`
 	// Copying is set instead of Stored while the schedulers are still replicating an image's blob. Repeat the offer to keep waiting.
 	Copying bool `json:"copying,omitempty"`

@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
-// UsageReport is what jobs have used in some time.
+// UsageReport lists the resources that jobs used during a period.
 type UsageReport struct {
 	// Since and Until are the period that the records cover. It can be longer than the requested period, because records aren't split.
 	Since   time.Time     `json:"since"`
 	Until   time.Time     `json:"until"`
 	Records []UsageRecord `json:"records"`
-	// Budgets has the current month's budgets of the caller's teams, whatever time the records cover.
+	// Budgets holds the budgets of the caller's teams. They're always for the current month, regardless of the report's period.
 	Budgets []Budget `json:"budgets,omitempty"`
 }
 
@@ -31,12 +31,12 @@ type Budget struct {
 	Until time.Time `json:"until"`
 }
 
-// UsageRecord is the resources that one person's instances of one job held from Start to End.
+// UsageRecord is one person's resource usage in one job, from Start to End. It counts the resources that the instances held.
 type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 	Team  string    `json:"team"`
-	// Job is the job's name. For a dispatch, it's the parameterized job. If a period has too many jobs, the excess is listed under "".
+	// Job is the job's name. A dispatch counts under its parameterized job. If a period has too many jobs, the rest count under "".
 	Job string `json:"job"`
 	// Person is the principal that submitted the instances' version. It's empty if that was an anonymous client.
 	Person string `json:"person"`
@@ -44,7 +44,7 @@ type UsageRecord struct {
 	Hours map[string]float64 `json:"hours"`
 }
 
-// Consumer is who a team's ledger counts usage for. Its fields are as in a UsageRecord.
+// Consumer is the key under which a team's ledger records usage. Its fields mean the same as in UsageRecord.
 type Consumer struct {
 	Job    string `json:"job,omitempty"`
 	Person string `json:"person,omitempty"`
@@ -61,7 +61,7 @@ func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 // usageMeter accumulates the resource usage of a team's instances. State.Apply updates it, so an instance's end and
 // its usage are stored together, and a failover can neither lose the usage nor count it twice.
 type usageMeter struct {
-	// until is zero before metering starts. The ledger has all usage up to until, plus the usage of instances that ended later.
+	// until is zero before metering starts. The ledger has all usage up to that time, plus the usage of instances that ended later.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
 }
@@ -81,7 +81,7 @@ func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
 	return s.meter.ledger.Add(now, uses...)
 }
 
-// Budgets returns what is left of a team's monthly budgets. hours has the budget for each resource.
+// Budgets returns what is left of a team's monthly budgets. The hours argument maps each resource to its budget.
 func (s *State) Budgets(team string, hours map[string]float64, now time.Time) (budgets []Budget) {
 	if len(hours) == 0 {
 		return nil
@@ -142,7 +142,7 @@ func (s *State) instance(job, id string) *Instance {
 // holds reports whether an instance is holding resources. Instances on an unreachable agent don't count.
 func holds(i *Instance) bool { return i.Phase.Active() && i.Phase != Unreachable && !OutOfTouch(i) }
 
-// useOf returns an instance's usage up to the time until, minus what the ledger already has. The result can be empty.
+// useOf returns an instance's usage up to the given time, minus what the ledger already has. The result can be empty.
 func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	j := s.Job(i.Job)
 	if !holds(i) || j == nil || j.VersionOf(i) == nil {
@@ -157,8 +157,8 @@ func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	return u
 }
 
-// personOf returns the author of the version that an instance was launched with. For an automatic rollback, which has no author,
-// it returns the previous version's author. If those versions are no longer stored, it returns the oldest stored version's author.
+// personOf returns the author of the version that an instance was launched with. An automatic rollback has no author, so the
+// previous author counts instead. If the instance's version is no longer stored, the oldest stored version's author counts.
 func (j *Job) personOf(i *Instance) (person string) {
 	for _, v := range j.Versions {
 		if v.Number <= i.Version || person == "" {

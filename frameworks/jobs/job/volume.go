@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Volume mounts HostPath, or the volume Name of a Driver, at Path.
+// Volume is a mount at Path. Its source is either a path on the host or a driver's named volume.
 type Volume struct {
 	Path string `json:"path" hcl:"path,label"`
 	// HostPath is a file or folder of the agent's machine. Set this or `name`.
@@ -30,8 +30,8 @@ type Volume struct {
 	Size string `json:"size,omitempty" hcl:"size,optional"`
 	// Shared lets several instances write to the volume at once, if all of them set it. That corrupts the files of most databases.
 	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
-	// Anonymous gives each instance of a service a local volume of its own, as Docker does for a volume without a name. It's deleted
-	// with `mezzo job stop --purge`. If its machine is lost, the instance starts elsewhere with an empty one.
+	// Anonymous gives each instance of a service its own local volume, like an unnamed volume in Docker. `mezzo job stop
+	// --purge` deletes the volume. If the volume's machine is lost, the instance starts elsewhere with an empty volume.
 	Anonymous bool `json:"anonymous,omitempty" hcl:"anonymous,optional"`
 	// Backup makes backups of a local volume.
 	Backup *Backup `json:"backup,omitempty" hcl:"backup,block"`
@@ -43,10 +43,10 @@ const LocalDriver = "local"
 // DriverName returns the driver of a named volume.
 func (v Volume) DriverName() string { return cmp.Or(v.Driver, LocalDriver) }
 
-// Local reports whether it's a named volume of LocalDriver.
+// Local reports whether v is a named volume that uses LocalDriver.
 func (v Volume) Local() bool { return v.Name != "" && v.DriverName() == LocalDriver }
 
-// Written reports whether it's a named volume that the task can change.
+// Written reports whether v is a named volume that the task can write to.
 func (v Volume) Written() bool { return v.Name != "" && !v.ReadOnly }
 
 // Exclusive reports whether the task must be the volume's only writer.
@@ -103,10 +103,11 @@ func (v Volume) check(p *problems) {
 	}
 }
 
-// Sharing says who may write to a job's volumes even though they aren't declared shared. Before store format 4, anyone could,
-// so older jobs may depend on that. Even in those jobs, an instance never shares a volume with the instance that it replaces.
+// Sharing says who may write to a job's volumes even though they aren't declared shared. Before store format 4, any
+// instance could write to such a volume, and older jobs may still depend on that. But even in those jobs, an instance
+// never shares a volume with the instance that it replaces.
 type Sharing struct {
-	// Peers lets the job's instances share with each other. Jobs lets them share with other jobs that also have Jobs set.
+	// Peers lets the job's instances share volumes with each other. The Jobs flag lets them share with other jobs that also set it.
 	Peers bool `json:"peers,omitempty"`
 	Jobs  bool `json:"jobs,omitempty"`
 }
@@ -119,7 +120,7 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing that the job's next version inherits from the latest one. It skips versions with no Sharing and a count of 0.
+// Shares returns the Sharing that the job's next version inherits. It skips versions that have no Sharing and a count of 0.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -137,7 +138,8 @@ type Home struct {
 	// First identifies the first instance that was launched with the volume. It's cleared when a second instance is launched.
 	First string `json:"first,omitempty"`
 
-	// These are only for persistent volumes. Reservation is the ID of their reservation in Role. Task is the ID of the latest instance.
+	// The remaining fields are only for persistent volumes. Reservation is the ID of the volumes' reservation, and Role
+	// is the role that holds the reservation. Task is the ID of the latest instance.
 	Reservation string `json:"reservation,omitempty"`
 	Role        string `json:"role,omitempty"`
 	Task        string `json:"task,omitempty"`
@@ -157,8 +159,8 @@ type Mode string
 // ReadableMode is the default mode for a task's files, so that an entrypoint can still read them after it drops root.
 const ReadableMode Mode = "0444"
 
-// FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs from store format 3 keep 0400 unless
-// they opt in to the image's user, because their files may be private keys, which programs refuse if others can read them.
+// FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs from store format 3 keep 0400, because
+// programs refuse a private key that others can read. Such a job gets ReadableMode only if it opts in to the image's user.
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode
@@ -175,7 +177,7 @@ func (m Mode) check(p *problems, path string) {
 // Owner is a file's user and group in the container, as in "1000:1000".
 type Owner string
 
-// Valid reports whether an owner has two IDs that a container can have.
+// Valid reports whether o is a UID and a GID that are both in a container's range, 0 to 65535.
 func (o Owner) Valid() bool {
 	user, group, _ := strings.Cut(string(o), ":")
 	_, uidErr := strconv.ParseUint(user, 10, 16)

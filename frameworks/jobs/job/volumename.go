@@ -13,7 +13,7 @@ func (t *Task) VolumeRefs() (all []*Volume) {
 	return all
 }
 
-// LocalVolumes returns the names of the local volumes that have a home.
+// LocalVolumes returns the names of the local volumes that are assigned to an agent in s.Homes.
 func (s *State) LocalVolumes() map[string]bool {
 	names := map[string]bool{}
 	for key := range s.Homes {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// withSundayFirst rewrites weekdays that end with Sunday, as in 7, 5-7 or FRI-SUN, because the cron library knows Sunday only as 0.
+// withSundayFirst rewrites cron weekdays such as 7, 5-7 or FRI-SUN, because the cron library knows Sunday only as day 0.
 func withSundayFirst(schedule string) string {
 	fields := strings.Fields(schedule)
 	if len(fields) != 5 || strings.HasPrefix(schedule, "@") {
@@ -44,7 +44,6 @@ func listDays(item string) string {
 	return strings.Join(list, ",")
 }
 
-// weekday parses a day's number or three-letter name. It returns -1 for anything else.
 func weekday(text string) int {
 	if n, err := strconv.Atoi(text); err == nil {
 		return n

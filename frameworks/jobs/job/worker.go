@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// DispatchState is how far a dispatch has come.
+// DispatchState is the stage of its life cycle that a dispatch is in.
 type DispatchState string
 
-// The states of a dispatch. A dispatch waits until an instance runs, and waits again if that instance fails or is taken back.
+// The states of a dispatch. A dispatch waits until an instance runs, and waits again if that instance fails or is preempted.
 const (
 	DispatchWaiting  DispatchState = "waiting"
 	DispatchRunning  DispatchState = "running"
@@ -17,7 +17,7 @@ const (
 	DispatchEnded    DispatchState = "ended"
 )
 
-// DispatchStatus is how a dispatch is doing, in the terms of a head that uses it as a worker.
+// DispatchStatus is what a head job is told about a dispatch that it uses as a worker.
 type DispatchStatus struct {
 	// ID is the dispatch's ID. Job is the name of the job that the dispatch started.
 	ID  string `json:"id"`
@@ -31,11 +31,11 @@ type DispatchStatus struct {
 	Address string `json:"address"`
 	// Borrowing is set if the dispatch uses resources that another role can take back.
 	Borrowing bool `json:"borrowing"`
-	// Idle is set if the latest IdleDispatches named this dispatch, and its instance hasn't been replaced since.
+	// Idle is set if the latest IdleDispatches report listed this dispatch, and the dispatch's instance hasn't been replaced since.
 	Idle bool `json:"idle"`
 }
 
-// IdleDispatches says which dispatches of a job have no work. They go first when borrowed room is taken back.
+// IdleDispatches lists a job's dispatches that have no work. They're stopped first when borrowed resources are reclaimed.
 type IdleDispatches struct {
 	// Idle lists the IDs of the idle dispatches. The job's other dispatches count as busy. IDs without a running dispatch are ignored.
 	Idle []string `json:"idle"`
@@ -44,7 +44,7 @@ type IdleDispatches struct {
 // DispatchID returns the ID of the dispatch that created the job. The job must be a dispatch.
 func (s *Spec) DispatchID() string { return strings.TrimPrefix(s.Name, s.DispatchOf+dispatchMark) }
 
-// StatusOfDispatch describes a job that is a dispatch. waiting is why it lacks instances.
+// StatusOfDispatch returns the status of j, which must be a dispatch. The waiting argument says why j lacks instances.
 func StatusOfDispatch(j *Job, instances []*Instance, waiting string) DispatchStatus {
 	s := DispatchStatus{ID: j.Spec().DispatchID(), Job: j.Name, Parameters: map[string]string{}}
 	for _, p := range j.Spec().Parameters {

@@ -42,7 +42,6 @@ func (p fieldPath) in(s *job.Spec) []reflect.Value {
 	return values
 }
 
-// reduceFields reduces each field of the structs at a path.
 func (r *reduction) reduceFields(parent fieldPath) {
 	var structs []reflect.Value
 	for _, v := range parent.in(r.spec) {
@@ -60,7 +59,7 @@ func (r *reduction) reduceFields(parent fieldPath) {
 	}
 }
 
-// reduce clears the fields at a path that have their default value, unless that would change the completed job.
+// reduce clears the selected fields that are set to their default, unless clearing them would change the completed job.
 func (r *reduction) reduce(path fieldPath) {
 	if !slices.ContainsFunc(path.in(r.spec), func(v reflect.Value) bool { return !v.IsZero() }) {
 		return

@@ -28,8 +28,8 @@ func Format(jobs []job.Spec) ([]byte, error) {
 	return bytes.Join(blocks, []byte("\n")), nil
 }
 
-// FormatJob returns a valid job's HCL block, omitting settings that have their default values. Jobs from the APIs can have settings
-// that a job file can't express. differences describes each such setting, and the same lines appear in a comment above the block.
+// FormatJob formats a valid job as an HCL block, omitting defaults. A job submitted through an API can have settings that
+// a job file can't express. FormatJob returns those as differences, and also lists them in a comment above the block.
 func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 	undoScheduler(&s)
 	if err := s.Normalize(); err != nil {
@@ -57,7 +57,7 @@ func undoScheduler(s *job.Spec) {
 	s.ImageVolumePrefix, s.PreviewBy, s.Person = "", "", ""
 }
 
-// differencesFrom parses a job's block, and lists where the result differs from want.
+// differencesFrom parses text as a job file, and lists how the parsed job differs from the wanted one.
 func differencesFrom(want *job.Spec, text []byte) []string {
 	f, err := Read(want.Name, bytes.NewReader(text))
 	if err != nil {
@@ -70,7 +70,7 @@ func differencesFrom(want *job.Spec, text []byte) []string {
 	return job.Diff(&job.Version{Spec: *want}, &job.Version{Spec: got[0]})
 }
 
-// form is how a field of a struct appears in HCL, as its tag says.
+// form is a struct field's parsed hcl tag.
 type form struct{ name, kind string }
 
 // The values of form.kind. The kind of a required attribute is empty.
@@ -92,7 +92,6 @@ func newBlock(parent *hclwrite.Body, name string) *hclwrite.Block {
 	return parent.AppendNewBlock(name, nil)
 }
 
-// fillBlock writes a struct, with its attributes before its blocks.
 func fillBlock(block *hclwrite.Block, v reflect.Value) {
 	for field, value := range v.Fields() {
 		switch f := formOf(field); {
@@ -114,7 +113,7 @@ func fillBlock(block *hclwrite.Block, v reflect.Value) {
 	}
 }
 
-// appendBlocks writes a struct as a block. A task with init steps or sidecars becomes one block for each of its members.
+// appendBlocks writes a struct as a block. If the struct is a task, its init steps and sidecars each get their own block.
 func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
 	main, isTask := reflect.TypeAssert[job.Task](v)
 	if !isTask || !main.HasCompanions() {
@@ -131,7 +130,6 @@ func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
 	}
 }
 
-// structsIn returns the structs in a value, following pointers and slices.
 func structsIn(v reflect.Value) (all []reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -146,7 +144,6 @@ func structsIn(v reflect.Value) (all []reflect.Value) {
 	return all
 }
 
-// tokensOf returns the expression for the value of an attribute.
 func tokensOf(v reflect.Value) hclwrite.Tokens {
 	switch v.Kind() {
 	case reflect.Pointer:

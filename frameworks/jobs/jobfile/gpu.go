@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// takeGPUFraction removes the attribute gpus from a task's body if it asks for a part of a GPU, and returns that part.
-// Any other value stays in the body, and is decoded as a whole number.
+// takeGPUFraction handles a fractional "gpus" attribute: it removes the attribute from the task's body and returns the
+// fraction. Any other value stays in the body, and is later decoded as a whole number.
 func takeGPUFraction(body *hclsyntax.Body, scope *hcl.EvalContext) (float64, hcl.Diagnostics) {
 	var gpus float64
 	a := body.Attributes["gpus"]

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// include implements the HCL function file(). HCL applies Unicode normalization to strings, which would corrupt some
-// files. For binary or unnormalized content, include therefore returns a placeholder, which restore later replaces.
+// include implements the HCL function file(). HCL applies Unicode normalization to strings, which would corrupt some files. So
+// if the content is binary or not normalized, include returns a placeholder. File.restore swaps the real content back in later.
 func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	if f.dir == "" {
 		return cty.NilVal, errors.New("packages can't read your files")

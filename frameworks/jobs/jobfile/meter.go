@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxSteps is enough for a few lines about each of 2,000 endpoints. A step takes about a microsecond.
+	// maxSteps lets a template print a few lines for each of 2,000 endpoints. A step takes about a microsecond.
 	maxSteps = 500_000
 	// bytesPerStep is how many bytes of text cost one step, and stepsPerNumber is the cost of printing a number.
 	bytesPerStep   = 16
@@ -162,7 +162,7 @@ func checkKeys(path hcl.Traversal) error {
 	return nil
 }
 
-// primitive rejects lists, because unifying the types of a conditional's two results takes quadratic time.
+// primitive is the rule for conditionals. It rejects lists, because unifying the types of the two branches takes quadratic time.
 func primitive(v cty.Value) error {
 	if v.CanIterateElements() {
 		return errors.New("a condition can only choose between texts, numbers, true and false")

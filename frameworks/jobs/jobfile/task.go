@@ -13,11 +13,11 @@ import (
 
 // TaskBlock has the settings of a task block that aren't stored with the task.
 type TaskBlock struct {
-	// Lifecycle makes the task an "init" step, which runs to its end before the main task, or a "sidecar", which runs beside it. The one task
-	// without a lifecycle is the main task. See docs/sidecars.md.
+	// Lifecycle is "init" for a step that runs to completion before the main task, or "sidecar" for a task that runs
+	// beside the main task. The main task is the one task without a lifecycle. See docs/sidecars.md.
 	Lifecycle string `hcl:"lifecycle,optional"`
-	// EnvFile is the path of a file with lines like NAME=VALUE, or a list of such paths, in the job file's folder or below. Later files
-	// win, and `env` wins over all. The values become part of the job, so keep passwords in secrets.
+	// EnvFile is a path, or a list of paths, to files with lines like NAME=VALUE. The files must be in the job file's folder or below.
+	// Later files override earlier ones, and `env` overrides them all. The values become part of the job, so keep passwords in secrets.
 	EnvFile *hcl.Attribute `hcl:"env_file,optional"`
 	Rest    hcl.Body       `hcl:",remain"`
 }
@@ -32,7 +32,7 @@ func (f *File) decodeJobs(body hcl.Body, scope *hcl.EvalContext) ([]job.Spec, hc
 	return specs, problems
 }
 
-// decodeJob decodes a job block. It handles the task blocks separately, because HCL's schemas have no optional labels.
+// decodeJob decodes a job block. A task block's label is optional, which an HCL schema can't express, so tasks are decoded separately.
 func (f *File) decodeJob(block *hcl.Block, scope *hcl.EvalContext, s *job.Spec) hcl.Diagnostics {
 	rest := *block.Body.(*hclsyntax.Body) //nolint:forcetypeassert // parse makes no others
 	all := rest.Blocks

@@ -17,11 +17,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxTemplateJobs limits the jobs whose endpoints one template reads.
+// maxTemplateJobs limits how many different jobs one template can pass to endpoints().
 const maxTemplateJobs = 32
 
-// Template is a file in HCL's template language that can read the endpoints of jobs. Templates are untrusted, so meter
-// limits their work. A Template isn't safe for concurrent use.
+// Template is a file in HCL's template language that can read the endpoints of jobs. Templates are untrusted, so a
+// meter limits the work that they do. A Template isn't safe for concurrent use.
 type Template struct {
 	// Jobs is the sorted list of jobs whose endpoints the template reads.
 	Jobs []string
@@ -69,7 +69,7 @@ func ParseTemplate(name, source string) (*Template, error) {
 	return t, nil
 }
 
-// noteCall validates a node if it's a function call, and records the job that a call to endpoints() names.
+// noteCall validates n if it's a function call. For a call to endpoints(), it also adds the named job to t.Jobs.
 func (t *Template) noteCall(n hclsyntax.Node) error {
 	call, ok := n.(*hclsyntax.FunctionCallExpr)
 	if !ok {
@@ -98,7 +98,7 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 	return nil
 }
 
-// CheckTemplates parses a job's templates. sources maps a template's content to the file that it came from, for error messages.
+// CheckTemplates checks that a job's templates parse. For error messages, the sources argument maps template content to file names.
 func CheckTemplates(s *job.Spec, sources map[string]string) error {
 	var work joining // ParseTemplate doesn't limit it, because stored jobs must keep running
 	for _, f := range s.Task.Templates() {
@@ -115,7 +115,7 @@ func CheckTemplates(s *job.Spec, sources map[string]string) error {
 	return nil
 }
 
-// Render returns the text for the endpoints of the template's Jobs.
+// Render evaluates the template. It calls the endpoints function once for each job in t.Jobs.
 func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, err error) {
 	defer func() {
 		if problem := recover(); problem != nil { // the only way to stop HCL; see meter

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// check is a check whose result Marathon only displays with the task, and doesn't act on.
+// check is an informational check. Marathon displays its result with the task, but doesn't act on the result.
 type check struct {
 	HTTP *struct {
 		checkedPort
@@ -40,7 +40,7 @@ func (d *definition) completeChecks() {
 		h := &d.HealthChecks[n]
 		h.Protocol, h.IntervalSeconds, h.TimeoutSeconds = strings.ToUpper(cmp.Or(h.Protocol, "HTTP")), cmp.Or(h.IntervalSeconds, 60), cmp.Or(h.TimeoutSeconds, 20)
 		h.GracePeriodSeconds, h.MaxConsecutiveFailures = cmp.Or(h.GracePeriodSeconds, new(300.0)), cmp.Or(h.MaxConsecutiveFailures, new(3))
-		// Load balancers copy every check that has a portIndex, so clear it for checks that don't use an indexed port.
+		// Load balancers copy every check that has a portIndex, so clear PortIndex if the check doesn't use it.
 		if h.PortIndex = cmp.Or(h.PortIndex, new(0)); h.Protocol == "COMMAND" || h.Port != 0 {
 			h.PortIndex = nil
 		}
@@ -79,7 +79,8 @@ func (t *translation) addChecks() {
 
 func rooted(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// addHealthChecks adds the health checks. Only the first check can run on the agent, so the check that most needs the agent goes first.
+// addHealthChecks adds the app's health checks to the task. Only a task's first check can run on the agent, so a check
+// that needs the agent is moved to the front.
 func (t *translation) addHealthChecks() {
 	for n, h := range t.HealthChecks {
 		c, all := t.healthCheck(h), t.task.Health
@@ -119,7 +120,6 @@ func (t *translation) healthCheck(h healthCheck) job.Check {
 	return c
 }
 
-// aim sets a check's port from a port number or a port index.
 func (t *translation) aim(c *job.Check, field string, p checkedPort) {
 	if p.Port != 0 {
 		if n := slices.IndexFunc(t.task.Ports, func(o job.Port) bool { return o.Protocol != "udp" && (o.To == p.Port || o.Static == p.Port) }); n >= 0 {

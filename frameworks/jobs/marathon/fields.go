@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// warning is about a field that was accepted, but has no effect, or a different effect than in Marathon.
+// warning tells the client that a field was accepted, but has no effect or works differently than in Marathon.
 type warning struct {
 	// ID is the ID of the app, pod or group.
 	ID      string `json:"id"`
@@ -19,7 +19,7 @@ type warning struct {
 	Message string `json:"message"`
 }
 
-// A response has up to maxWarnings warnings, and repeats the first maxWarningHeaders as headers. Proxies allow only 4 KiB of headers.
+// These limit the warnings in a response's body and in its headers. The header limit is low because proxies allow only 4 KiB of headers.
 const maxWarnings, maxWarningHeaders = 1000, 8
 
 func (ch *change) warn(id string, warnings ...warning) {
@@ -28,8 +28,8 @@ func (ch *change) warn(id string, warnings ...warning) {
 	}
 }
 
-// withWarnings adds a change's warnings to its answer, and also sends them as headers. POST /v2/apps can use only the
-// headers: its answer is an app, and some clients fail on an app with an unknown field.
+// withWarnings adds a change's warnings to the response body, and also sends them as headers. POST /v2/apps can use
+// only the headers, because its response body is an app, and some clients fail if an app has an unknown field.
 func (c *call) withWarnings(ch *change, answer object) object {
 	for _, w := range ch.warnings[:min(len(ch.warnings), maxWarningHeaders)] {
 		c.header.Add("Warning", fmt.Sprintf("299 - %+.300q", w.ID+": "+w.Path+": "+w.Message))
@@ -50,7 +50,8 @@ func (c *call) readKnown(into any) ([]warning, error) {
 	return warnings, convert(fields, into)
 }
 
-// dropUnknown removes the fields that type t lacks from decoded JSON, as Marathon does, and returns warnings. at is value's JSON path.
+// dropUnknown removes unknown fields from a decoded JSON value, as Marathon does, and returns warnings about them. A
+// field is unknown if type t doesn't have it. The at argument is the value's JSON path.
 func dropUnknown(value any, t reflect.Type, at string) []warning {
 	var s sieve
 	s.sift(value, t, []string{at})
@@ -82,7 +83,7 @@ func (s *sieve) sift(value any, t reflect.Type, at []string) {
 	}
 }
 
-// typeOfField returns the type that encoding/json decodes a field of a struct or a map as, or nil.
+// typeOfField returns the type of the named JSON field in t, which is a struct or a map. It returns nil if there is no such field.
 func typeOfField(t reflect.Type, name string) reflect.Type {
 	if t.Kind() == reflect.Map {
 		return t.Elem()

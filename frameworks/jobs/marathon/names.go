@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// mesosName matches the names that Mesos-DNS and DC/OS resolve. The second group detects false matches such as org.apache.mesos.Log.
+// mesosName matches Mesos-DNS and DC/OS host names. If the second group matches too, it's a false positive like org.apache.mesos.Log.
 var mesosName = regexp.MustCompile(`(?i)((?:[\w-]+\.)+(?:mesos|thisdcos\.directory))(\.?[\w-])?`)
 
-// warnOfNames warns about host names in an app that Mezzo doesn't resolve. resolves says whether the app's tasks can resolve job names.
+// warnOfNames warns about host names that Mezzo doesn't resolve. The resolves flag says whether the app's tasks can look up job names.
 func (d *definition) warnOfNames(t *job.Task, resolves bool) {
 	d.warnOfVIPs()
 	seen := map[string]bool{}
@@ -46,7 +46,7 @@ func eachText(t *job.Task, prefix string, f func(field, text string)) {
 	}
 }
 
-// nameProblem says what is wrong with a name of Mesos-DNS or DC/OS, if anything.
+// nameProblem explains why a Mesos-DNS or DC/OS name won't resolve. It returns "" if there's nothing to warn about.
 func nameProblem(name string, resolves bool) string {
 	switch {
 	case name == "org.apache.mesos":

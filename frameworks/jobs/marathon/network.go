@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// bridgeNetwork is the network of bridge mode, and of container mode without a name.
+// bridgeNetwork is the network that apps join in bridge mode, or in container mode if they don't name a network.
 const bridgeNetwork = "bridge"
 
 func (d *definition) completeNetworks() {
@@ -38,8 +38,8 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts a change's apps and pods on the "cluster" network if that is the team's default. It skips those that
-// name another network, or already run on one. An app keeps its network mode, so the ports in its definition keep their meaning.
+// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if that is the team's default. It skips those that
+// name a network or already run outside "cluster". It leaves the network mode alone, so that an app's ports keep their meaning.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return
@@ -58,7 +58,7 @@ func (c *call) applyDefaultNetwork(ch *change) {
 	}
 }
 
-// target is a port in an app's definition. A port without a host port isn't among the task's ports, and has only a number.
+// target is a port in an app's definition. A host port becomes a task port and is found by name. Any other port needs its number.
 type target struct {
 	name   string
 	number int
@@ -115,7 +115,7 @@ func variable(port string) string {
 	return "PORT_" + strings.ToUpper(strings.ReplaceAll(port, "-", "_"))
 }
 
-// addPort adds a port to the task. If declared isn't 0, the variable PORT_<declared> also gets the port's number.
+// addPort adds a host port to the task. If the app declared the port as, say, 8080, then PORT_8080 also holds the actual port number.
 func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	index := strconv.Itoa(len(t.targets))
 	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)

@@ -17,7 +17,7 @@ type addressRequest struct {
 	} `json:"discovery"`
 }
 
-// modernize replaces the fields from before Marathon 1.5, and gives the app the ports that Marathon would.
+// modernize converts fields from before Marathon 1.5 to their current form, and adds the default ports that Marathon would add.
 func (d *definition) modernize() error {
 	if len(d.Fetch) == 0 {
 		d.Fetch = each(d.URIs, func(uri string) fetch { return fetch{URI: uri} })
@@ -58,8 +58,7 @@ func (d *definition) modernizeNetworks() error {
 	return nil
 }
 
-// normalizePorts drops the port mappings of an app on its agent's network. Any other app gets one mapping by default,
-// and at least one for each port definition.
+// normalizePorts adds an app's default port mappings. An app on the agent's network gets no mappings.
 func (d *definition) normalizePorts() {
 	c := &d.Container
 	if len(d.Networks) == 0 || strings.EqualFold(d.Networks[0].Mode, hostMode) {

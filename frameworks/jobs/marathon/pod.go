@@ -30,7 +30,7 @@ func scopeOf(path string) scope {
 	return scope{strings.HasPrefix(path, "/v2/pods"), strings.HasPrefix(path, "/v2/apps") || strings.HasPrefix(path, "/v2/tasks")}
 }
 
-// has reports whether a job is an app or a pod in the scope. A deleted job disappears at once, although its tasks may still be ending.
+// has reports whether j is an app or pod in this scope. A deleted job is excluded at once, even if its tasks are still stopping.
 func (s scope) has(j *job.Job) bool {
 	return isApp(j) && !j.Stopped && (isPod(j) && !s.noPods || !isPod(j) && !s.noApps)
 }
@@ -132,7 +132,6 @@ func (c *call) killPodInstances(j *job.Job) (any, error) {
 	return lazily(chosen, func(i *job.Instance) object { return killedInstance(j, i) }), nil
 }
 
-// forPod returns the pod variant of an action if pod is set.
 func (a action) forPod(pod bool) action {
 	if pod {
 		a.Action = strings.Replace(a.Action, "Application", "Pod", 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// pod is a pod as users describe it. Fields of type any have the same format in an app, and are checked as part of one; see podSpec.
+// pod is a pod as users describe it. Fields of type `any` have the same format as in an app, so podSpec leaves them to the app checks.
 type pod struct {
 	ID          string            `json:"id"`
 	Version     string            `json:"version,omitempty"`
@@ -60,7 +60,7 @@ type resources struct {
 	GPUs int     `json:"gpus,omitempty"`
 }
 
-// podVolume is ephemeral if it has only a name.
+// podVolume is a volume of a pod. If only Name is set, the volume is ephemeral.
 type podVolume struct {
 	Name       string `json:"name"`
 	Host       string `json:"host,omitempty"`
@@ -133,7 +133,7 @@ type checkedEndpoint struct {
 	Scheme   string `json:"scheme,omitempty"`
 }
 
-// storedPod is the form of a pod in a job's Meta. No stored app begins with the same text.
+// storedPod is how a pod is stored in a job's Meta. The "pod" key lets hasPod tell a stored pod from a stored app.
 type storedPod struct {
 	Pod *pod `json:"pod"`
 }
@@ -150,12 +150,11 @@ func podOf(v *job.Version) *pod {
 	return stored.Pod
 }
 
-// definition wraps a pod, so that changes can deploy and scale it like an app.
+// definition wraps the pod in an app definition, so that the same code can deploy and scale both.
 func (p *pod) definition() *definition {
 	return &definition{ID: p.ID, Instances: p.Scaling.Instances, pod: p}
 }
 
-// stored returns the value to encode when a definition is stored.
 func (d *definition) stored() any {
 	if d.pod == nil {
 		return d
@@ -181,7 +180,7 @@ func parsePod(fields object) (*definition, error) {
 	return d, nil
 }
 
-// complete fills in the defaults that are in lists, or depend on other fields.
+// complete fills in the defaults that can't be set before decoding, because they belong to list items or depend on other fields.
 func (p *pod) complete() {
 	app := definition{Networks: p.Networks}
 	app.completeNetworks()

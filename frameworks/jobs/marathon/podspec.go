@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// podTranslation turns a pod into a job. It describes the pod and each container as apps, so that fields mean the same as in an app.
+// podTranslation turns a pod into a job. It translates the pod and each container as if they were apps, so that a field
+// means the same in a pod as in an app.
 type podTranslation struct {
 	*pod
 	problems translation
@@ -46,10 +47,10 @@ func (d *definition) podSpec(role string) (job.Spec, error) {
 	return s, t.problems.err
 }
 
-// rounded rounds an amount as the master does, so that the parts of a pod add up.
+// rounded rounds a resource amount as the master does, so that the executor's and containers' amounts add up to the pod's total.
 func rounded(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 
-// check applies the rules that pods have and apps don't.
+// check validates the rules that apply only to pods.
 func (t *podTranslation) check() {
 	require, own := t.problems.require, t.ExecutorResources
 	require(len(t.Containers) > 0 && len(t.Containers) <= maxContainers, "containers", "a pod needs 1 to %d", maxContainers)
@@ -90,7 +91,7 @@ func (e endpoint) transport() string {
 	return "tcp,udp"
 }
 
-// podPaths maps an app's field paths to a pod's or a container's, for error messages.
+// podPaths rewrites the field paths in error messages from an app's format to a pod's or a container's.
 var podPaths = strings.NewReplacer(
 	"/instances", "scaling/instances", "/upgradeStrategy", "scheduling/upgrade", "/constraints", "scheduling/placement/constraints",
 	"/acceptedResourceRoles", "scheduling/placement/acceptedResourceRoles", "/killSelection", "scheduling/killSelection",
@@ -98,7 +99,7 @@ var podPaths = strings.NewReplacer(
 	"/container/", "", "/env/", "environment/", "/healthChecks", "healthCheck", "/fetch", "artifacts",
 )
 
-// asApp translates app to a job, after adding the pod's networks and endpoints. at is the prefix for field paths in errors and warnings.
+// asApp adds the pod's networks and endpoints to an app, and translates it to a job. The at argument prefixes field paths in messages.
 func (t *podTranslation) asApp(at string, app object) (s job.Spec) {
 	path := func(field any) string { return at + strings.TrimPrefix(podPaths.Replace(fmt.Sprint(field)), "/") }
 	app["id"], app["networks"], app["requirePorts"] = t.problems.ID, t.Networks, t.joins(hostMode)
@@ -150,7 +151,6 @@ func (t *podTranslation) scheduling() object {
 	}
 }
 
-// overlay merges the pod's labels or variables with a container's. The container's take precedence.
 func overlay[T any](pod, container map[string]T) map[string]T {
 	all := map[string]T{}
 	maps.Copy(all, pod)
@@ -190,7 +190,7 @@ func (t *podTranslation) container(at string, c *podContainer) job.Container {
 	return out
 }
 
-// mounts adds a container's ephemeral and persistent mounts to out, and returns its secret and host mounts as an app's volumes.
+// mounts translates a container's mounts. It adds ephemeral and persistent ones to out.Mounts, and returns the others as app volumes.
 func (t *podTranslation) mounts(at string, c *podContainer, out *job.Container) (volumes []volume) {
 	for _, m := range c.VolumeMounts {
 		n := slices.IndexFunc(t.Volumes, func(v podVolume) bool { return v.Name == m.Name })
@@ -238,7 +238,7 @@ func (t *podTranslation) healthChecks(at string, c *podContainer) []healthCheck 
 	return []healthCheck{h}
 }
 
-// renameVariables replaces an app's generated variables with the equivalents for a pod's container. declared has the user's own variables.
+// renameVariables converts a container's generated variables from app names to pod names. Variables that the user declared are kept.
 func (t *podTranslation) renameVariables(c *job.Container, declared object) {
 	env, aliases := map[string]string{"MARATHON_CONTAINER_ID": c.Name}, map[string]string{"MARATHON_APP_VERSION": c.Task.EnvAliases["MARATHON_APP_VERSION"]}
 	for _, e := range t.endpoints() {

@@ -9,7 +9,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// timed adds the timestamp fields that every kind of status has.
 func timed(since time.Time, status object) object {
 	status["statusSince"], status["lastUpdated"], status["lastChanged"] = stamp(since), stamp(since), stamp(since)
 	return status
@@ -99,7 +98,7 @@ func termination(i *job.Instance) object {
 	}
 }
 
-// conditionOf returns what Marathon calls an instance's state.
+// conditionOf returns Marathon's name for an instance's phase.
 func conditionOf(i *job.Instance) string {
 	return map[job.Phase]string{
 		job.Starting: "Staging", job.Running: "Running", job.Draining: "Killing", job.Killing: "Killing", job.Unreachable: "Unreachable",

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// persistent describes a volume that each instance has for itself.
+// persistent describes a persistent volume. Each instance gets its own.
 type persistent struct {
 	Type        string     `json:"type"`
 	Size        int        `json:"size"`
@@ -18,7 +18,7 @@ type persistent struct {
 	Constraints [][]string `json:"constraints,omitempty"`
 }
 
-// volume converts p to a persistent volume at a path in the sandbox. field is the JSON path for error messages.
+// volume converts p to a volume at the given sandbox path. The field argument is the JSON path for error messages.
 func (p *persistent) volume(path, field string) (job.Persistent, error) {
 	if p.Type != "" && !strings.EqualFold(p.Type, "root") || p.MaxSize != 0 || p.ProfileName != "" || len(p.Constraints) > 0 {
 		return job.Persistent{}, invalid(field, "only the type root is supported, without maxSize, profileName and constraints")
@@ -32,7 +32,7 @@ type residency struct {
 	TaskLostBehavior                 string `json:"taskLostBehavior"`
 }
 
-// completeResident fills in the defaults that differ for an app with persistent volumes. given has the app's original JSON fields.
+// completeResident fills in the special defaults for an app with persistent volumes. The argument holds the app's original JSON fields.
 func (d *definition) completeResident(given object) {
 	if !slices.ContainsFunc(d.Container.Volumes, func(v volume) bool { return v.Persistent != nil }) {
 		return
@@ -90,7 +90,7 @@ type localVolume struct {
 	PersistenceID string `json:"persistenceId"`
 }
 
-// localVolumesOf returns an instance's persistent volumes. Its job may be nil.
+// localVolumesOf returns an instance's persistent volumes. j can be nil.
 func localVolumesOf(j *job.Job, i *job.Instance) (all []localVolume) {
 	if v := launchedAs(j, i); v != nil && i.Reservation != "" {
 		for _, p := range v.Spec.Task.Persistent {

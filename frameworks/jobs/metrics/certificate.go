@@ -8,7 +8,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 )
 
-// collectCertificates sends the certificate's expiry time for each of the team's route hosts that has a certificate.
 func collectCertificates(ch chan<- prometheus.Metric, t Team, stored certificate.Stored, now time.Time) {
 	sent := map[string]bool{}
 	for _, j := range t.State.Jobs() {

@@ -15,11 +15,11 @@ import (
 // dayStep is the time between data points in a job.Day. It must match the 5m in the queries below.
 const dayStep = 5 * time.Minute
 
-// In these queries, METRIC stands for one job's series. They aggregate away the "instance" label, which changes with the leader.
+// METRIC stands for one job's series. These queries aggregate away the "instance" label, because it changes with the leader.
 const (
 	average = `max(avg_over_time(METRIC[5m]))`
 	peak    = `max(max_over_time(METRIC[5m]))`
-	// Unlike PromQL's increase(), this query gives whole numbers, and includes what was counted before the first scrape.
+	// Unlike PromQL's increase(), this query returns whole numbers, and includes increments from before the first scrape.
 	growth = `sum by (reason) (clamp_min(METRIC - (last_over_time(METRIC[1h] offset 5m) or METRIC * 0), 0))`
 )
 

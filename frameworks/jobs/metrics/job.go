@@ -17,7 +17,7 @@ type jobKey struct {
 
 func keyOf(j *job.Job) jobKey { return jobKey{cmp.Or(j.Spec().DispatchOf, j.Name), typeOf(j.Spec())} }
 
-// sender sends one of a job's series. It appends labels to the labels that all of the job's series share.
+// sender sends one of a job's series. The given labels are added after the labels that all of the job's series share.
 type sender func(g Gauge, value float64, labels ...string)
 
 // collectJobs sends the series of the jobs that aren't stopped.
@@ -63,7 +63,7 @@ func countInstances(s *job.State, group []*job.Job) (should, serving float64) {
 	return should, serving
 }
 
-// idleTime returns how long a rollout has made no progress. A failed rollout counts, because it keeps trying if it can't roll back.
+// idleTime returns how long a rollout has gone without progress. Failed rollouts count, because they keep trying if they can't roll back.
 func idleTime(d job.Deployment, now time.Time) time.Duration {
 	if d.Phase != job.Pending && d.Phase != job.Running && d.Phase != job.Failed {
 		return 0
@@ -71,7 +71,6 @@ func idleTime(d job.Deployment, now time.Time) time.Duration {
 	return max(0, now.Sub(d.Progress))
 }
 
-// lastEnd returns the last time that a run of any of the jobs ended in the given phase, or the zero time.
 func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 	for _, j := range group {
 		for _, run := range j.Runs {

@@ -1,5 +1,5 @@
-// Package metrics exports a job scheduler's Prometheus metrics. Most are computed from the stored state at each scrape, so they
-// survive a leader change. The rest are kept in a Tally. The only scheduler packages that it imports are job, certificate and store.
+// Package metrics exports a job scheduler's Prometheus metrics. Most are computed from the stored state at each scrape, so they survive
+// a leader change. The rest are kept in a Tally. Of the scheduler's packages, this one imports only job, certificate and store.
 package metrics
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 )
 
-// bytesPerJob estimates the memory that one job's or volume's series use while a response is written.
+// bytesPerJob estimates how much memory a scrape needs for each job or volume while it writes the response.
 const bytesPerJob = 12 << 10
 
 // NewRegistry returns a registry for scheduler-wide metrics. It starts with the Go runtime and process metrics.
@@ -25,13 +25,13 @@ func NewRegistry() *prometheus.Registry {
 	return r
 }
 
-// Team is a team at the time of a scrape.
+// Team is a snapshot of a team at the time of a scrape.
 type Team struct {
 	Name  string
 	State *job.State
 	// Problem is why the leader can't launch or kill the team's tasks, or "".
 	Problem string
-	// Tally can be nil. Only its data about the jobs in State is reported.
+	// Tally can be nil. A scrape reports the tally's data only for the jobs in State.
 	Tally *Tally
 }
 
@@ -41,7 +41,7 @@ type Scrape struct {
 	Raft store.Status
 	// Teams are reported only by the leader. If followers reported them too, sums would count each job several times, some with stale data.
 	Teams []Team
-	// Certificates are reported for the routes of Teams.
+	// Certificates holds the stored certificates. A scrape reports only those for the routes in Teams.
 	Certificates certificate.Stored
 	// Shared holds the scheduler-wide metrics. It can be nil.
 	Shared *prometheus.Registry

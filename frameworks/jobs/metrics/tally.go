@@ -17,7 +17,7 @@ type Sample struct {
 	Time time.Time
 	// CPUSeconds is the CPU time since the instance started, and Mem is in MB. They're nil if the agent doesn't measure them.
 	CPUSeconds, Mem *float64
-	// GPUs is the sum of the fractions of time that the instance's GPUs were busy. It's nil if the agent doesn't measure it.
+	// GPUs adds up the utilization of the instance's GPUs, where a fully busy GPU counts as 1. It's nil if the agent doesn't measure it.
 	GPUs *float64
 
 	// cpus is the average number of CPUs used since the previous sample.

@@ -4,13 +4,12 @@ import "github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 
 const megabyte = 1 << 20
 
-// use is the total requested and used resources of running instances.
+// use adds up the resources that running instances requested, and the resources that they actually use.
 type use struct {
 	requested       job.Request
 	cpus, mem, gpus total
 }
 
-// total is a sum of measurements.
 type total struct {
 	sum               float64
 	measured, missing int

@@ -7,7 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// collectBackups sends the series of each volume with a backup block. It skips volumes whose job is hidden, which t.State still lists.
+// collectBackups sends the series of each volume that has a backup block. It skips the volumes of jobs that the reader
+// may not see, because t.State hides those jobs but still lists their volumes.
 func collectBackups(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	sent := map[[2]string]bool{} // a series that comes twice would fail the whole scrape
 	for _, v := range t.State.SortedVolumes() {

@@ -29,7 +29,7 @@ const (
 //go:embed task.sh
 var script string
 
-// Job returns the normalized job that carries out a team's backup or restore. taken is the point in time that a backup captures.
+// Job returns the normalized job that runs a team's backup or restore. The taken argument is the point in time that a backup captures.
 func Job(team string, run transfer.Run, repository job.Repository, taken time.Time) (job.Spec, error) {
 	series, c := run.Series, run.Copies[0]
 	owner := &series.Owner.Task
@@ -70,7 +70,7 @@ type Output struct {
 	Snapshots []job.Snapshot
 }
 
-// ReadOutput reads the end of a task's stdout.
+// ReadOutput parses the tail of a task's stdout.
 func ReadOutput(text string) (out Output) {
 	var notes []string
 	for line := range strings.Lines(text) {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// noHost is the placeholder for an agent without a valid name or address. It never resolves (RFC 6761).
+	// noHost is the placeholder host name for an agent that has no valid name or address. The name never resolves (RFC 6761).
 	noHost = "invalid"
 	// maxAttribute limits an attribute's value, in bytes, because jobs' regular expressions are matched against the value.
 	maxAttribute = 4 << 10
@@ -33,7 +33,6 @@ func checkNames(a *fleet.Agent) {
 	a.Attributes["hostname"] = a.Host
 }
 
-// validHost returns text if it's a host name or an IP address, and "" otherwise.
 func validHost(text string) string {
 	ip, err := netip.ParseAddr(text)
 	if hostName.MatchString(text) || err == nil && (ip.Zone() == "" || hostName.MatchString(ip.Zone())) { // a zone can be any text

@@ -39,7 +39,7 @@ func (o *operation) backUp(ctx context.Context) error {
 	return err
 }
 
-// restore restores a backup into a new volume while the jobs keep running with the old volume, and then switches over.
+// restore restores a backup into a new volume, and then switches the jobs over to it. Until then, they keep running on the old volume.
 func (o *operation) restore(ctx context.Context) error {
 	c := o.Copies[0]
 	agent := o.agent(c.At.Agent)
@@ -61,7 +61,7 @@ func (o *operation) restore(ctx context.Context) error {
 	return o.replace(ctx, volumes[c.Scratch].ID)
 }
 
-// runRestic starts the operation's restic job, and waits for it to end. id is the ID of the volume to mount, or "" for a new volume.
+// runRestic starts the operation's restic job and waits for it to end. The job mounts the volume with the given ID, or a new one for "".
 func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, error) {
 	t := o.session.team
 	repository, err := job.RepositoryIn(t.State().Secrets, o.Series.Secret)
@@ -90,7 +90,8 @@ func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, er
 	return restic.Output{}, errors.New("restic: " + strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1))
 }
 
-// awaitRun returns the restic job's first instance once it has ended. It ignores retries, which would find that instance's leftover files.
+// awaitRun waits for the restic job's first instance to end, and returns that instance. Retries are ignored, because a
+// retry would find the files that the first instance left behind.
 func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	var looked time.Time
 	for began := time.Now(); ; {

@@ -12,7 +12,7 @@ import (
 // ErrStale means that a request wasn't carried out, because a job has changed since the request's Basis was recorded.
 var ErrStale = errors.New("the job has changed meanwhile")
 
-// Basis records the state, by job name, of the jobs that the caller looked at when it decided to allow a request.
+// Basis records the job states that a caller relied on when it authorized a request. The keys are job names.
 type Basis map[string]edition
 
 // edition identifies a job's state at one time. It's zero if there is no job. It includes the version's time, because a
@@ -42,8 +42,8 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 
 type headKey struct{}
 
-// FromHead marks ctx as a request from the named head. A Team method called with the new context fails and changes
-// nothing if, by the time the call reaches the core, the head no longer dispatches all of these workers.
+// FromHead marks ctx as a request from the named head job. When a Team call with that context reaches the core, the
+// head must still dispatch all the given workers. Otherwise, the call fails and changes nothing.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// defaultUser is the user that a task runs as if neither its job, its team, its image nor the policies name a user.
+// defaultUser is the user that a task runs as when no user is set by its job, team or image, or by the policies.
 const defaultUser = "nobody"
 
 // errChosen ends a session because the team's role or user has changed since its framework was created.
@@ -39,9 +39,8 @@ func (t *Team) choice() job.Choice {
 	return t.State().Choice
 }
 
-// choose asks the master which role and user the team can have, and retries until the master answers. The team keeps
-// its current role and user for as long as policies allow them. If either must change, choose stores both and returns
-// errChosen. It does nothing if the configuration sets both.
+// choose asks the master which role and user the team may have, unless the configuration sets both. It retries until it
+// gets an answer. If the policies require a different role or user, choose stores the new choice and returns errChosen.
 func (s *session) choose(ctx context.Context) error {
 	t := s.team
 	if t.Principal == "" || t.Role != "" && t.User+t.LocalUser != "" {

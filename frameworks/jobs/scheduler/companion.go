@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// launchInOrder returns the operations that launch a main task and its companions: a task group for each init step, and
-// another for the rest. The agent enforces the order, so the instance has all of its resources from the start, and
-// proceeds even without a leading scheduler.
+// launchInOrder returns the operations that launch a main task and its companions. Each init step gets a task group,
+// and the remaining tasks share one. All groups launch at once, and the agent enforces their order. That way, the
+// instance has all of its resources from the start, and makes progress even if no scheduler is the leader.
 //
 // The executor has the instance's ID, and owns what the tasks share: the network, the ports, the GPUs and the persistent volumes.
 func (t *Team) launchInOrder(l placement.Launch, used resource.Resources) (ops []*mesos.Offer_Operation) {
@@ -46,7 +46,7 @@ func (t *Team) launchInOrder(l placement.Launch, used resource.Resources) (ops [
 	return ops
 }
 
-// setLabel replaces a label of a task. The empty value removes it.
+// setLabel sets a task's label, or removes the label if the value is empty.
 func setLabel(info *mesos.TaskInfo, key, value string) {
 	labels := slices.DeleteFunc(info.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key })
 	if value != "" {
@@ -75,7 +75,7 @@ func (t *Team) describeMember(whole placement.Launch, m job.Container, used reso
 	if m.Lifecycle != "" {
 		// With this name, commands such as `mezzo logs` find the member as JOB/NAME, and the main task as JOB.
 		info.Name, info.Discovery = new(job.DNSName(l.Instance.Job+"/"+m.Name)), nil
-		// A program that reads PORT must not take the main task's port.
+		// Remove PORT, so that the companion doesn't listen on the main task's port. Keep it if the job sets it for this companion.
 		_, set := m.Task.Env["PORT"]
 		env := info.GetCommand().GetEnvironment()
 		env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool { return v.GetName() == "PORT" && !set && v.Secret == nil })

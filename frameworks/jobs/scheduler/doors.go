@@ -30,7 +30,7 @@ type Doors struct {
 	outdated <-chan struct{}
 
 	claimsMu sync.Mutex
-	// claims has the routes of the requests that are being stored. It's shared because a team's core can't see other teams' routes.
+	// claims holds the routes of requests that aren't stored yet. It lives here because a team's core can't see other teams' routes.
 	claims map[*claim][]frontdoor.Route
 
 	holds holdCache
@@ -52,10 +52,10 @@ func (d *Doors) current() *frontdoor.Table {
 	return d.table
 }
 
-// claim reserves a request's routes against other requests, until the routes are stored.
+// claim reserves a request's routes until they're stored, so that no other request can take them.
 type claim struct{ team *Team }
 
-// take reserves a submission's routes. It returns an error if another job has or is reserving one of the routes.
+// take reserves a submission's routes. It fails if another job already has one of the routes, or has reserved it.
 func (c *claim) take(s job.Submission) error {
 	d, wanted := c.team.Doors, frontdoor.Claims(c.team.Name, s)
 	if d == nil || len(wanted) == 0 {
@@ -90,7 +90,6 @@ func (c *claim) takeForRollback(j *job.Job, r job.Rollback) error {
 	return c.take(job.Submission{Jobs: []job.Spec{r.Target(j).Spec}})
 }
 
-// checkRoutes returns an error if another job has one of the submission's routes.
 func (t *Team) checkRoutes(s job.Submission) error {
 	if len(frontdoor.Claims(t.Name, s)) == 0 {
 		return nil
@@ -126,7 +125,7 @@ func (s *session) watchDoors(ctx context.Context) error {
 	}
 }
 
-// unrouted returns the IDs of the draining instances that have left all front doors' routes but aren't yet marked as Unrouted.
+// unrouted returns the IDs of the draining instances that no front door routes to anymore. It omits those already marked as Unrouted.
 func (t *Team) unrouted() (ids []string) {
 	var waiting []*job.Instance
 	state := t.State()

@@ -21,7 +21,7 @@ type frameworkLabels struct {
 	// drains and borrowing are the values that were last sent to the master.
 	drains    string
 	borrowing bool
-	// user is the user that the framework registered with, if the team's user has changed since. The master requires it in updates.
+	// user is the framework's original user, which the master still requires in updates. It's set only if the team's user has changed.
 	user string
 }
 
@@ -72,7 +72,7 @@ func (l frameworkLabels) message() *mesos.Labels {
 
 var firstUser = regexp.MustCompile(`'FrameworkInfo.user' .* from '(.+)' to '`)
 
-// reportRejected reports whether a rejected call came from sendLabels. If the call only had the wrong user, it schedules a retry.
+// reportRejected reports whether a rejected call came from sendLabels. If the master objected to the user, it schedules a retry.
 func (s *session) reportRejected(call *calls.Call, err error) bool {
 	if reports, _ := evacuate.Reports(call.GetUpdateFramework().GetFrameworkInfo()); reports == nil {
 		return false

@@ -24,7 +24,7 @@ func (t *Team) checkExposures(specs []job.Spec) error {
 	return nil
 }
 
-// principalOf returns the principal by which the network identifies an entry of Exposure.Teams.
+// principalOf returns the principal that identifies a team on the network. The team argument is an entry of Exposure.Teams.
 func (t *Team) principalOf(team string) (principal string, found bool) {
 	switch {
 	case team == job.AllTeams:
@@ -65,8 +65,8 @@ func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	return all
 }
 
-// ownNetworkLabels returns the labels that a job sets on a network, without the reserved labels. A version stored by an
-// earlier release can have reserved labels that no policy has approved.
+// ownNetworkLabels returns the labels that a job sets on a network. It drops reserved labels, because a version stored
+// by an earlier release can have some that no policy has approved.
 func (t task) ownNetworkLabels(network string) map[string]string {
 	labels := maps.Clone(t.NetworkLabels[network])
 	maps.DeleteFunc(labels, func(key, _ string) bool { return job.IsReservedNetworkLabel(key) })

@@ -35,22 +35,23 @@ const (
 	maxRetryBackoff = 15 * time.Second
 )
 
-// fileSyncer copies rendered templates into running containers, using nested container sessions with the team's own rights. It compares
-// the stored files with what each instance is known to have, so the next leader can continue the work. That leader may repeat a signal.
+// fileSyncer copies rendered templates into running containers, using nested container sessions with the team's own
+// rights. It finds its work by comparing the stored files with what each instance is known to have, so a new leader can
+// pick up where the old one stopped. After a leader change, an instance may get the same signal twice.
 type fileSyncer struct {
 	session *session
-	// pending has the deliveries for instances with outdated files, by instance ID. busy has the agents that are receiving files.
+	// pending maps instance IDs to their outstanding deliveries. The busy set holds the agents that are receiving files right now.
 	pending map[string]*delivery
 	busy    map[string]bool
 }
 
-// delivery is what an instance has yet to receive. While its agent is busy, only that agent's goroutine may use the delivery.
+// delivery holds what an instance has yet to receive. While an agent is busy, only that agent's goroutine may use its deliveries.
 type delivery struct {
 	instance   *job.Instance
 	generation int
 	files      []job.RenderedFile
 	signals    []string
-	// failures and refusals count the failed and the refused attempts since the last success. failing is when the failures began.
+	// failures and refusals count attempts since the last success. The failing field is the time when the failures began.
 	failures, refusals int
 	failing, next      time.Time
 }
@@ -138,7 +139,8 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 	}
 }
 
-// recordAttempt records a delivery attempt's result. If final is set, the caller must tell the core. A failure is retried even then.
+// recordAttempt records the result of a delivery attempt. If final is true, the caller must report the result to the
+// core. A failed delivery is still retried after that report.
 func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0
@@ -147,7 +149,7 @@ func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (prob
 	if d.failures++; d.failures == 1 || !connected {
 		d.failing = now
 	}
-	// A program that is still starting may not handle its signal yet.
+	// A program that is still starting may not handle its signal yet, so that error doesn't count as a refusal.
 	if errors.As(err, new(refusedError)) && (d.instance.Unmet == 0 || !strings.HasPrefix(err.Error(), jobproto.Unhandled)) {
 		d.refusals++
 	}
@@ -155,8 +157,8 @@ func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (prob
 	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= retryDeadline)
 }
 
-// commands returns the arguments for each session of a delivery. Only a front door's files are large enough to need
-// several sessions. The last session sends the signals.
+// commands returns the arguments for each nested container session of a delivery. Only a front door's files are large
+// enough to need several sessions. The last session sends the signals.
 func (d *delivery) commands() (all [][]string) {
 	var pairs []string
 	size := 0

@@ -24,7 +24,7 @@ func (t *Team) withRank(l placement.Launch) placement.Launch {
 	return l
 }
 
-// gangVariables returns the environment variables that tell an instance its rank and its peers. domain is the team's DNS domain.
+// gangVariables returns the environment variables that tell an instance its rank and its peers. Pass the team's DNS domain.
 func gangVariables(l placement.Launch, domain string) map[string]string {
 	t := &l.Version.Spec.Task
 	named, workers := t.PortIndex(job.GangPort), make([]string, len(l.Peers))
@@ -53,13 +53,13 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		"PET_LOCAL_ADDR": own,
 		"TF_CONFIG":      string(config),
 	}
-	// With several GPUs, an instance needs several processes. Lightning starts them only if LOCAL_RANK isn't set.
+	// An instance with several GPUs needs several processes. Leave LOCAL_RANK unset in that case, or Lightning won't start them.
 	if t.GPUs <= 1 {
 		env["LOCAL_RANK"] = "0"
 		env["LOCAL_WORLD_SIZE"] = "1"
 	}
 	if t.GPUs > 0 {
-		// NCCL expects processes with the same host name to share GPUs and /dev/shm. Instances on the same agent don't.
+		// NCCL assumes that processes on one host share GPUs and /dev/shm. Instances don't, so give each its own host ID.
 		env["NCCL_HOSTID"] = l.Instance.ID
 	}
 	if t.GPUs > 0 && len(t.Networks) == 0 {

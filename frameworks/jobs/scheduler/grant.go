@@ -10,7 +10,7 @@ import (
 // Grants has the rights that a request gives to jobs, by job name. The rights are stored with the jobs, so that they can be revoked.
 type Grants struct {
 	Claims ClaimGrants
-	// Heads has the grantor of each head. The value is nil if the head's author hasn't signed in.
+	// Heads maps each head job to its grantor. The grantor is nil if the job's author isn't signed in.
 	Heads map[string]*job.Grantor
 }
 
@@ -27,7 +27,7 @@ func WithGrants(ctx context.Context, g Grants) context.Context {
 	return context.WithValue(ctx, grantsKey{}, g)
 }
 
-// granting wraps call so that it also stores the grants in ctx if it succeeds.
+// granting wraps a core call. If the call succeeds, the wrapper also stores the grants that ctx carries.
 func granting(ctx context.Context, call func(*core.Core) (job.Receipt, error)) func(*core.Core) (job.Receipt, error) {
 	grants, _ := ctx.Value(grantsKey{}).(Grants)
 	return func(c *core.Core) (job.Receipt, error) {
@@ -45,8 +45,8 @@ func granting(ctx context.Context, call func(*core.Core) (job.Receipt, error)) f
 	}
 }
 
-// SetClaims replaces a job's Claims. read is the job as the caller saw it. SetClaims returns ErrStale if the claims have changed
-// since then. It ignores other changes to the job, or else a team could hold on to a revoked host name by scaling its job nonstop.
+// SetClaims replaces a job's Claims. Pass the job as the caller last saw it. If its claims have changed since then, SetClaims returns
+// ErrStale. Other changes to the job don't cause ErrStale. If they did, a team could keep a revoked host name by scaling its job nonstop.
 func SetClaims(ctx context.Context, t *Team, read *job.Job, claims *job.Claims) error {
 	_, err := ask(ctx, t, func(c *core.Core) (none struct{}, _ error) {
 		if now := c.Job(read.Name); now == nil || !now.Claims.Equal(read.Claims) {

@@ -53,7 +53,7 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 	return info
 }
 
-// checkReach returns an error for a head that couldn't connect to the API at a URL.
+// checkReach returns an error if s is a head job whose network can't reach the scheduler's API at the given URL.
 func checkReach(s *job.Spec, api string) error {
 	u, err := url.Parse(api)
 	_, ownWay := s.Task.Env["MEZZO_SCHEDULER"]
@@ -66,7 +66,7 @@ func checkReach(s *job.Spec, api string) error {
 		job.ErrInvalid, s.Name, u.Host, s.Task.Networks[0])
 }
 
-// countWorkers returns how many distinct worker jobs the specs name. It includes jobs that don't exist, as they also cost policy queries.
+// countWorkers counts the distinct worker jobs in specs. It includes jobs that don't exist, because they also cost policy queries.
 func countWorkers(specs []job.Spec) int {
 	named := map[string]bool{}
 	for n := range specs {

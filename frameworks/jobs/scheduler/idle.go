@@ -12,7 +12,7 @@ func MarkIdle(ctx context.Context, t *Team, name string, ids []string) error {
 	return err
 }
 
-// RenewLease lets a job with Spec.Leased go on for job.LeaseTime.
+// RenewLease extends a job's lease to job.LeaseTime from now. It has no effect unless the job has Spec.Leased set.
 func RenewLease(ctx context.Context, t *Team, name string) error {
 	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name) })
 	return err

@@ -12,8 +12,8 @@ import (
 // maxTags limits a team's image tags. Tags are stored as notes, and must leave room for the team's other notes.
 const maxTags = 1000
 
-// PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. Because it
-// runs before authorization, it must not reveal whether a tag exists, and leaves unknown tags for checkImageNames to report.
+// PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. PinImages
+// runs before authorization, so it must not reveal whether a tag exists. Instead, checkImageNames reports unknown tags later.
 func PinImages(state *job.State, jobs []job.Spec) {
 	for _, name := range clusterImages(jobs) {
 		if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
@@ -30,7 +30,7 @@ func clusterImages(jobs []job.Spec) (names []*string) {
 	return names
 }
 
-// checkImageNames refuses the images of other teams, and tags that PinImages hasn't found.
+// checkImageNames rejects images that belong to other teams, and tags that PinImages couldn't resolve to a digest.
 func checkImageNames(team string, jobs []job.Spec) error {
 	for _, name := range clusterImages(jobs) {
 		switch image, err := job.ParseClusterImage(*name); {
@@ -45,7 +45,7 @@ func checkImageNames(team string, jobs []job.Spec) error {
 	return nil
 }
 
-// checkImages makes sure that a majority of the schedulers has the jobs' images. It skips images in use, which were checked earlier.
+// checkImages makes sure that a majority of the schedulers has the jobs' images. Images that are already in use aren't checked again.
 func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	names := clusterImages(jobs)
 	if err := checkImageNames(t.Name, jobs); err != nil || len(names) == 0 {

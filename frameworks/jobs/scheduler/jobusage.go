@@ -14,11 +14,10 @@ import (
 const (
 	// mostMeasured limits the instances in a job.Measurement, because each can cost a request to an agent.
 	mostMeasured = 50
-	// measureTime is the timeout for the requests that Usage sends to the agents.
-	measureTime = 5 * time.Second
+	measureTime  = 5 * time.Second
 )
 
-// Usage asks the agents about the running instances of a job.
+// Usage asks the agents how much CPU and memory a job's running instances use.
 func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
 	running := slices.DeleteFunc(state.Instances(j.Name), func(i *job.Instance) bool { return i.Phase != job.Running })
 	result := job.Measurement{Running: len(running), Instances: []job.InstanceUsage{}}

@@ -12,7 +12,8 @@ func Budgets(t *Team) []job.Budget {
 	return t.State().Budgets(t.Name, SettingsOf(t).Budget, time.Now().UTC())
 }
 
-// readLimits adds up the month's usage, which is too slow to do in the session's loop. The loop calls apply to give the limits to c.
+// readLimits computes the team's limits outside the session's loop, because adding up the month's usage is slow. The
+// loop then calls the returned function to pass the limits to the core.
 func readLimits(t *Team, c *core.Core) (apply func()) {
 	personLimit, budgets := SettingsOf(t).PersonLimit, Budgets(t)
 	return func() { c.Queue.Limiter.Set(personLimit, budgets) }

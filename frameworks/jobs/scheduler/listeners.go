@@ -8,17 +8,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// eventBuffer is how many events a listener can be behind.
+// eventBuffer is how many events a listener can fall behind.
 const eventBuffer = 2048
 
-// listeners has a channel for each subscriber to a team's events. It's safe for concurrent use.
 type listeners struct {
 	mu  sync.Mutex
 	all []chan *job.Event
 }
 
 // add returns a channel that receives events until ctx ends. If this scheduler isn't the leader, the channel is closed immediately.
-// The call to leads is made under the lock, so that a session that is ending can't miss the new channel and leave it open.
+// The leader check runs under the lock. Otherwise, a session that is ending could miss the new channel and leave it open.
 func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	ls.mu.Lock()
@@ -32,7 +31,6 @@ func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Eve
 	return events
 }
 
-// send delivers an event to all listeners, and drops the listeners whose buffer is full.
 func (ls *listeners) send(ev *job.Event) {
 	ls.drop(func(l chan *job.Event) bool {
 		select {

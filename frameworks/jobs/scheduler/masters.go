@@ -30,7 +30,8 @@ func (s *session) watchMasters(ctx context.Context) error {
 	}
 }
 
-// listMasters returns the sorted addresses of all masters, or nil if none answers. A lone master omits the Mezzo-Masters header.
+// listMasters returns the sorted addresses of all masters, or nil if none answers. A lone master doesn't send the
+// Mezzo-Masters header, so the request's address is used instead.
 func listMasters(ctx context.Context, masters *leader.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, mastersInterval)
 	defer cancel()
@@ -51,7 +52,6 @@ type masterList struct {
 	addresses atomic.Pointer[[]string]
 }
 
-// known returns the addresses, or nil. l can be nil.
 func (l *masterList) known() []string {
 	if l == nil || l.addresses.Load() == nil {
 		return nil

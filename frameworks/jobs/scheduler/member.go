@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// withMember gives a service's launch its stable name, and the variables of member_env and peers. domain is the team's DNS domain.
+// withMember adds a service instance's stable DNS name to its environment, along with the variables from the member_env and peers settings.
 func withMember(l placement.Launch, domain string) placement.Launch {
 	if l.Version.Spec.Type != job.Service {
 		return l

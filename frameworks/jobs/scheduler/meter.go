@@ -36,8 +36,8 @@ func (s *session) meter(ctx context.Context) error {
 	}
 }
 
-// withTimes adds timestamps to a step's change. If an instance ended while the scheduler was disconnected, the time
-// comes from the agent's clock, so that nobody is charged for an outage.
+// withTimes adds timestamps to a step's change. If an instance ended while the scheduler was disconnected, its end time
+// is the time that the agent reported, so that nobody is charged for the outage.
 func (s *session) withTimes(c job.Change) job.Change {
 	if len(c.Instances) == 0 {
 		return c

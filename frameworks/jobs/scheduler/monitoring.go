@@ -21,7 +21,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// MonitoringJob is the name of the Prometheus job in the team team.Monitoring. The job's package in the catalog has the same name.
+// MonitoringJob is the name of the job that runs Prometheus in the monitoring team. It's also the name of the job's catalog package.
 const MonitoringJob = "monitoring"
 
 // These values must match the monitoring package in the catalog.
@@ -40,7 +40,7 @@ const (
 
 // Monitoring gives all teams access to the Prometheus that `mezzo install monitoring` runs. It's safe for concurrent use.
 type Monitoring struct {
-	// Secret is the secret of the principal team.Metrics.
+	// Secret is the secret that the team.Metrics principal authenticates with.
 	Secret string
 	// Team returns the shared team named team.Monitoring, or nil.
 	Team func() *Team
@@ -49,7 +49,7 @@ type Monitoring struct {
 	queries turn.Lines
 }
 
-// withMetricsLogin gives the tasks of team.Monitoring what they need to read the daemons' metrics.
+// withMetricsLogin mounts the secret and the CA that the monitoring team's tasks need to read the daemons' metrics.
 func withMetricsLogin(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	if t.Name != team.Monitoring || t.ID == "" || t.Monitoring == nil || l.Version.Spec.Task.Image == "" {
 		return info
@@ -61,7 +61,7 @@ func withMetricsLogin(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.
 	return info
 }
 
-// LastDay asks Prometheus about a team's job. m can be nil.
+// LastDay queries Prometheus for a job's metrics from the last 24 hours. m can be nil.
 func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job.Day, error) {
 	if m == nil {
 		return job.Day{}, nil

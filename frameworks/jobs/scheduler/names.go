@@ -15,10 +15,10 @@ import (
 
 // Names says how a team's tasks resolve the names of jobs; see package taskdns.
 type Names struct {
-	// Servers returns the schedulers' DNS addresses, as seen from the agent with the given address. It's nil without DNS servers.
+	// Servers returns the schedulers' DNS addresses, as seen from the given agent address. The field is nil if there are no DNS servers.
 	Servers func(agent string) []netip.AddrPort
-	// Public is set if other teams may see the team's names. Tasks that share their agent's network can query each other's
-	// resolvers, so such a task gets a resolver only if Public is set.
+	// Public is set if other teams may resolve this team's job names. Tasks on their agent's network can query each
+	// other's resolvers, so they get a resolver only if Public is set.
 	Public bool
 }
 
@@ -40,7 +40,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	if dropResolverVariable(info) {
 		return info
 	}
-	// On the agent's network, a resolver would keep other tasks from listening on port 53 of all addresses.
+	// A resolver on the agent's network would keep other tasks from listening on 0.0.0.0:53, so skip it if the agent offers port 53.
 	if !t.ResolvesNames(task) || len(task.Networks) == 0 && l.HasPort53 {
 		return info
 	}
@@ -60,7 +60,8 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	return info
 }
 
-// dropResolverVariable removes jobproto.ResolverVariable if the job has set it, as the agent would trust it. It reports whether it did.
+// dropResolverVariable removes jobproto.ResolverVariable, because the agent would trust a value that the job has set.
+// It reports whether the variable was set.
 func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
 	isResolver := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")

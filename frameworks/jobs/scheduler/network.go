@@ -53,7 +53,6 @@ func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
 	return notes
 }
 
-// firstOutsideHint returns the first non-empty outsideHint for the specs, or "".
 func (t *Team) firstOutsideHint(specs []job.Spec) string {
 	if !slices.ContainsFunc(specs, func(s job.Spec) bool { return !s.Task.OnCluster() }) {
 		return ""

@@ -21,13 +21,12 @@ import (
 )
 
 const (
-	// operationPoll is the polling interval of an operation that is waiting.
 	operationPoll = 200 * time.Millisecond
 	// unmountTime is how long an agent may take to unmount a volume whose tasks have ended.
 	unmountTime = 30 * time.Second
 )
 
-// operation carries out a transfer.Run. Each step that changes a record goes through the core, which refuses it once the run has ended.
+// operation carries out a transfer.Run. All record changes go through the core, which rejects them once the run has ended.
 type operation struct {
 	transfer.Run
 
@@ -46,7 +45,7 @@ func (o *operation) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// carry runs work for an operation, and stores the result. It cancels work if the operation is canceled or a machine is lost.
+// carry calls the work function for an operation, and stores the result. The work stops if the operation is canceled or a machine is lost.
 func (s *session) carry(ctx context.Context, run transfer.Run, work func(context.Context, *operation) error) (job.Operation, error) {
 	t, o := s.team, &operation{Run: run, session: s}
 	t.operations.Store(run.ID, o)
@@ -74,7 +73,7 @@ func (s *session) carry(ctx context.Context, run transfer.Run, work func(context
 	return ended, cmp.Or(o.result.Err, err)
 }
 
-// tell runs call in the core of the session in which the operation began, and waits until the result is stored.
+// tell runs a function in the core and waits until the result is stored. It always uses the session in which the operation began.
 func (o *operation) tell(ctx context.Context, call func(*transfer.Transfers) error) error {
 	_, err := askSession(ctx, o.session, func(c *core.Core) (struct{}, error) { return struct{}{}, call(c.Transfers) })
 	return err
@@ -86,8 +85,8 @@ func (o *operation) enter(ctx context.Context, step job.OperationStep) error {
 
 func (o *operation) agent(id string) volumeAgent { return volumeAgent{o.session.team.Masters, id} }
 
-// snapshot copies the volume to the scratch copy, unless the operation reads the volume itself. It returns the name and
-// the ID of the volume to read.
+// snapshot returns the name and ID of the volume that the operation should read. If the operation uses a scratch copy,
+// snapshot makes that copy first. Otherwise, it returns the original volume.
 func (o *operation) snapshot(ctx context.Context) (name, id string, _ error) {
 	c := o.Copies[0]
 	if c.Scratch == "" {
@@ -167,7 +166,7 @@ func (o *operation) move(ctx context.Context) error {
 	return o.switchOver(ctx, ids)
 }
 
-// checkMovable returns an error if an agent or the policies are too old for a move. Checking first avoids stopping jobs in vain.
+// checkMovable checks that both agents and the policies support a move, so that the jobs aren't stopped for a move that would fail.
 func (o *operation) checkMovable(ctx context.Context) error {
 	c := o.Copies[0]
 	for host, agent := range map[string]string{c.Volume.At.Host: c.From, c.At.Host: c.At.Agent} {
@@ -178,7 +177,7 @@ func (o *operation) checkMovable(ctx context.Context) error {
 	return nil
 }
 
-// copyOver sends a volume to its target machine, verifies the checksum that the target reads back from disk, and returns the copy's ID.
+// copyOver copies a volume to the target machine and returns the copy's ID. It verifies the checksum that the target computes from disk.
 func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _ error) {
 	archive, err := o.agent(c.From).export(ctx, c.Volume.Name, c.Volume.ID, true)
 	for began := time.Now(); leader.IsStatus(err, http.StatusConflict) && time.Since(began) < unmountTime && backoff.Sleep(ctx, operationPoll) == nil; {
@@ -226,8 +225,8 @@ func (o *operation) stopJobs(ctx context.Context) error {
 	}
 }
 
-// switchOver replaces the volumes with the copies. From then on, the operation can't fail: the core keeps asking the
-// agent to put the copies in place.
+// switchOver replaces the volumes with the copies. Once the core has accepted the switch, the operation can't fail,
+// because the core keeps asking the agent to put the copies in place.
 func (o *operation) switchOver(ctx context.Context, ids []string) error {
 	if err := o.tell(ctx, func(ts *transfer.Transfers) error { return ts.Switch(o.ID, ids) }); err != nil {
 		return err

@@ -36,7 +36,8 @@ func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.O
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
 }
 
-// containerLaunch returns a launch for one container, as if it were its own job. ownPorts leaves out the other containers' ports.
+// containerLaunch returns a launch for one container, as if the container were a job. If ownPorts is set, the launch
+// doesn't include the other containers' ports.
 func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placement.Launch {
 	v := *l.Version
 	v.Spec.Task = c.Task
@@ -59,7 +60,7 @@ func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used re
 	if info.Command.Arguments = c.Task.Args; len(c.Task.Args) > 0 && (c.Entrypoint || c.Task.Image == "") {
 		info.Command.Value = &c.Task.Args[0]
 	}
-	// A program that reads PORT must not take the port of another container.
+	// Remove the automatic PORT variables, so that a program that reads PORT doesn't take another container's port.
 	env := info.Command.Environment
 	env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool {
 		_, set := c.Task.Env[v.GetName()]

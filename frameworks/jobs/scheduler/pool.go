@@ -30,7 +30,7 @@ func reservationOf(x resource.Resource) string {
 	return ""
 }
 
-// usable returns the resources that jobs can have, whatever their role.
+// usable filters a list of resources down to those that jobs can use. It doesn't filter by role.
 func usable(all []*mesos.Resource) resource.Resources {
 	for _, m := range all {
 		if len(m.GetReservations()) > 0 { // the list of agents also has the older format, and FromMesos takes only one
@@ -43,7 +43,7 @@ func usable(all []*mesos.Resource) resource.Resources {
 	})
 }
 
-// inPool returns the resources in r that belong to a pool. r must come from usable.
+// inPool returns the resources in r that belong to pool p. The caller must have filtered r with the usable function.
 func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	if p.Reservation != "" {
 		return r.Filter(func(x resource.Resource) bool {
@@ -57,7 +57,7 @@ func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	})
 }
 
-// stock returns the total and free room of the given pools and of all instance reservations. It returns nil if there are none.
+// stock returns the total and free resources of each given pool and each instance reservation. It returns nil if there are none.
 func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all map[fleet.Pool]fleet.Stock) {
 	pools = slices.Clip(pools)
 	for x := range total.DynamicallyReserved().All() {
@@ -134,7 +134,7 @@ func (t *Team) carve(reserved resource.Resources, wanted []job.Persistent, id st
 	return volumes, rest
 }
 
-// giveUp returns the operations that destroy the persistent volumes in reserved, and then unreserve all of its resources.
+// giveUp returns the operations that release reserved resources: first destroy any persistent volumes, and then unreserve everything.
 func giveUp(reserved resource.Resources) (ops []*mesos.Offer_Operation) {
 	if volumes := reserved.PersistentVolumes(); !volumes.IsEmpty() {
 		ops = append(ops, &mesos.Offer_Operation{

@@ -17,7 +17,7 @@ import (
 const firstPreviewPort = 31000
 
 // Preview returns the tasks that one instance of a version would have, for policy checks. There is at least one task.
-// The tasks have no agent, and their secrets are placeholders. executor is nil unless the tasks form a task group.
+// The tasks have no agent, and their secrets are placeholders. The executor is nil unless the tasks form a task group.
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task

@@ -31,7 +31,7 @@ func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mes
 	return info
 }
 
-// clusterAccess returns a clusterimage.Access for an agent. The token is always for team t, even if imageName names another team.
+// clusterAccess returns an encoded clusterimage.Access for an agent. Its token is always for team t, even if the image names another team.
 func clusterAccess(t *Team, imageName, agent string) []byte {
 	image, err := job.ParseClusterImage(imageName)
 	if err != nil || t.Uploads == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// roleLimits returns, per resource, the lowest quota limit and the lowest unused quota among the team's role and its ancestors. To
-// save a call to the master, it returns nil unless the team uses the queue or may have to move instances off one of the agents.
+// roleLimits returns the lowest quota limit and the lowest unused quota for each resource, across the team's role and its
+// ancestors. To save a call to the master, it returns nil unless the team uses the queue or may have to move instances.
 func (t *Team) roleLimits(ctx context.Context, agents []*fleet.Agent) (limits, unused map[string]float64, _ error) {
 	if !mayMove(t.State(), agents) && !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
 		waits := j.Waiting != "" && j.Wanted > 0

@@ -17,13 +17,13 @@ import (
 const (
 	// templateRound is how often the renderer checks templates and their endpoints for changes.
 	templateRound = 200 * time.Millisecond
-	// Changed endpoints are rendered once they have been stable for settleTime, or after maxSettleTime at the latest. maxSettleTime
-	// is less than the default of update.drain, so that a load balancer drops an instance before the instance is killed.
+	// Changed endpoints are rendered once they have been stable for settleTime, but the wait never exceeds maxSettleTime. That
+	// limit is below the default for update.drain, so that a load balancer drops an instance before the instance is killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
 	// renderRest limits a renderer's CPU use: after each pass, it sleeps at least this many times as long as the pass took.
 	renderRest = 4
-	// maxRendered limits the content of all of a team's templates, in bytes.
+	// maxRendered limits the total size of a team's rendered templates, in bytes.
 	maxRendered = 64 << 20
 )
 
@@ -46,10 +46,10 @@ type revision struct {
 	number int
 }
 
-// watch tracks changes to a revision's endpoints. rendered is their hash when they were last rendered, and seen is their latest hash.
+// watch tracks changes to a revision's endpoints by comparing two hashes: the one that was last rendered, and the one last seen.
 type watch struct {
 	rendered, seen string
-	// first and last are the times of the first and the latest change that isn't rendered yet.
+	// first and last are the times of the oldest and newest changes that haven't been rendered yet.
 	first, last time.Time
 }
 
@@ -69,7 +69,6 @@ type serviceKey struct {
 	view discovery.View
 }
 
-// service holds a job's endpoints. tag is their hash.
 type service struct {
 	endpoints []jobfile.Endpoint
 	exists    bool
@@ -98,7 +97,7 @@ func (s *session) render(ctx context.Context) error {
 	}
 }
 
-// pass renders the templates that are due. It limits its output to what one core step should store; the rest waits for the next pass.
+// pass renders the templates that are due. It stops early if the results grow too large, because the core stores them in one step.
 func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
@@ -130,7 +129,7 @@ func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) ma
 	return results
 }
 
-// templating is like Job.Templating, but doesn't copy the instances of a job without templates.
+// templating is like Job.Templating, but it avoids copying the job's instances if the job has no templates.
 func templating(state *job.State, j *job.Job) []*job.Version {
 	if len(j.Renderings)+len(j.Current().Spec.Task.Templates()) == 0 && (j.Version(j.Stable) == nil || len(j.Version(j.Stable).Spec.Task.Templates()) == 0) {
 		return nil
@@ -182,7 +181,8 @@ func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	return string(hash.Sum(nil))
 }
 
-// evaluate renders a version's templates. stored can be nil. If ctx ends, the result is incomplete, but ask won't store it.
+// evaluate renders a version's templates. The stored argument is the previous rendering, or nil. If ctx ends, the result
+// is incomplete. That's harmless, because the caller stores it through ask, which stores nothing once ctx has ended.
 func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
 	if door := v.Spec.Task.FrontDoor; door != nil {
 		return r.doorFiles(door)

@@ -28,14 +28,14 @@ const maxRequestEntries, maxRequestSize = 1000, 63 << 10
 // request is the framework's latest REQUEST call.
 type request struct {
 	pieces []queue.Piece
-	// current is false until the call has been made for this subscription.
+	// current is false until a REQUEST call has been sent on this subscription.
 	current bool
 	// waiting is set while pieces isn't empty. It's the only field that is read outside the session's loop.
 	waiting atomic.Bool
 }
 
-// sendRequest tells the master what the team waits for, if that has changed. Even an empty request must be sent,
-// because the allocator otherwise assumes that the team wants all of its guarantee.
+// sendRequest tells the master which resources the team is waiting for, if they have changed. Even an empty request
+// must be sent, because otherwise the allocator assumes that the team wants its whole quota guarantee.
 func (s *session) sendRequest(pieces []queue.Piece) {
 	r := &s.request
 	if r.current && slices.Equal(pieces, r.pieces) || s.backlog.full() {
@@ -55,7 +55,7 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 				scalar.AllocationInfo, entry.Resources = role, append(entry.Resources, scalar)
 			}
 		}
-		// Ask for ports, although only their count matters. Otherwise, the agent's free ports could be in another framework's offer.
+		// Request ports too, or the agent's free ports could end up in another framework's offer. Only the number of ports matters.
 		if count := uint64(p.Amounts[fleet.Ports].Float()); count > 0 {
 			entry.Resources = append(entry.Resources, &mesos.Resource{
 				Name: new("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: role,

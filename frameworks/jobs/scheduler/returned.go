@@ -14,13 +14,12 @@ import (
 // The minimum interval between searches for unknown tasks is searchPause, plus searchPausePerAgent for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// reconnectTracker watches for agents that reconnect, to decide when to search for unknown tasks by reconciling all
-// tasks again. The reconciliation after subscribing covers only the agents connected at that time. After a restore, an
-// agent that connects later may run instances that the backup doesn't have.
+// reconnectTracker decides when to reconcile all tasks again, to search for unknown ones. After the store is restored from a backup,
+// an agent may be running instances that the backup lacks. If that agent connects late, the first reconciliation misses them.
 type reconnectTracker struct {
 	// seen has the IDs of the agents that an earlier agent list showed as reregistered. It's nil before the first list.
 	seen map[string]bool
-	// unsearched is how many agents have come back since the last search. next is the earliest time for another search.
+	// unsearched counts the agents that have reconnected since the last search. The next field is the earliest time to search again.
 	unsearched int
 	next       time.Time
 	// closed has the IDs of the agents that were closed in the last list.
@@ -63,8 +62,8 @@ func (r *reconnectTracker) searchDue(agents []*fleet.Agent, now time.Time) bool 
 	return true
 }
 
-// askAbout reconciles tasks whose agent has reconnected. A new master doesn't know which tasks a rebooted machine has
-// lost, so it sends no updates by itself, and the next periodic reconciliation can be half a minute away.
+// askAbout reconciles tasks whose agent has reconnected. It has to ask, because a new master doesn't know which tasks a
+// rebooted machine has lost, and so sends no updates for them. The next periodic reconciliation can be half a minute away.
 func (s *session) askAbout(tasks []step.Task) {
 	const perCall = 1000
 	for some := range slices.Chunk(tasks, perCall) {
@@ -76,16 +75,16 @@ func (s *session) askAbout(tasks []step.Task) {
 	}
 }
 
-// goneFilter delays the TASK_GONE status of an instance that writes to a volume or has at_most_one. After a restore,
-// the agent may be running a newer instance that the backup doesn't have. The core must learn about that instance
-// before it starts a replacement. The zero value is ready to use.
+// goneFilter delays the TASK_GONE status of an instance that writes to a volume or has at_most_one. After the store is
+// restored from a backup, the agent may already be running a replacement that the backup lacks. The delay lets the core
+// learn about that replacement, so that the core doesn't start a second one. The zero value is ready to use.
 type goneFilter struct {
-	// searched is the set of agent IDs that a full reconciliation has covered. held is the set of task IDs whose status is delayed.
+	// searched holds the IDs of agents covered by a full reconciliation. The held set has the IDs of tasks whose status is delayed.
 	searched, held map[string]bool
 }
 
-// holdBack returns nil if a status can go to the core now. Otherwise, it returns reconciliation calls to send instead.
-// The master answers those in order: it first reports all tasks that it knows, and then repeats the status.
+// holdBack returns nil if a status can go to the core now. Otherwise, it returns reconciliation calls to send instead. The
+// master answers the calls in order, so it first reports all the tasks that it knows, and then repeats the delayed status.
 func (f *goneFilter) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
 	task, agent := status.GetTaskId().GetValue(), status.GetAgentId().GetValue()
 	if status.GetState() != mesos.TaskState_TASK_GONE || status.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION {

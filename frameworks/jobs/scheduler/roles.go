@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// maxRoles limits a team's roles besides its own, because each role makes the agent list larger.
+	// maxRoles limits how many extra roles a team can use, because each role makes the agent list larger.
 	maxRoles = 32
 	// roleRetry is how long to wait before asking again for a denied role.
 	roleRetry = 30 * time.Second
 )
 
-// reserveIn returns the role for new reservations. That's the team's role, unless it's the default role, which can't have reservations.
+// reserveIn returns the role for new reservations. The default role can't have reservations, so a team in that role uses "jobs-<team>".
 func (t *Team) reserveIn() string {
 	if role := t.FrameworkRole(); role != resource.DefaultRole {
 		return role
@@ -33,7 +33,7 @@ func (t *Team) reserveIn() string {
 	return "jobs-" + t.Name
 }
 
-// pools returns the pools, other than the zero Pool, that the team's jobs use. more has specs to include besides the stored jobs.
+// pools returns the pools used by the team's stored jobs and by the given extra specs. It leaves out the zero Pool.
 func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	var specs []*job.Spec
 	for _, j := range t.State().Jobs() {
@@ -46,7 +46,7 @@ func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	return fleet.OtherPools(specs)
 }
 
-// otherRoles returns the roles besides its own that the team needs offers for, sorted.
+// otherRoles returns the sorted roles that the team needs offers for, excluding the team's own role.
 func (t *Team) otherRoles(more []job.Spec) []string {
 	roles := map[string]bool{}
 	for _, p := range t.pools(more) {
@@ -60,7 +60,7 @@ func (t *Team) otherRoles(more []job.Spec) []string {
 	return slices.Sorted(maps.Keys(roles))
 }
 
-// obstacle says why the master wouldn't let the team use a role, or returns "". If reserve is set, it also checks reserving for the role.
+// obstacle says why the master wouldn't let the team use a role, or returns "". The reserve flag also checks the right to reserve.
 func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
 	if err := resource.ValidateRole(role); err != nil {
 		return err.Error(), nil //nolint:nilerr // that is the answer
@@ -79,8 +79,8 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 	return allowed.CannotReserve, nil
 }
 
-// CheckRoles rejects normalized jobs that need a role or a reservation that the policies don't allow the team. It skips
-// stored jobs whose roles are unchanged, so that those jobs can still be scaled down.
+// CheckRoles checks that the policies allow the team the roles and reservations that the given normalized jobs need. It
+// skips stored jobs whose roles are unchanged, so that those jobs can still be scaled down.
 func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
 	for _, s := range specs {
@@ -113,8 +113,8 @@ func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	return nil
 }
 
-// watchRoles adds the extra roles that jobs need to the framework, as far as policies allow. A session adds them only
-// after subscribing, because one denied role would make the subscription fail, which would stop all jobs.
+// watchRoles updates the framework with the extra roles that jobs need, as far as policies allow. The roles are added
+// only after subscribing, because one denied role would make the subscription fail, and that would stop all jobs.
 func (s *session) watchRoles(ctx context.Context) error {
 	var asked []string
 	for retry := (time.Time{}); ; {
@@ -157,7 +157,7 @@ func (s *session) setRoles(roles []string) {
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
 }
 
-// rejected handles a call that the master rejected. UPDATE_FRAMEWORK is rejected if the team's user has changed since
+// rejected handles a call that the master rejected. The master rejects a role update if the team's user has changed since
 // the framework first subscribed. In that case the session ends, and the next session subscribes with the new roles.
 func (s *session) rejected(call *calls.Call, err error) {
 	if s.reportRejected(call, err) {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Metrics returns a team's data for a scrape. visible holds the jobs that the reader may see.
+// Metrics returns a team's data for a scrape. Pass a state with only the jobs that the reader may see.
 func Metrics(t *Team, visible *job.State) metrics.Team {
 	m := metrics.Team{Name: t.Name, State: visible, Problem: t.Problem()}
 	if s := t.session.Load(); s != nil {
@@ -63,8 +63,8 @@ func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Ta
 	return samples
 }
 
-// containerReport is what an agent's /containers says about an executor. GET_CONTAINERS has no fields for GPUs and connections.
-// Pointers are nil for what the agent doesn't measure.
+// containerReport is an executor's entry in an agent's /containers response. The scheduler uses that route because
+// GET_CONTAINERS doesn't report GPUs or connections. A pointer field is nil if the agent doesn't measure the value.
 type containerReport struct {
 	Framework  string `json:"framework_id"`
 	Executor   string `json:"executor_id"`
@@ -81,7 +81,7 @@ type gpuReport struct {
 	Utilization *float64 `json:"utilization"`
 }
 
-// busyGPUs returns Sample.GPUs. The report can be nil.
+// busyGPUs returns the sum of the GPUs' utilization, or nil if the agent doesn't measure it. c can be nil.
 func (c *containerReport) busyGPUs() (sum *float64) {
 	if c == nil {
 		return nil
@@ -95,7 +95,7 @@ func (c *containerReport) busyGPUs() (sum *float64) {
 	return sum
 }
 
-// containersOn returns the reports about a framework's executors on an agent, by their IDs.
+// containersOn fetches an agent's reports about a framework's executors. They're keyed by executor ID.
 func containersOn(ctx context.Context, masters *leader.Client, framework, agent string) (map[string]*containerReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()

@@ -53,7 +53,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 	}
 }
 
-// agentsToMeasure returns the agents that run autoscaling jobs, or any jobs if all is set. It also reports whether any job autoscales.
+// agentsToMeasure returns the agents that run autoscaling jobs, and whether any job autoscales. The all flag includes other jobs' agents.
 func agentsToMeasure(state *job.State, all bool) (agents map[string]bool, scaling bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {
@@ -71,7 +71,6 @@ func agentsToMeasure(state *job.State, all bool) (agents map[string]bool, scalin
 	return agents, scaling
 }
 
-// measure returns the usage, and the errors by agent.
 func (t *Team) measure(ctx context.Context, framework string, agents map[string]bool) (usage map[step.Task]autoscale.Usage, failures map[string]string) {
 	usage, failures = map[step.Task]autoscale.Usage{}, map[string]string{}
 	var mu sync.Mutex

@@ -25,7 +25,7 @@ import (
 // callTimeout is how long an agent may take for a call that copies no data.
 const callTimeout = 20 * time.Second
 
-// noRoute is an agent's response for a route that it doesn't have. tooOld is the message that users get instead.
+// noRoute is how an agent responds if it lacks an API route. Users see the tooOld message instead.
 const noRoute, tooOld = "404 Not Found.", "the agent is too old to copy volumes; upgrade it"
 
 // volumeAgent manages the local volumes of one agent, through the master and with the team's own rights.
@@ -34,7 +34,7 @@ type volumeAgent struct {
 	id      string
 }
 
-// path returns the path of a route below /volumes. query has pairs of names and values.
+// path returns the URL path for one of the agent's /volumes routes. The query arguments alternate between names and values.
 func (a volumeAgent) path(route, name string, query ...string) string {
 	values := url.Values{"driver": {job.LocalDriver}, "name": {name}}
 	for n := 0; n < len(query); n += 2 {
@@ -49,7 +49,7 @@ type agentError struct{ *leader.StatusError }
 func (e agentError) Error() string { return strings.TrimSpace(e.Text) }
 func (e agentError) Unwrap() error { return e.StatusError }
 
-// decode parses a JSON response, and closes its body. If into is nil, it only checks the status.
+// decode parses a JSON response, and closes its body. If the destination is nil, it only checks the status.
 func decode(response *http.Response, into any) error {
 	body, err := leader.Read(response)
 	if status, answered := errors.AsType[*leader.StatusError](err); answered {
@@ -127,8 +127,8 @@ func failureOf(err error) volume.Failure {
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
-// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. As a harmless test, it
-// asks the agent to rename a volume that doesn't exist, so no volume may have the given name.
+// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. It finds out by asking the
+// agent to rename the named volume. The caller must pass a name that no volume has, so that nothing is really renamed.
 func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 	err := a.do(ctx, volume.Chore{Name: name, To: name + "0"})
 	if isMissing(err) {
@@ -141,14 +141,13 @@ func isMissing(err error) bool {
 	return leader.IsStatus(err, http.StatusNotFound) && err.Error() != tooOld
 }
 
-// copied is an agent's answer about a new volume.
 type copied struct {
 	ID     string  `json:"id"`
 	SHA256 string  `json:"sha256"`
 	Paused float64 `json:"paused_seconds"`
 }
 
-// snapshot makes a point-in-time copy of a volume, under the name to.
+// snapshot makes a point-in-time copy of a volume. The last argument is the name of the copy.
 func (a volumeAgent) snapshot(ctx context.Context, v job.LocalVolume, to string) (c copied, err error) {
 	err = a.call(ctx, http.MethodPost, a.path("snapshot", v.Name, "id", v.ID, "to", to), &c)
 	return c, err
@@ -203,7 +202,8 @@ func (a volumeAgent) tail(ctx context.Context, framework, task, file string) str
 	return piece.Data
 }
 
-// volumeLabels returns the labels that keep an agent from replacing a launch's missing volumes with new, empty volumes.
+// volumeLabels returns labels that tell the agent which volumes must already exist. If one of them is missing, the
+// agent won't create an empty volume in its place.
 func volumeLabels(l placement.Launch) map[string]string {
 	labels := map[string]string{}
 	for name, id := range l.VolumeIDs {

@@ -24,7 +24,7 @@ const (
 	reconnectTime = 20 * time.Second
 )
 
-// verdict is what the master knows about an agent.
+// verdict says whether an agent answered when the master tried to reach it.
 type verdict int
 
 const (
@@ -34,19 +34,19 @@ const (
 	agentSilent
 )
 
-// witness asks the master whether an agent is alive, if this leader has never reached an instance there. To the
-// scheduler, a firewall looks the same as a machine that died together with the previous leader. The master can tell
-// them apart, because agents connect to it. A witness is safe for concurrent use.
+// witness asks the master whether an agent is alive. If a newly elected scheduler has never reached an instance, it can't tell
+// a firewall from a dead machine. The master can, because agents connect to the master. A witness is safe for concurrent use.
 type witness struct {
 	questions singleflight.Group
 	asking    atomic.Int32
-	// settled is the time by which missing agents should have found the master. It's nil until the first list of agents.
+	// settled is the deadline for missing agents to reconnect to the master. It's nil until the first agent list arrives.
 	settled atomic.Pointer[time.Time]
 	// mostMissing is used only by noteAgents.
 	mostMissing bool
 }
 
-// noteAgents processes the latest agent list. If most agents are missing, the master is probably new. Only one goroutine may call it.
+// noteAgents updates w.settled from the latest agent list. If most agents are missing, the master is probably new, so
+// the agents get reconnectTime to connect to it. Only one goroutine may call noteAgents.
 func (w *witness) noteAgents(agents []*fleet.Agent, now time.Time) {
 	missing := 0
 	for _, a := range agents {
@@ -109,9 +109,9 @@ func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
 
-// judgeUnreached evaluates a failed connection to an instance that this leader has never reached. It reports whether the
-// failure is harmless, as when a firewall is in the way or the instance doesn't listen by design. Once a failure is judged
-// harmless, the prober stops asking the master, so that a later restart of the agent doesn't count against the instance.
+// judgeUnreached reports whether a failed connection is harmless, for an instance that this leader has never reached.
+// It's harmless if, for example, a firewall is in the way or the instance doesn't listen by design. After a harmless
+// failure, the prober stops asking the master, so that a later restart of the agent doesn't count against the instance.
 func (p *prober) judgeUnreached(b *probe) (harmless bool) {
 	switch {
 	case !b.needsWitness():

@@ -14,7 +14,7 @@ import (
 const (
 	// defaultIdleTimeout applies to a team that doesn't set workspace_idle.
 	defaultIdleTimeout = 4 * time.Hour
-	// idleCPUs is how many CPUs an idle workspace may use. A JupyterLab or an editor's server that only waits uses less.
+	// idleCPUs is the CPU usage below which a workspace can count as idle. An unused JupyterLab or editor server stays below it.
 	idleCPUs = 0.02
 )
 

@@ -17,16 +17,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// A scheduler encrypts whole entries and snapshots on their way to its own disk. So no field that holds a secret can be missed, and each
-// scheduler can get or change its key on its own. Between schedulers, TLS protects the data.
+// A scheduler encrypts whole entries and snapshots as it writes them to disk. That way, it can't miss a field that
+// holds a secret, and each scheduler can change its key independently. Between schedulers, TLS protects the data.
 //
-// When the first key changes, the store is copied to a new folder, which then takes its place. Changing it in place would leave old data
-// in the database's free pages. These are the folders in data_dir:
+// When the encryption key changes, the scheduler copies the store to a new folder, which then replaces the old folder.
+// Encrypting in place would leave old data in the database's free pages. These are the folders in data_dir:
 const (
 	storeDir    = "store"
 	copyDir     = "store.encrypting"
 	replacedDir = "store.replaced"
-	// keyIDFile has the ID of the key that encrypts its folder. It's written last, so it also marks a copy of the store as complete.
+	// keyIDFile holds the ID of the key that a store folder is encrypted with. It's written last, so it also marks a copy as complete.
 	keyIDFile = "key-id"
 )
 
@@ -46,7 +46,7 @@ func (k Keys) Check(dataDir string) error {
 	return nil
 }
 
-// finishCopy completes or rolls back the copy that encrypt began, even after a crash.
+// finishCopy completes or rolls back the store copy that folder.encrypt started. It also works after a crash.
 func finishCopy(dataDir string) error {
 	in := func(name string) string { return filepath.Join(dataDir, name) }
 	if _, err := os.Lstat(in(storeDir)); errors.Is(err, os.ErrNotExist) && keyID(dataDir, copyDir) != "" {
@@ -89,7 +89,7 @@ func (f *folder) encrypt() error {
 	return f.open(dir)
 }
 
-// stableKeys are the keys in the database's stable store: the folder's own keys, and then Raft's.
+// stableKeys lists the entries in the database's stable store. The first two belong to this package, and the rest belong to Raft.
 var stableKeys = []string{"id", "group", "CurrentTerm", "LastVoteTerm", "LastVoteCand"}
 
 func (f *folder) copyTo(dir string) (err error) {
@@ -169,7 +169,7 @@ func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c
 	return &encryptedSink{sink, e}, nil
 }
 
-// Open implements raft.SnapshotStore. It reports the plaintext's size, which a follower compares with the bytes that it receives.
+// Open implements raft.SnapshotStore. It reports the plaintext's size, because a follower checks that size against what it receives.
 func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, file, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -188,7 +188,7 @@ func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 type encryptedSink struct {
 	raft.SnapshotSink
 
-	// message is nil after the first Close. Raft closes a sink twice.
+	// message is set to nil by the first Close, because Raft closes a sink twice.
 	message *encrypter
 }
 
@@ -206,8 +206,8 @@ func (s *encryptedSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// An encrypted backup is JSON too, because clients expect JSON. Its format number makes releases without encryption
-// reject it. The encrypted record has its own format number.
+// An encrypted backup is wrapped in JSON, because clients expect JSON. The wrapper's format number, 4, makes releases
+// without encryption reject the backup. The record inside the wrapper has its own format number.
 const encryptedBackup = `{"mezzo_jobs":4,"encrypted":"`
 
 // IsEncrypted reports whether a backup is encrypted.
@@ -216,7 +216,7 @@ func IsEncrypted(backup []byte) bool { return bytes.HasPrefix(backup, []byte(enc
 // Backup writes the states of all teams. They are encrypted if the store is.
 func (s *Store) Backup(w io.Writer) error { return s.options.Keys.writeBackup(w, s.current.Load()) }
 
-// BackupWithStates is like Backup, and returns the states that it has written, by team.
+// BackupWithStates is like Backup, but also returns the states that it wrote, keyed by team.
 func (s *Store) BackupWithStates(w io.Writer) (map[string]*job.State, error) {
 	c := s.current.Load()
 	return c.teams, s.options.Keys.writeBackup(w, c)

@@ -19,9 +19,9 @@ import (
 	"strings"
 )
 
-// An encrypted message consists of magic, a key's ID, a salt, and chunks that are sealed with AES-256-GCM. Each message
-// has its own AES key, derived from the key and the salt, so a chunk's number can be its nonce. The last chunk is
-// always shorter than chunkSize, and all others are full, so a truncated message can't pass for a whole one.
+// An encrypted message consists of the magic string, a key ID, a salt, and chunks sealed with AES-256-GCM. Each message
+// derives its own AES key from the configured key and the salt, so the chunk number is a safe nonce. All chunks are
+// full except the last, which is always shorter than chunkSize, so a truncated message can't pass for a whole one.
 const (
 	magic      = "mezzo-encrypted-1 " // JSON never begins like this
 	idSize     = 16
@@ -29,7 +29,7 @@ const (
 	headerSize = len(magic) + idSize + saltSize
 	chunkSize  = 64 << 10
 	tagSize    = 16
-	// minKey is the size of the shortest key, in bytes.
+	// minKey is the minimum size of a key, in bytes.
 	minKey = 16
 )
 
@@ -152,7 +152,7 @@ type decrypter struct {
 	left int64
 }
 
-// decrypter returns a reader for the plaintext, and the plaintext's size. size is r's length. Unencrypted data passes through unchanged.
+// decrypter returns a reader for r's plaintext, and the plaintext's size. Pass r's length as the size. Unencrypted data passes through.
 func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 	buffered := bufio.NewReaderSize(r, headerSize)
 	header, _ := buffered.Peek(headerSize) // the next read has the same error

@@ -16,18 +16,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// lastMemberWait is how long the only listed scheduler waits for a removed scheduler to answer, before giving up with ErrLastMember.
+// lastMemberWait is how long the last listed scheduler waits for the removed one to answer. After that, it fails with ErrLastMember.
 const lastMemberWait = 5 * time.Second
 
-// ErrLastMember means that the group's only other member was removed from the list and doesn't answer, so there is no majority to remove
-// it from Raft. The caller can safely close the store, call Recover, and reopen it: in a group of two, both have all committed changes.
+// ErrLastMember means that the group's only other member was removed from the List and doesn't answer. Raft can't
+// remove that member without a majority. The caller should close the store, call Recover, and reopen the store. That's
+// safe, because in a group of two, both members have every committed change.
 var ErrLastMember = errors.New("the only other scheduler has left, and doesn't answer")
 
 // List is the shared list of schedulers.
 type List struct {
 	// Peers has the schedulers' Raft addresses.
 	Peers []string
-	// Current is set while the masters confirm the list. A stale copy may lack newer schedulers, so it's never used to remove members.
+	// Current is set while the masters confirm that the list is up to date. A stale list may lack newer schedulers, so
+	// it's never used to remove members.
 	Current bool
 }
 
@@ -95,7 +97,6 @@ func (s *Store) adjustToList(ctx context.Context, list List) error {
 	return nil
 }
 
-// withMembers returns addresses, followed by the addresses of all other members.
 func (s *Store) withMembers(addresses []string) []string {
 	all := slices.Clone(addresses)
 	for _, m := range s.servers() {
@@ -106,7 +107,7 @@ func (s *Store) withMembers(addresses []string) []string {
 	return all
 }
 
-// canSpare reports whether a member can be removed: a majority of the other voters must answer, and at least one of them must be listed.
+// canSpare reports whether a member can be removed. A majority of the other voters must answer, including at least one listed voter.
 func (s *Store) canSpare(id raft.ServerID, peers []peer, list List) bool {
 	var voters, answering, staying int
 	for _, m := range s.servers() {

@@ -23,7 +23,7 @@ func (s *Store) Majority() int {
 // API returns the URL of this scheduler's API.
 func (s *Store) API() string { return s.options.API }
 
-// Encrypt copies r to w, encrypted if there is a key. It returns the size of the content.
+// Encrypt copies r to w, and encrypts the data if there is a key. It returns the size of the plaintext.
 func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
 	if len(k) == 0 {
 		return io.Copy(w, r)
@@ -39,10 +39,10 @@ func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
 	return size, message.flush()
 }
 
-// Decrypt reverses Encrypt. size is r's length. It returns a reader for the plaintext, and the plaintext's size.
+// Decrypt reverses Encrypt. Given r and its length, it returns a reader for the plaintext, and the plaintext's size.
 func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { return k.decrypter(r, size) }
 
-// IsOutdated reports whether r, which Encrypt wrote, should be encrypted again because it doesn't use the current (first) key.
+// IsOutdated reports whether data that Encrypt wrote needs to be encrypted again, because it doesn't use the current (first) key.
 func (k Keys) IsOutdated(r io.Reader) bool {
 	start := make([]byte, len(magic)+idSize)
 	_, _ = io.ReadFull(r, start) // shorter data isn't encrypted

@@ -17,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// pause is the interval for polling the followed jobs.
 const pause = 300 * time.Millisecond
 
 type lister struct {
@@ -33,7 +32,7 @@ type lister struct {
 	open []jobtask.Task
 	// last is the most recently chosen instance, in its last known state.
 	last *job.Instance
-	// width is the length of the longest label. looks counts the polls so far.
+	// width is the length of the longest label so far. The looks field counts the polls.
 	width, looks int
 }
 
@@ -188,7 +187,6 @@ func (l *lister) first(s *api.Status) ([]*job.Instance, error) {
 	return []*job.Instance{find(s, l.From)}, nil
 }
 
-// take marks the chosen instances as seen, and returns their tasks.
 func (l *lister) take(s *api.Status, chosen []*job.Instance) (all []jobtask.Task, err error) {
 	for _, i := range chosen {
 		tasks, err := l.tasks(s, i)
@@ -200,7 +198,7 @@ func (l *lister) take(s *api.Status, chosen []*job.Instance) (all []jobtask.Task
 	return all, nil
 }
 
-// send reports tasks for the first time.
+// send reports tasks that haven't been reported before, and adds those that haven't ended to l.open.
 func (l *lister) send(tasks []jobtask.Task) error {
 	for _, t := range tasks {
 		l.width = max(l.width, len(t.Label))

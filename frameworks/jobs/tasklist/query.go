@@ -29,7 +29,7 @@ type Query struct {
 	All, Previous, Follow bool
 	// Results selects the successful instance of each index of a batch job. The list ends with an error if any index has none.
 	Results bool
-	// From is the instance to begin with. FromFramework is the framework that this instance must belong to.
+	// From is the ID of the first instance to report. That instance must belong to the framework FromFramework.
 	From, FromFramework string
 }
 
@@ -42,7 +42,7 @@ func (q Query) known(s *api.Status) []*job.Instance {
 
 func (q Query) hasIndex(i *job.Instance) bool { return q.Index == AnyIndex || i.Index == q.Index }
 
-// choose returns the instances to begin with.
+// choose returns the instances that the lister reports first.
 func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 	if !q.All {
 		return q.chooseOne(s, q.known(s))
@@ -65,8 +65,8 @@ func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 	return chosen
 }
 
-// stillCounts reports whether an ended instance is still part of its job. It isn't if it's from an earlier run of a
-// batch job, or if a scale-down has removed its index.
+// stillCounts reports whether an ended instance is still part of its job. An instance stops counting when its batch job
+// is run again, or when a scale-down removes its index.
 func stillCounts(s *api.Status, i *job.Instance) bool {
 	if s.Type == job.Batch {
 		return s.LastRun().Includes(i)
@@ -74,7 +74,6 @@ func stillCounts(s *api.Status, i *job.Instance) bool {
 	return i.Index < s.Wanted+len(s.Outcomes) || len(s.Instances) == 0
 }
 
-// chooseOne picks the current or the previous instance from known, or none.
 func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	now := current(known)
 	if !q.Previous {
@@ -88,7 +87,7 @@ func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	return nil
 }
 
-// current returns the newest instance in known, or nil. It prefers running instances, and then other active instances.
+// current picks the newest running instance. It falls back to the newest active instance, then the newest of all, then nil.
 func current(known []*job.Instance) (best *job.Instance) {
 	rank := func(i *job.Instance) int {
 		switch {
@@ -156,7 +155,6 @@ func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err 
 	return nil, fmt.Errorf("choose one of the tasks of instance %s with --task: %s", i.ID, strings.Join(names, ", "))
 }
 
-// group returns Name if it names a group, or "".
 func (q Query) group() string {
 	if strings.HasSuffix(q.Name, "/") {
 		return q.Name

@@ -30,16 +30,14 @@ import (
 )
 
 const (
-	// grace is how long an unused upload is kept after it was last sent or offered. shortGrace replaces grace when the team is out of quota.
+	// grace is how long an unused upload is kept after it was last sent or requested. shortGrace applies if the team is out of quota.
 	grace      = time.Hour
 	shortGrace = time.Minute
 	// minCharge is the least quota that an upload uses, however small it is. That way, the quota also limits the number of files.
 	minCharge = 64 << 10
-	// partial is the name prefix of files that aren't complete yet.
 	partial   = "partial-"
 	gzipMagic = "\x1f\x8b"
-	// anySize is a size limit that means "unlimited".
-	anySize = 1 << 62
+	anySize   = 1 << 62
 )
 
 // Folder holds one scheduler's copies of the uploads. Set its fields, and call Recover. It's then safe for concurrent use.
@@ -231,7 +229,7 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	return err
 }
 
-// reserve reserves quota for an upload. An upload that a stored job uses may exceed the quota, since peers already accepted it.
+// reserve reserves quota for an upload. If a stored job uses the upload, it may exceed the quota, because peers already accepted it.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()
@@ -250,8 +248,8 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 	}, nil
 }
 
-// makeRoom deletes a team's unused uploads, and then the images of its oldest job versions, until at most target bytes
-// remain. It returns the remaining size.
+// makeRoom deletes a team's unused uploads. If more than target bytes remain, it also deletes old images, oldest first,
+// until the target is met. It returns the number of bytes that remain.
 func (f *Folder) makeRoom(team string, used map[string]bool, target int64) (taken int64) {
 	before := time.Now().Add(-shortGrace)
 	kept, spare, _ := f.withHistory(team, used) // an old image whose manifest can't be read counts as unused
@@ -305,7 +303,8 @@ func (f *Folder) Sweep(now time.Time) {
 	}
 }
 
-// deleteUnused deletes a team's unused uploads that were last offered before the given time. It returns the size of the remaining uploads.
+// deleteUnused deletes a team's unused uploads whose modification time is earlier than before. It returns the total
+// size of the remaining uploads. Pass the zero time to get that size without deleting anything.
 func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Time) (taken int64) {
 	entries, _ := os.ReadDir(f.dir(team)) // it's made with the first upload
 	for _, e := range entries {
@@ -320,7 +319,8 @@ func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Tim
 	return taken
 }
 
-// verify deletes this scheduler's copy of an upload if it's damaged. If the copy is larger than maxSize, verify only checks that it opens.
+// verify checks the local copy of an upload against its digest, and deletes the copy if it's damaged. A copy larger
+// than maxSize is only opened, not hashed.
 func (f *Folder) verify(team, digest string, maxSize int64) error {
 	content, size, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {

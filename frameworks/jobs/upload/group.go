@@ -60,7 +60,7 @@ func (g *Group) Run(ctx context.Context) error {
 	var swept time.Time
 	for {
 		g.survey(ctx)
-		// A scheduler that is cut off doesn't know which uploads are used.
+		// Sweep only when caught up with a leader, because a stale state could make a used upload look unused.
 		if leader, _ := g.Store.Leader(); leader != "" && g.Store.CaughtUp() && time.Since(swept) >= sweepInterval {
 			swept = time.Now()
 			g.Sweep(swept)
@@ -107,8 +107,8 @@ func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	return l
 }
 
-// URI returns the URI from which an agent fetches an upload. The argument own lists this scheduler's URLs, as the agent reaches
-// them. Agents cache downloads by URI, so the URI depends only on the set of schedulers, and not on which scheduler leads.
+// URI returns the URI from which an agent fetches an upload. The own argument lists this scheduler's URLs, as the agent reaches them.
+// Agents cache downloads by URI, so the URI lists all schedulers in sorted order and doesn't depend on which one is the leader.
 func (g *Group) URI(team, digest string, own []string) string {
 	l := g.link(agent, team, digest)
 	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.Peers())))

@@ -54,7 +54,6 @@ func HistoryIn(s *store.Store) func(string) []string {
 
 func isImages(name string) bool { return strings.HasSuffix(name, imagesSuffix) }
 
-// manifest is what the schedulers need to know about an image.
 type manifest struct {
 	mediaType types.MediaType
 	// blobs lists the digests of the config and the layers. size is their total size.
@@ -117,8 +116,8 @@ func (f *Folder) manifest(images, digest string) (manifest, error) {
 	return m, nil
 }
 
-// withBlobs returns used plus the digests of those images' configs and layers. After an error, the result may be
-// incomplete, so the caller must not delete anything.
+// withBlobs returns the given digests, plus the digests of each image's config and layers. If it returns an error, the
+// set may be incomplete, so the caller must not delete anything.
 func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool, errs error) {
 	if !isImages(team) {
 		return used, nil
@@ -136,7 +135,8 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
-// withHistory returns used, which comes from withBlobs, plus the blobs of older images. spare lists the added digests, newest image first.
+// withHistory extends a set of digests from withBlobs with the team's older images. It returns the extended set, and a
+// list of the digests that it added, newest image first.
 func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
 	if !isImages(team) || f.History == nil {
 		return used, nil, nil

@@ -28,7 +28,7 @@ var ErrCopying = fmt.Errorf("%w: the image is being copied between the scheduler
 
 var pullPath = regexp.MustCompile(`^/v2/([a-z0-9-]+)/.+/(manifests|blobs)/(sha256:[0-9a-f]{64})$`)
 
-// Briefly returns a context that times out with ErrCopying. Copying a large layer takes longer than clients wait for a response.
+// Briefly returns a context that times out with ErrCopying. If a copy is slow, a handler can then respond before its client gives up.
 func Briefly(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, copyWait, ErrCopying)
 }
@@ -38,7 +38,7 @@ func (g *Group) PullLogin(team, digest string) (user, password string) {
 	return pullUser, digest + "." + g.link(agent, ImagesOf(team), digest).Token
 }
 
-// IsPull reports whether a request has the user name of PullLogin.
+// IsPull reports whether a request is an image pull, which means that it has the user name that PullLogin returns.
 func IsPull(r *http.Request) bool {
 	user, _, _ := r.BasicAuth()
 	return user == pullUser

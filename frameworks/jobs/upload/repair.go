@@ -25,7 +25,7 @@ const (
 
 // Progress tracks the progress of Repair. The zero value is ready to use, and it's safe for concurrent use.
 type Progress struct {
-	// tried is set once Repair has tried to get all uploads.
+	// tried is set once Repair has finished its first round, even if some copies failed.
 	tried atomic.Bool
 	// failed is the number of uploads that the last round couldn't copy.
 	failed atomic.Int64
@@ -80,7 +80,7 @@ func (g *Group) allReferences(ctx context.Context) (all []reference) {
 	return all
 }
 
-// references returns a team's used uploads and image blobs. It first fetches any missing manifests, because they list the blobs.
+// references lists the uploads and image blobs that a team uses. Manifests name the blobs, so it first fetches any missing manifests.
 func (g *Group) references(ctx context.Context, team string, state *job.State) ([]reference, error) {
 	images, manifests := ImagesOf(team), state.UsedImages()
 	failures := g.obtainAll(ctx, g.lacking(referencesTo(images, manifests)))

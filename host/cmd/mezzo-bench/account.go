@@ -19,7 +19,7 @@ const (
 	teamRole = "eng/web"
 )
 
-// authenticate gives both principals a secret, and returns the authentication block.
+// authenticate writes a credentials file for the admin and the team, and returns the masters' authentication block in HCL.
 func (m *masters) authenticate(dir string) (string, error) {
 	m.secret = rand.Text()
 	file := filepath.Join(dir, "credentials.json")

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// runBatch submits a batch job, and returns the seconds until reached returns true for the job's status.
+// runBatch submits a batch job and polls its status until the callback returns true. It returns the elapsed seconds.
 func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Duration, reached func(*api.Status) bool) (float64, error) {
 	began := time.Now()
 	spec.Name, spec.Type = cmp.Or(spec.Name, "bench"), job.Batch

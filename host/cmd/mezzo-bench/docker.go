@@ -96,8 +96,8 @@ func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, contain
 	return figures, nil
 }
 
-// timeContainer runs a container that prints its IP address. It returns the milliseconds until that output, and until
-// run exits.
+// timeContainer runs a container that prints its IP address. It returns two durations in milliseconds: the time until
+// the address is printed, and the time until the command exits.
 func timeContainer(run *exec.Cmd) (output, exit float64, err error) {
 	run.Args, run.Stderr = append(run.Args, busybox, "ip", "-4", "-o", "address", "show", "eth0"), os.Stderr
 	stdout, err := run.StdoutPipe()

@@ -37,8 +37,7 @@ type large struct {
 const (
 	// largeCalls is how many calls of each kind the framework makes at a time.
 	largeCalls = 16
-	// longTask is the prefix of the IDs of the framework's tasks.
-	longTask = "long-"
+	longTask   = "long-"
 	// stateSpeedup is how many times faster the framework reads /state than it reads its events.
 	stateSpeedup = 10
 )
@@ -179,7 +178,7 @@ func (b *large) failOver(ctx context.Context) error {
 	if _, err := b.leader(ctx); err != nil {
 		return err
 	}
-	// An agent is registered before the master has added its tasks.
+	// An agent registers before the master has added the agent's tasks, so also wait until the master counts all agents as active.
 	err := cmp.Or(b.crowd.Registered(ctx, killed), until(ctx, func() bool {
 		var metrics map[string]float64
 		return b.client.GetJSON(ctx, nil, "/metrics/snapshot", &metrics) != nil || int(metrics["master/slaves_active"]) == b.agents

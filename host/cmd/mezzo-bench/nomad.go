@@ -25,7 +25,7 @@ var (
 
 const (
 	nomadAddress = "127.0.0.1:4646"
-	// nomadVersion prints the version of a client that can run tasks.
+	// nomadVersion is a template that prints a Nomad client's version once the client can run tasks.
 	nomadVersion = `{{range .}}{{if and (eq .Status "ready") .Drivers.raw_exec.Healthy}}{{.Version}}{{end}}{{end}}`
 	batchPoll    = 50 * time.Millisecond
 )

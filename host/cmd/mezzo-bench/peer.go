@@ -24,8 +24,8 @@ type peer struct {
 	daemon  *exec.Cmd
 }
 
-// isolate moves the benchmark into namespaces from which a peer can't reach any network, and whose cgroups and files
-// are removed afterward. It re-executes the program, so call it first.
+// isolate moves the benchmark into new namespaces, so that a peer can't reach any network or leave cgroups and files
+// behind. It re-executes the program, so call it first.
 func isolate() error {
 	leak.OwnNetwork()
 	interfaces, err := net.Interfaces()
@@ -70,7 +70,7 @@ func (c *defaultCluster) startPeer(program, script string) (*peer, error) {
 	return p, p.daemon.Start()
 }
 
-// stop kills the peer's processes, which also removes its mounts. If failure isn't nil, stop appends the end of the peer's log.
+// stop kills the peer's processes, which also removes its mounts. If given an error, it returns that error with the tail of the peer's log.
 func (p *peer) stop(failure error) error {
 	_, _ = p.daemon.Process.Kill(), p.daemon.Wait()
 	if failure == nil {

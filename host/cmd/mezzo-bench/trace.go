@@ -17,7 +17,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A replay ends once the tasks have asked for finalDemand percent of the GPUs. Below lightDemand percent, even the largest should fit.
+// A replay ends once the tasks have asked for finalDemand percent of the GPUs. While they've asked for less than
+// lightDemand percent, even the largest task should fit.
 const finalDemand, lightDemand = 130, 80
 
 // replay places the tasks of a trace one at a time, as in "Beware of Fragmentation" (Weng and others, USENIX ATC 2023). No task ends.
@@ -119,7 +120,7 @@ func (p *replay) run(ctx context.Context, s jobScheduler, teams []string) ([]fig
 	return p.summarize(drawn)
 }
 
-// summarize returns the figures of a replay, and writes its curve.
+// summarize returns a replay's results. It also writes a CSV file of GPU allocation against demand.
 func (p *replay) summarize(drawn []*traceJob) ([]figure, error) {
 	onePercent := float64(totalGPUs(p.machines)) / 100
 	curve := []byte("demand_percent,allocated_percent\n")
@@ -181,8 +182,8 @@ func (p *replay) placeOrStop(ctx context.Context, s jobScheduler, jobs []*traceJ
 	})
 }
 
-// stopUnfit purges each job whose status says that no agent fits, and removes it from waiting. No task ever ends in a
-// replay, so the job won't fit later either, even if the scheduler's list of agents is stale.
+// stopUnfit purges each job whose status says that no agent fits, and removes the job from the waiting map. Tasks never
+// end in a replay, so such a job won't fit later either, even if the scheduler's list of agents is stale.
 func (s jobScheduler) stopUnfit(ctx context.Context, waiting map[string]*traceJob) error {
 	var unfit []string
 	for name := range waiting {

@@ -11,7 +11,7 @@ import (
 // traceMachine tracks a simulated agent's free resources, so that a replay can check the scheduler's placements independently.
 type traceMachine struct {
 	free traceSize
-	// shared has the free thousandths of each shared GPU, by the holder's task ID.
+	// shared holds each shared GPU's free capacity, in thousandths. The key is the ID of the task that holds the GPU.
 	shared map[string]int
 }
 

@@ -14,7 +14,7 @@ const wholeGPU = 1000
 // traceSize is what a machine has, or what a task asks for.
 type traceSize struct{ milliCPUs, memMiB, milliGPUs int }
 
-// readMachines reads a trace's machines, and keeps every nth, starting with the first.
+// readMachines reads every nth machine of a trace, starting with the first. The last argument is n.
 func readMachines(path string, every int) (machines []traceSize, _ error) {
 	rows, err := readColumns(path, "cpu_milli", "memory_mib", "gpu")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/probe"
 )
 
-// serveDoctor runs `mezzo-fetch probe` or `mezzo-fetch namespaces FOLDER` for mezzo doctor, and exits. For other arguments, it returns.
+// serveDoctor runs the subcommands that `mezzo doctor` uses, and then exits. It only returns if args isn't such a subcommand.
 func serveDoctor(args []string) {
 	var err error
 	switch {
@@ -30,8 +30,8 @@ func serveDoctor(args []string) {
 	os.Exit(0)
 }
 
-// tryNamespaces starts a process in the kinds of namespaces that a team's container gets, and makes an ID-mapped mount
-// of folder, as for a sandbox or volume. The mount is never attached, so nothing outlives this process.
+// tryNamespaces checks that this machine can set up a team's container. It starts a process in new namespaces, and makes an ID-mapped
+// mount of the given folder, as a sandbox or volume would need. The mount is never attached, so nothing outlives this process.
 func tryNamespaces(folder string) error {
 	self, err := os.Open("/proc/self/exe")
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // unprivileged is the user ID that root switches to before it talks to a registry. Distributions don't assign this ID.
-// The user nobody won't do, because tasks can run as nobody, and could then kill a download.
+// It isn't the user "nobody", because a task that runs as that user could kill the download.
 const unprivileged = 65533
 
 // servePlugin runs one artifact.Job, and returns the exit status.
@@ -33,7 +33,7 @@ func servePlugin() int {
 	case errors.Is(err, artifact.ErrExists):
 		return artifact.ExitExists
 	}
-	// These errors give advice for agents. Masters and commands also run this code, so remove the agent-specific words.
+	// The error messages are written for agents. Masters and CLI commands also run this code, so remove the agent-specific words.
 	general := strings.NewReplacer("on the agent, ", "", " on the agent", "", "the agent's ", "", "(images.", "(", " images.", " ")
 	fmt.Fprintln(os.Stderr, shortened(general.Replace(err.Error())))
 	return 1
@@ -75,7 +75,6 @@ func workOnPlugin(ctx context.Context) error {
 	return err
 }
 
-// readFiles returns the contents of dir's files by name. The map is empty if dir is "".
 func readFiles(dir string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	if dir == "" {

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 )
 
-// uploadTransport fetches jobs' uploads. It trusts the cluster's CA as well as the system's CAs, and uses no proxy,
-// because the schedulers are part of the cluster. ownNetwork is set if access uses the task's own network.
+// uploadTransport returns a transport for fetching jobs' uploads. The schedulers are part of the cluster, so it uses no proxy,
+// and trusts the cluster's CA as well as the system's. Set ownNetwork if the given Access connects from the task's own network.
 func uploadTransport(ca []byte, access fetcher.Access, ownNetwork bool) http.RoundTripper {
 	s := schedulers{usual: sync.OnceValue(func() *http.Transport {
 		roots, err := x509.SystemCertPool()
@@ -39,9 +39,9 @@ func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Tran
 	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DialContext: dial}
 }
 
-// schedulers connects to the servers that an upload's URI names. A task can put any server into that URI.
+// schedulers connects to the servers in an upload's URI. Those servers may not be schedulers, because a task can choose the URI.
 type schedulers struct {
-	// usual is created lazily, so that tasks without uploads don't spend time and memory on reading the machine's certificates.
+	// usual returns the default transport. It's built lazily, so tasks without uploads don't pay for loading the system's CAs.
 	usual func() *http.Transport
 	// proven is the fallback transport for a scheduler that the task's network can't reach, such as a scheduler on
 	// loopback. It uses the machine's network, so it trusts only certificates from the cluster's CA. It may be nil.

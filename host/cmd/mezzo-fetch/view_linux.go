@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/private"
 )
 
-// enterView returns an Access that is limited to what the job's task can see. Call it after confine, and before become.
+// enterView returns an Access that is limited to what the job's task can see. Call it between confine() and become().
 func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	hidden := job.View.Hidden
 	if job.View.OwnFolders {
@@ -46,8 +46,8 @@ func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	return own, <-entered
 }
 
-// visibleFiles is a fetcher.Access that hides some folders from a task. The folders aren't covered with mounts, because
-// the site's programs and the CA files may need them.
+// visibleFiles is a fetcher.Access that hides some folders from a task. It checks paths instead of mounting over the
+// folders, because the operator's download programs and the CA files may need those folders.
 type visibleFiles struct {
 	fetcher.Machine
 
@@ -82,8 +82,8 @@ func (v visibleFiles) check(path string) error {
 	return nil
 }
 
-// ownNetwork is the fetcher.Access of a task with its own network namespace. Only one thread enters the namespace, and creates the
-// sockets and processes. The other threads stay in the machine's network, where they can reach a resolver or proxy on loopback.
+// ownNetwork is the fetcher.Access for a task with its own network namespace. A single thread enters the namespace and creates
+// all sockets and processes. The other threads stay in the machine's network, so they can reach a resolver or proxy on loopback.
 type ownNetwork struct {
 	visibleFiles
 
@@ -103,7 +103,7 @@ func enterNetwork(job *fetcher.Job) error {
 	if len(job.Config.Programs) == 0 || job.View.Resolver == "" || !job.Private {
 		return nil
 	}
-	// The site's programs look up names themselves, so they need DNS servers that the task can reach.
+	// The operator's download programs do their own DNS lookups, so give them DNS servers that are reachable from the task's network.
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return err
 	}

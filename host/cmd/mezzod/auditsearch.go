@@ -25,14 +25,15 @@ import (
 const (
 	// auditTimeout is how long a daemon may take to search its files.
 	auditTimeout = 30 * time.Second
-	// listTimeout is the timeout for listing the daemons. Listing fails without a leader, but each daemon can still be searched.
+	// listTimeout limits the time spent listing the daemons. Listing fails if there's no leader, but the search can
+	// still go on, because each daemon answers for itself.
 	listTimeout = 6 * time.Second
 )
 
 // auditAnswer is the output of `mezzo audit -o json`.
 type auditAnswer struct {
 	Records []audit.Record `json:"records"`
-	// More is set if earlier records match, too.
+	// More is set if older records also match, but were left out because of the limit.
 	More bool `json:"more"`
 	// Complete is set if all daemons have answered.
 	Complete bool          `json:"complete"`
@@ -104,7 +105,7 @@ func (a *auditAnswer) add(call *auditCall) {
 	}
 }
 
-// isSameAs reports whether s is the same daemon as the call's, reached at another address.
+// isSameAs reports whether the call reached the given daemon. This detects a daemon that was queried at two different addresses.
 func (call *auditCall) isSameAs(s auditSource) bool {
 	return s.Error == "" && s.Daemon == call.result.Daemon && s.Oldest.Equal(call.result.Oldest)
 }
@@ -113,7 +114,7 @@ func (a *auditAnswer) mayMiss(format string, args ...any) {
 	a.Complete, a.Warnings = false, append(a.Warnings, cli.FirstLine(fmt.Sprintf(format, args...)))
 }
 
-// findMasters returns the members of the masters' group, or else the masters that the user has named.
+// findMasters returns a call for each master in the group. If the group can't be listed, it uses the masters that the user named.
 func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls []*auditCall) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -138,8 +139,8 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 	return calls
 }
 
-// findSchedulers returns a call for each scheduler that the user named, or else for each one in the shared list. If
-// both are empty, it tries the masters' machines. It then adds the other members of the schedulers' group.
+// findSchedulers returns a call for each job scheduler. To find all of them, it asks known schedulers for their group's members. It
+// uses the addresses that the user named, and falls back to the masters' list of schedulers, and then to the masters' own hosts.
 func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, named string, masters []*auditCall) (calls []*auditCall) {
 	ctx, cancel := context.WithTimeout(ctx, 2*listTimeout)
 	defer cancel()
@@ -173,7 +174,7 @@ func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, name
 	return calls
 }
 
-// besideMasters returns an address for each master's host, with the schedulers' default port.
+// besideMasters guesses the schedulers' addresses by combining each master's host with the schedulers' default port.
 func besideMasters(c *client.Client, masters []*auditCall) (apis []string) {
 	for _, m := range masters {
 		if u, err := c.Parse(m.Name); err == nil {

@@ -64,7 +64,7 @@ func addSetUpFlags(cmd *cobra.Command, defaultPort string) *setUpFlags {
 	return s
 }
 
-// open checks the flags, and returns the machine. describe formats the result as text.
+// open checks the flags, and returns the machine to set up. The describe function formats the setup's result for text output.
 func (s *setUpFlags) open(cmd *cobra.Command, o *cli.Options, describe func(machine.Result) string) (*machine.Machine, error) {
 	if err := s.check(); err != nil {
 		return nil, cli.UsageError{Err: err}
@@ -191,7 +191,7 @@ To use the cluster from elsewhere, or as another user, run:
 		readiness) + s.describeTrial(r.Findings)
 }
 
-// describeTrial returns the findings that need attention.
+// describeTrial formats a trial's warnings and errors for the user. It returns "" if there are none.
 func (s *setUpFlags) describeTrial(found []doctor.Finding) string {
 	found = slices.DeleteFunc(slices.Clone(found), func(f doctor.Finding) bool { return f.State == doctor.OK })
 	again := "mezzo doctor"
@@ -207,7 +207,6 @@ func (s *setUpFlags) describeTrial(found []doctor.Finding) string {
 	return ""
 }
 
-// forClients returns the address that clients use to reach a new cluster.
 func forClients(r machine.Result) string { return cmp.Or(r.PublicMaster, r.Masters[0]) }
 
 // describeMember describes a machine that was set up earlier.

@@ -58,7 +58,7 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 	return forAdministrators(cmd)
 }
 
-// tokenOptions turns the flags into options, which may be invalid.
+// tokenOptions converts the flags to token options. It doesn't validate them.
 func tokenOptions(master bool, uses string) bootstrap.TokenOptions {
 	options := bootstrap.DefaultTokenOptions()
 	if master {

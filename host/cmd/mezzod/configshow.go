@@ -66,7 +66,7 @@ func settingsAt(cmd *cobra.Command, path string) (files []string, all []config.E
 	return settings.Files, all, err
 }
 
-// effective finds the plugins' schemas, and lists the settings. It prints warnings.
+// effective returns the settings in effect, including the defaults from the plugins' schemas. It prints warnings to stderr.
 func effective(cmd *cobra.Command, s *config.Settings) ([]config.Effective, error) {
 	specs, err := admin.AllSpecs(s)
 	if err != nil {

@@ -41,7 +41,7 @@ func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error
 	return doctor.Security(cluster), nil
 }
 
-// readRights fills in cluster's teams, their quotas and tasks, and the join tokens.
+// readRights reads the teams, quotas, refused tasks and join tokens into the given doctor.Cluster.
 func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *doctor.Cluster) (err error) {
 	teams := teamCluster{documents: replica.Client{Masters: c.Client}, api: c}
 	if err := teams.read(ctx); err != nil {
@@ -79,7 +79,7 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 	return agents, nil
 }
 
-// askSettings reads a daemon's version, flags and plugins from the endpoints below prefix on the leading master.
+// askSettings reads a daemon's version, flags and plugins through the leading master. The prefix is prepended to each URL path.
 func askSettings(ctx context.Context, c *client.Client, name, prefix string) doctor.Daemon {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()

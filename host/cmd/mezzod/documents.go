@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// forAdministrators wraps a command and its subcommands, so that a policy denial says that the command is for administrators.
+// forAdministrators wraps a command and its subcommands. If a policy denies one, the error says that it's for administrators.
 func forAdministrators(c *cobra.Command) *cobra.Command {
 	for _, sub := range c.Commands() {
 		forAdministrators(sub)

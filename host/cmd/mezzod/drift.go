@@ -10,10 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// comparison describes one property, such as the policies' revision, that all daemons of one kind should share with a reference daemon.
+// comparison describes a value, such as the policy revision, in which all daemons of one kind should match a reference daemon.
 type comparison struct {
-	kind string
-	// revision returns the value to compare.
+	kind     string
 	revision func(clusteradmin.DaemonSetup) string
 	// optional is set if an empty revision is fine, and doesn't count as a difference.
 	optional bool

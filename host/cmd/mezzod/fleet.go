@@ -75,7 +75,6 @@ func survey(ctx context.Context, c *client.Client, patience time.Duration) ([]*d
 	return agents, ctx.Err()
 }
 
-// listPlugins gets the endpoint /plugins below a prefix.
 func listPlugins(ctx context.Context, c *client.Client, at *client.Agent, prefix string, into *[]plugin.Status) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, agentTimeout, errNoAnswer)
 	defer cancel()

@@ -78,7 +78,7 @@ func (f *formatter) stream(in io.Reader, out io.Writer) error {
 	return err
 }
 
-// path formats a file or a folder. It follows links to files, but no links to subfolders.
+// path formats a file or a folder. Inside a folder, it follows symlinks to files, but not symlinks to other folders.
 func (f *formatter) path(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -131,8 +131,8 @@ func format(name string, source []byte) ([]byte, error) {
 	return slices.Concat(source[:len(source)-len(text)], bytes.TrimRight(hclwrite.Format(text), " ")), nil
 }
 
-// rewrite overwrites the file in place, which preserves its owner, permissions and links. It truncates last, so that if
-// the disk is full, there's still room to restore the old text.
+// rewrite overwrites a file in place, to preserve its owner, permissions and links. It doesn't truncate the file before
+// writing, so if the disk is full, there's still room to restore the old text.
 func rewrite(path string, old, text []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {

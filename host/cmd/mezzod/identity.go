@@ -57,7 +57,7 @@ All keys are stored together, so if a master's disk was exposed, drop all of the
 	}
 }
 
-// showIdentityKeys applies change if it isn't nil, and prints the keys.
+// showIdentityKeys applies the given change, if any, and then prints the identity keys.
 func showIdentityKeys(o *cli.Options, cmd *cobra.Command, change *identity.Change) error {
 	listing, err := fetchIdentityKeys(o, cmd, change)
 	if err != nil {

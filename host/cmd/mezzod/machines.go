@@ -20,12 +20,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// guessTimeout limits the search for job schedulers in a cluster that lists none. Without it, a firewall that drops
-// packets would stall status.
+// guessTimeout limits the search for job schedulers when the cluster has no list of them. Without a timeout, a firewall
+// that drops packets would stall `mezzo status`.
 const guessTimeout = 4 * time.Second
 
-// readSchedulers returns the job schedulers, if the user may see them, and warns about unresponsive ones. It reports a
-// problem if the cluster lists schedulers but none answers, or if there's no leader that can run jobs.
+// readSchedulers returns the job schedulers that the user may see, along with problems and warnings about their health.
+// If neither the user nor the cluster lists any schedulers, then failing to reach one isn't a problem.
 func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradmin.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := namedSchedulers()
@@ -86,7 +86,7 @@ func namedSchedulers() []string {
 	return strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
 }
 
-// noTeamsYet is the teams revision that a job scheduler reports if it follows the shared teams, but hasn't received any.
+// noTeamsYet is shown as the teams revision of a job scheduler that uses the shared teams, but hasn't received them yet.
 const noTeamsYet = "none"
 
 const maxAgentRows = 10

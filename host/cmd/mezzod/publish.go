@@ -187,7 +187,7 @@ func registryFlags(cmd *cobra.Command, r *artifact.Registry) {
 	cmd.Flags().StringSliceVar(&r.Insecure, "insecure-registries", nil, "`hosts` that may use plain HTTP, or a certificate that can't be verified")
 }
 
-// parseVersioned parses PLACE:VERSION. The result uses the user's own registry credentials.
+// parseVersioned parses PLACE:VERSION. The returned place uses the current user's registry credentials.
 func parseVersioned(argument string, r artifact.Registry) (artifact.Place, string, error) {
 	colon := strings.LastIndexByte(argument, ':')
 	if colon <= strings.LastIndexAny(argument, `/\`) {

@@ -133,8 +133,8 @@ func (f restoreFlags) addPrivate(out io.Writer, key *peer.Key, backup registry.S
 	return nil
 }
 
-// keepSchedulers replaces a backup's list of job schedulers with the current list, if any. The schedulers' Raft group
-// isn't restored, and the old list would make it drop the members that joined after the backup.
+// keepSchedulers replaces the backup's list of job schedulers with the current list, if there is one. A restore doesn't
+// revert the schedulers' Raft group, so the old list would evict the members that joined after the backup.
 func keepSchedulers(restored *registry.Documents, current []document.Document) {
 	at := slices.IndexFunc(current, func(d document.Document) bool { return d.Key == replica.Schedulers })
 	if _, listed := restored.All[replica.Schedulers.String()]; listed && at >= 0 {
@@ -154,7 +154,7 @@ func unseal(key *peer.Key, sealed []byte) (private []document.Document, err erro
 	return private, err
 }
 
-// confirm says what a restore reverts, and returns an error if the operator has yet to agree.
+// confirm prints the changes that the restore would revert. If there are any, it returns an error unless --yes was passed.
 func (f restoreFlags) confirm(out io.Writer, current, restored []document.Document) error {
 	if len(current) == 0 {
 		if len(restored) > 0 {

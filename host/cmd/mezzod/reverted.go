@@ -42,7 +42,7 @@ func keysOfBoth[T any](a, b map[string]T) []string {
 	return slices.Compact(keys)
 }
 
-// revertedDocument describes a document that differs. Either version may be missing.
+// revertedDocument describes how the restore would change one document. The current or the backup version may be missing.
 func revertedDocument(now, then document.Document) (lines []string) {
 	key := now.Key
 	if now.Version == 0 {
@@ -71,7 +71,6 @@ func revertedDocument(now, then document.Document) (lines []string) {
 	return []string{fmt.Sprintf("document %s goes back from version %d to %d", key, now.Version, then.Version)}
 }
 
-// decodedOrZero decodes a document. A missing or invalid document gives the zero value, which has no users and no teams.
 func decodedOrZero[T any](d document.Document) T {
 	var value, zero T
 	if json.Unmarshal(d.Data, &value) != nil {

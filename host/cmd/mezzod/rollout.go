@@ -27,8 +27,8 @@ type rollout struct {
 	client     *client.Client
 	progress   io.Writer
 	kind, name string
-	// targets are the agents that get the plugin from a source. silent are the agents that didn't answer, and may have
-	// the plugin too.
+	// targets are the agents that download the plugin from a source. The agents in silent didn't answer, so they may or
+	// may not have the plugin.
 	targets []*target
 	silent  []*daemonPlugins
 }
@@ -78,7 +78,6 @@ their cache, so the registry needn't be up. Running it again finishes the job, a
 	}
 }
 
-// run finds the agents, calls change, and prints each agent's final version.
 func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
 	if r.client, err = o.Client(); err != nil {
 		return err
@@ -205,8 +204,8 @@ func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	return inParallel(earlier, func(t *target) error { return t.check(ctx, false) })
 }
 
-// putBack undoes the changes of this run. If an agent had the new version before this run, putBack reverts it only if
-// it's unhealthy, because that agent may have run the version for months.
+// putBack undoes the changes that this run made. If an agent already had the new version before this run, it may have
+// been running that version for months. So such an agent is only rolled back if its plugin is unhealthy.
 func (r *rollout) putBack(ctx context.Context) error {
 	changed := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.wayBack() == "" })
 	if len(changed) == 0 {

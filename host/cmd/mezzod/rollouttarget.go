@@ -28,13 +28,13 @@ type target struct {
 	agent   *daemonPlugins
 	// before is the plugin's status before the rollout. since is the baseline for health checks.
 	before, since plugin.Status
-	// version is the version that the agent last reported. perhaps is set if the agent didn't answer a request to change
-	// its version. It's the requested version, which the agent may or may not be running.
+	// version is the version that the agent last reported. If the agent didn't answer a request to change its version,
+	// the perhaps field holds the requested version, which the agent may or may not be running.
 	version, perhaps string
 	unhealthy        bool
 }
 
-// status returns the plugin's status, which has a Release.
+// status returns the plugin's status on the agent. On success, the Release field is never nil.
 func (t *target) status(ctx context.Context) (plugin.Status, error) {
 	var all []plugin.Status
 	if err := listPlugins(ctx, t.rollout.client, &client.Agent{ID: t.agent.ID}, "", &all); err != nil {
@@ -117,8 +117,9 @@ func (t *target) wayBack() string {
 	return ""
 }
 
-// newTrouble compares the statuses since and now, and describes what went wrong with the plugin in between, or returns "". The status
-// before is from the old version. A counter in now can be lower than in since, because counters reset when the agent restarts.
+// newTrouble describes any new problem with the plugin, or returns "" if there is none. It compares the current status
+// (now) with the baseline for health checks (since), and ignores a Problem that predates the rollout (before). The
+// counters may be lower than the baseline, because they reset when the agent restarts.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
 	case now.State != plugin.Ready && now.Error != "":

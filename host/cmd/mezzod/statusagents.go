@@ -13,10 +13,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// statusPatience is how long status waits for an agent before reporting it as frozen. The master itself takes over a minute to notice.
+// statusPatience is how long `mezzo status` waits before it reports an agent as frozen. The master takes over a minute to notice.
 const statusPatience = 4 * time.Second
 
-// agentTrouble is what status says about the agents that are in one state. The message follows their names.
 type agentTrouble struct{ state, message string }
 
 // readInactive adds the agents that are missing or out of service. Each state gets one line, however many agents are in it.
@@ -55,7 +54,7 @@ func (s *clusterStatus) describeInactive(troubles ...agentTrouble) (lines []stri
 	return lines
 }
 
-// noteSilent adds the agents whose plugins are unknown. An agent that is connected to the master but doesn't answer is a problem.
+// noteSilent records the agents that failed to list their plugins. It reports a problem if a connected agent doesn't answer.
 func (s *clusterStatus) noteSilent(agents []*daemonPlugins) {
 	inactive := map[string]string{}
 	for _, a := range s.InactiveAgents {

@@ -35,8 +35,8 @@ type listedJob struct {
 	OldRoutes map[string]int `json:"old_routes"`
 }
 
-// isDown reports whether a job that used to work now fails for some clients. One missing front door is enough, because
-// each machine's front door has its own clients.
+// isDown reports whether a job that used to work now fails for some clients. A front door job is down as soon as one
+// instance is missing, because each machine's front door has its own clients.
 func (j listedJob) isDown() bool {
 	if j.Stopped || j.Stable == 0 || j.Serving >= j.Wanted {
 		return false
@@ -44,9 +44,9 @@ func (j listedJob) isDown() bool {
 	return j.FrontDoor || j.Type == "service" && j.Serving == 0
 }
 
-// readServices adds the services that are down, and that the user may see. It asks each scheduler and takes the first
-// complete answer, because a scheduler may be frozen, or cut off from the leader. If no scheduler answers, it adds
-// nothing, and readSchedulers reports the problem.
+// readServices reports the services that are down, among those that the user may see. One scheduler may be frozen or
+// cut off from the leader, so it asks all of them and takes the first complete answer. If no scheduler answers, it
+// reports nothing, because readSchedulers already reports that.
 func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -82,7 +82,7 @@ func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) erro
 type outages struct {
 	// down lists the services that are down. stale lists the machines whose front door is stuck with old routes.
 	down, stale []string
-	// whole is set if the scheduler listed all jobs. failure is the error if it listed the teams, but not their jobs.
+	// whole is set if the scheduler listed all jobs. failure is set if the scheduler listed the teams, but failed to list their jobs.
 	whole   bool
 	failure error
 }
@@ -109,7 +109,7 @@ func askForOutages(ctx context.Context, schedulers group.Client, api string) (o 
 	return o
 }
 
-// staleDoors returns the hosts of a job's front doors that lack the latest routes, and don't get them within routeTime.
+// staleDoors returns the hosts whose front door has outdated routes, and still has the same routes after routeTime.
 func staleDoors(ctx context.Context, schedulers group.Client, api, team string, j listedJob) (hosts []string) {
 	if len(j.OldRoutes) == 0 || backoff.Sleep(ctx, routeTime) != nil {
 		return nil

@@ -42,7 +42,7 @@ func newTeam(o *cli.Options) *cobra.Command {
 	return forAdministrators(cmd)
 }
 
-// teamCluster is a cluster whose teams have been read.
+// teamCluster is a snapshot of a cluster's teams, with the clients to change them.
 type teamCluster struct {
 	teamfile.Cluster
 
@@ -104,8 +104,8 @@ func (c *teamCluster) read(ctx context.Context) error {
 	return nil
 }
 
-// hasNetwork reports whether jobs can use the cluster network. The masters must have the network. If there are agents,
-// at least one must have it, too; an agent that runs without root doesn't.
+// hasNetwork reports whether jobs can use the cluster network. The masters must have published the network's range. If
+// there are agents, at least one of them must be on the network, which requires running as root.
 func (c *teamCluster) hasNetwork(ctx context.Context) (bool, error) {
 	d, err := c.documents.Get(ctx, network.Key())
 	if published := network.RangeIn(d.Data).IsValid(); err != nil || !published || c.api == nil {

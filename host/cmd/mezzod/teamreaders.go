@@ -25,7 +25,7 @@ const teamSpreadTime = 10 * time.Second
 
 // teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these programs read them.
 type teamReaders struct {
-	// recovering is set with --recover, whose token the readers don't accept. The other fields are then empty.
+	// recovering is set with --recover. The readers don't accept the recovery token, so the other fields are then empty.
 	recovering bool
 	// authorizer is the leading master's authorizer, or nil if the master doesn't report one.
 	authorizer *plugin.Status
@@ -57,7 +57,7 @@ func (c *teamCluster) findReaders(ctx context.Context) *teamReaders {
 	return r
 }
 
-// warn says which setting to change if a reader ignores the shared teams.
+// warn adds a warning if the authorizer or a job scheduler ignores the shared teams. The warning names the setting to change.
 func (r *teamReaders) warn(plan *teamfile.Plan) {
 	if r.authorizer != nil && !r.authorizer.Policies.SharedTeams {
 		plan.Warnf("the authorizer %s doesn't read shared teams, so their rights have no effect; for authorizer-opa, set shared = true in its config "+
@@ -93,8 +93,8 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 		if err = r.schedulers.Get(ctx, api, "/v1/jobs?team="+url.QueryEscape(team), &listed); err == nil {
 			err = r.schedulers.Get(ctx, api, "/v1/secrets?team="+url.QueryEscape(team), &secrets)
 		}
-		// The scheduler has accepted the caller as an administrator. So these errors mean that the scheduler doesn't know the
-		// team, or that the data belongs to an earlier team of that name.
+		// The scheduler has already accepted the caller as an administrator. So 403 and 409 can only mean that the
+		// scheduler doesn't know the team, or that its data belongs to an earlier team of the same name.
 		if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusConflict) {
 			return nil, nil, nil
 		}
@@ -124,8 +124,8 @@ func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	}
 }
 
-// await waits until the running schedulers have the given revision of the teams, which the next command may depend on.
-// It returns the schedulers that are still behind.
+// await waits until the running schedulers have the given revision of the teams, because the user's next command may
+// depend on it. It returns the schedulers that are still behind.
 func (r *teamReaders) await(ctx context.Context, revision string) (late []string) {
 	if revision != "" {
 		r.awaitAuthorizer(ctx)

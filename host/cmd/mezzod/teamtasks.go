@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 )
 
-// warnOfRunningTasks warns about running tasks that use a right which the plan revokes. Those tasks keep the right until they end.
+// warnOfRunningTasks warns if the plan revokes a right that running tasks use. Those tasks keep the right until they end.
 func (c *teamCluster) warnOfRunningTasks(ctx context.Context, o *cli.Options, plan *teamfile.Plan) {
 	if c.api == nil || !plan.ChangesTeams() {
 		return

@@ -10,8 +10,8 @@ import (
 )
 
 // chooseAddress decides which address the agent advertises on a new connection. Tasks are advertised at the same address,
-// so loopback would send their clients to the wrong machine. If the configured address is loopback, the agent therefore
-// advertises the connection's local address. Its API stays on loopback, and clients reach it through the master.
+// so a loopback address would send their clients to the wrong machine. If loopback is configured, the agent advertises
+// the connection's local address instead. The agent's API stays on loopback, and clients reach it through the master.
 func (a *Agent) chooseAddress(e MasterConnected) {
 	a.link.advertised = a.cfg.Address
 	host, port, _ := net.SplitHostPort(a.cfg.Address) // the daemon has validated it

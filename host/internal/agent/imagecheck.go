@@ -9,10 +9,10 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// imageCheckLabel is the task label that enables the image's HEALTHCHECK. On a status update, it means that the check is running.
+// imageCheckLabel is the task label that enables the image's HEALTHCHECK. Status updates carry the same label if the check is running.
 const imageCheckLabel = "image_health_check"
 
-// maxStartInterval is the longest pause between the probes of an image's check until it first passes.
+// maxStartInterval caps the time between probes of an image's HEALTHCHECK, until the check passes for the first time.
 const maxStartInterval = 5 * time.Second
 
 // imageCheckOptions are a task's changes to the image's HEALTHCHECK. Durations of 0 change nothing.
@@ -54,7 +54,7 @@ func (t *task) labelImageCheck(s *mesos.TaskStatus) {
 	}
 }
 
-// pause returns how long to wait for a check's next probe. age is how long the task has been running.
+// pause returns how long to wait before a check's next probe. The age argument is how long the task has been running.
 func (c *check) pause(known health, hasPassed bool, age time.Duration) time.Duration {
 	if c.ofImage && known == healthUnknown {
 		return min(max(age/4, minCheckInterval), maxStartInterval, c.interval)

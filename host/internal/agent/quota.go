@@ -11,11 +11,10 @@ type Quota struct {
 	used map[string]int // in bytes, by principal
 }
 
-// NewQuota returns a Quota that gives each principal limit bytes.
+// NewQuota returns a Quota with the given limit per principal, in bytes.
 func NewQuota(limit int) *Quota { return &Quota{limit: limit, used: map[string]int{}} }
 
-// Claim charges bytes to the principal if they fit, and reports whether they did. To release them, call Charge with a
-// negative amount.
+// Claim charges bytes to the principal, or returns false if that would exceed the limit. To release them, pass a negative amount to Charge.
 func (q *Quota) Claim(principal string, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -33,7 +33,7 @@ type Server struct {
 	Failed chan error
 }
 
-// Serve starts an HTTP server with a limit on its connections. secure is nil without TLS.
+// Serve starts an HTTP server with a limit on its connections. To serve without TLS, pass nil for secure.
 func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections int, log *slog.Logger) *Server {
 	base, cancel := context.WithCancelCause(context.Background())
 	limits := endpoint.DefaultLimits()

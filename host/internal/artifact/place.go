@@ -22,7 +22,7 @@ const (
 	maxProgram   = 2 << 30
 )
 
-// ErrNotFound means that a place doesn't have a version.
+// ErrNotFound means that a Place doesn't have the requested version.
 var ErrNotFound = errors.New("there is no such version")
 
 // Place stores the versions of one plugin. It's a folder, or a repository in a registry.
@@ -91,7 +91,7 @@ func (p Place) statement(ctx context.Context, version string) (signed, error) {
 	return signed{text.Bytes(), signature.Bytes()}, err
 }
 
-// readProgram writes a platform's program to w. Afterward, it returns an error if the program doesn't match the statement.
+// readProgram writes a platform's program to w. It checks the checksum only after writing, so discard the output on error.
 func (p Place) readProgram(ctx context.Context, st *Statement, platform string, w io.Writer) error {
 	hash := sha256.New()
 	if err := p.read(ctx, st.Version, ProgramFile(platform), io.MultiWriter(w, hash), maxProgram); err != nil {
@@ -107,7 +107,7 @@ func (p Place) program(st *Statement, platform string) Program {
 	return Program{Path: filepath.Join(p.Address, st.Version, ProgramFile(platform)), SHA256: st.Platforms[platform]}
 }
 
-// store writes a version into a folder. The statement comes last, because a version doesn't exist without it.
+// store writes a version into a folder. It writes the statement last, because a version exists only once its statement does.
 func (p Place) store(files signed, st *Statement, platforms []string, program func(platform string, w io.Writer) error) error {
 	dir := filepath.Join(p.Address, st.Version)
 	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // plugins run as other users

@@ -14,14 +14,14 @@ import (
 	"slices"
 )
 
-// Source is a plugin block's source, with what the operator expects of it.
+// Source is where a plugin block gets its plugin, along with the name, keys and version that the operator expects.
 type Source struct {
 	Place
 	// Kind and Name are the labels of the block.
 	Kind, Name string
 	// Keys are the trusted public keys.
 	Keys []string
-	// Version is the block's version. Pins maps each platform to that version's checksum in the lock file. Pins may be nil.
+	// Version is the block's version. Pins has the lock file's checksums for that version, keyed by platform. Pins may be nil.
 	Version string
 	Pins    map[string]string
 	// Caches are additional, read-only caches to look in.
@@ -31,8 +31,8 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns the verified statement of a version. For a pinned version, it tries s.Caches first, because
-// upgrading Mezzo rewrites the lock file, and that must work while the registry is down.
+// Statement returns a version's verified statement. For a pinned version, it tries s.Caches first, because upgrading
+// Mezzo rewrites the lock file, and that must work while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
 	if version == s.Version && s.Pins != nil {
 		for _, dir := range s.Caches {
@@ -87,7 +87,7 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	if err != nil {
 		return files, nil, err
 	}
-	// Several blocks can use the same plugin, so also accept a plugin whose name matches the last element of the source address.
+	// Several blocks can share a plugin, so the plugin's name may match the last element of the source instead of the block's name.
 	last := path.Base(filepath.ToSlash(s.Address))
 	if !slices.Contains(st.Kinds, s.Kind) || !slices.Contains([]string{s.Kind + "-" + s.Name, s.Kind + "-" + last, last}, s.Kind+"-"+st.Name) {
 		return files, nil, fmt.Errorf("it's another plugin: %q, of the kinds %q; the block's name or the last part of its source must be that name", st.Name, st.Kinds)

@@ -1,8 +1,8 @@
-// Package artifact reads and writes published plugins. A version of a plugin is a few files: a statement, minisign's signature of it, and a
-// program for each platform. They're in a folder named after the version, or are the layers of a tag in an OCI registry.
+// Package artifact reads and writes published plugins. A version consists of a statement (a JSON manifest), its minisign signature,
+// and a program per platform. These files are stored in a folder named after the version, or as the layers of an OCI tag.
 //
-// Only the statement is signed. It has the plugin's name and version and the programs' checksums, so its signature is of no use for anything
-// else. mezzo-fetch talks to registries, and nothing that it delivers is trusted. This package may import minisign and the plugin protocol.
+// Only the statement is signed. It has the plugin's name, version and checksums, so the signature can't be reused for another plugin
+// or version. Downloads go through mezzo-fetch, and aren't trusted. This package may import minisign and the plugin protocol.
 package artifact
 
 import (
@@ -26,7 +26,7 @@ const (
 // Any is the platform of scripts. Other platforms look like linux/amd64.
 const Any = "any"
 
-// Format is the value of Statement.Format. It keeps other files that a vendor has signed from being mistaken for statements.
+// Format is the value of Statement.Format. It ensures that no other file signed by the vendor can pass as a statement.
 const Format = "mezzo-plugin/1"
 
 // Statement is what a vendor signs. Readers ignore fields that they don't know.
@@ -44,13 +44,13 @@ type Statement struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
-// These patterns don't limit the length, because a counted repetition costs a kilobyte of memory per character. Callers check it.
+// These patterns don't limit the length, because a repetition such as {1,128} compiles to a kilobyte per allowed character.
 var (
 	versionPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.+-]*$`)
 	platformPattern = regexp.MustCompile(`^(any|[a-z0-9]+/[a-z0-9]+)$`)
 )
 
-// CheckVersion returns an error unless a version can be the name of a folder and of a tag.
+// CheckVersion returns an error unless the version can be used as a folder name and in a registry tag.
 func CheckVersion(version string) error {
 	if len(version) > 128 || !versionPattern.MatchString(version) {
 		return fmt.Errorf(`%.140q is not an exact version such as "1.2.0", with at most 128 letters, digits, ".", "+" and "-"`, version)
@@ -58,7 +58,7 @@ func CheckVersion(version string) error {
 	return nil
 }
 
-// CheckPlatforms returns an error unless there are platforms, and each has a SHA-256 in lower-case hexadecimal.
+// CheckPlatforms requires at least one platform. Each must have a valid name and a SHA-256 in lowercase hex.
 func CheckPlatforms(platforms map[string]string) error {
 	if len(platforms) == 0 {
 		return errors.New("it has no platforms")
@@ -74,7 +74,7 @@ func CheckPlatforms(platforms map[string]string) error {
 	return nil
 }
 
-// ProgramFile returns the name of a platform's program among the files of a version.
+// ProgramFile returns the file name of a platform's program.
 func ProgramFile(platform string) string {
 	if strings.HasPrefix(platform, "windows/") {
 		platform += ".exe"
@@ -129,7 +129,7 @@ func (s signed) parse(version string) (*Statement, error) {
 	return &st, CheckPlatforms(st.Platforms)
 }
 
-// choose returns the platform whose program runs on a machine.
+// choose picks the platform to use for a machine. It prefers an exact match, and falls back to Any.
 func (st *Statement) choose(machine string) (string, error) {
 	for _, platform := range []string{machine, Any} {
 		if _, ok := st.Platforms[platform]; ok {

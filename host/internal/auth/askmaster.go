@@ -15,7 +15,7 @@ import (
 // AskMaster accepts the credentials that the masters accept, so that an agent needs no logins of its own.
 type AskMaster struct{ checker *remoteauth.Checker }
 
-// NewAskMaster returns an authenticator that asks the masters. The masters client must have no credentials of its own.
+// NewAskMaster returns an authenticator that asks the masters. The given client must have no credentials of its own.
 func NewAskMaster(masters *leader.Client, gate *admit.Gate) AskMaster {
 	everybody := func(remoteauth.Identity) bool { return true }
 	return AskMaster{remoteauth.New(remoteauth.Config{Masters: masters, Gate: gate, Remember: everybody, Unavailable: ErrCantAuthenticate})}
@@ -38,7 +38,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 	}}, nil
 }
 
-// identify asks the masters who a caller is. Any error other than a refusal of the credentials wraps ErrCantAuthenticate.
+// identify asks the masters who a caller is. If they can't answer, the error wraps ErrCantAuthenticate.
 func (a AskMaster) identify(ctx context.Context, remote, credentials string) (remoteauth.Identity, error) {
 	who, err := a.checker.Identify(ctx, remote, credentials)
 	refusal, refused := errors.AsType[server.Error](err)

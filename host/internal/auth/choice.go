@@ -11,13 +11,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// mostUsers limits how many users are tried, because each needs a policy decision on the whole task.
+// mostUsers limits how many candidate users Choices tries, because each one needs a policy decision on the whole task.
 const mostUsers = 32
 
-// Choices returns the roles and the users that a principal may use for a task and its framework. If the task's own role
-// is allowed, it's the only role returned. The same goes for the framework's user. Otherwise, Choices takes candidates
-// from the constants in the authorizer's filters, and asks the authorizer about each. It returns users only if it finds
-// exactly one role. The error is an *UnavailableError or ctx's.
+// Choices returns the roles and users that a principal may use for a task and its framework. If the requested role or
+// user is allowed, it's the only one listed. Otherwise, Choices tries the names that appear in the authorizer's filters.
+//
+// Users are returned only if there is exactly one role. The error is an *UnavailableError or the context's error.
 func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, users []string, err error) {
 	q := &chooser{control: c, who: who, task: t}
 	own := runas.Framework(t.Framework.User)
@@ -35,8 +35,8 @@ func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, us
 	return roles, users, q.err
 }
 
-// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. The policy
-// input has no agent.
+// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. The check isn't
+// for any particular agent.
 func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework) (string, error) {
 	disk := resource.Resource{Name: "disk", Reservations: []resource.Reservation{
 		{Type: resource.Dynamic, Role: f.Roles[0], Principal: f.Principal, HasPrincipal: f.Principal != ""},
@@ -103,7 +103,7 @@ func (q *chooser) launch(user string) Object {
 	return &t
 }
 
-// allowed returns the names whose objects are allowed.
+// allowed builds a policy object for each name, and returns the names for which the action is allowed.
 func (q *chooser) allowed(ctx context.Context, action authorizer.Action, names []string, object func(string) Object) (all []string) {
 	if q.err != nil || len(names) == 0 {
 		return nil
@@ -122,7 +122,7 @@ func (q *chooser) allowed(ctx context.Context, action authorizer.Action, names [
 	return all
 }
 
-// constants maps each field to the sorted strings that the action's policy compares it with.
+// constants returns the string constants in the action's policy, sorted and keyed by the field that they're compared with.
 func (q *chooser) constants(ctx context.Context, action authorizer.Action) map[string][]string {
 	if found, ok := q.known[action]; ok || q.err != nil || !q.control.Enabled() {
 		return found
@@ -145,7 +145,6 @@ func (q *chooser) constants(ctx context.Context, action authorizer.Action) map[s
 	return found
 }
 
-// addConstants adds the strings that a predicate compares fields with.
 func addConstants(to map[string][]string, p authorizer.Predicate) {
 	for _, part := range p.Of {
 		addConstants(to, part)

@@ -19,7 +19,7 @@ type hashChecker struct {
 	quick   sync.Map // user name to learned
 }
 
-// learned pairs the sum of a slow hash with a quick hash of the same secret.
+// learned caches a quick hash of a correct secret. The sum identifies the slow hash that the secret matched.
 type learned struct {
 	sum   string
 	quick user.Hash
@@ -31,7 +31,8 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 		return quick.Matches(secret), nil
 	}
 	admit.From(ctx).Pause()
-	// With this order, a client waits for at most one check per other address, plus one check per other user name at its own address.
+	// For fairness, pass through three queues: one per address and user name, one per address, and a global one. A
+	// client then waits for at most one check per other address, plus one per other user name at its own address.
 	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
 		done, err := c.lines.Take(ctx, line, 1)
 		if err != nil {
@@ -52,7 +53,6 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 	return right, nil
 }
 
-// quickest returns the cached quick hash for a user's stored hash, or else the stored hash.
 func (c *hashChecker) quickest(name string, stored user.Hash) user.Hash {
 	value, _ := c.quick.Load(name)
 	if known, ok := value.(learned); ok && known.sum == string(stored.Sum) {

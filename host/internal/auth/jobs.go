@@ -11,33 +11,33 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Ruling is what the policies say about an action of the job scheduler, or about an identity.
+// Ruling is an authorization result for a job scheduler action or an identity token.
 type Ruling struct {
 	Verdict
 
-	// Filter says which objects are allowed. It's set only if the question named no objects. Even then, it's nil if the
-	// caller must ask about each object separately.
+	// Filter says which objects are allowed. It's nil if the caller passed specific objects, or if the caller must ask
+	// about each object separately.
 	Filter *authorizer.Predicate
 	// Jobs says to what extent the deciding policies govern jobs.
 	Jobs authorizer.JobRules
 }
 
-// Described returns an object that a client has described.
+// Described builds a policy object from a map of fields, such as one that a client sent.
 func Described(kind authorizer.Kind, fields map[string]any) Object {
 	return described{authorizer.FieldsOf(fields), kind}
 }
 
-// Fields returns an object as the authorizer gets it.
+// Fields returns an object's fields in the form that the authorizer receives.
 func Fields(o Object) map[string]any { return fieldMap(o) }
 
-// revisionLag is how long the notification of a new revision may lag behind the first answer that uses it.
+// revisionLag is how long Rule waits to be notified of a new policy revision. Decisions can arrive before that notification.
 const revisionLag = 100 * time.Millisecond
 
-// Rule authorizes an action that the authorizer may be too old to know. Without objects, it returns a filter. The error
-// is an *UnavailableError or ctx's.
+// Rule authorizes an action that older authorizers may not support. If there are no objects, it returns a filter
+// instead of decisions. The error is an *UnavailableError or the context's error.
 func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
 	for range 2 {
-		// An answer's meaning depends on whether the policies govern jobs, so both facts must come from the same revision.
+		// The meaning of an answer depends on revision.Jobs, so retry if the answer comes from a different revision.
 		revision := c.Revision()
 		if revision.ID != "" || !c.Enabled() {
 			r, err := c.ruleAt(ctx, revision, who, action, objects)
@@ -91,9 +91,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns the reason why authorizer-opa 0.1.0 denies a principal all reads or all changes, or "" if there is no
-// such ban. That version rejects actions that it doesn't know, so ban asks about two unrelated actions that it does
-// know. A reason that appears in both decisions must apply to the principal itself.
+// ban returns why a principal is banned from all reads or all changes, or "" if it isn't. It's a workaround for
+// authorizer-opa 0.1.0, which rejects unknown actions. It asks about two unrelated actions that this version does know.
+// If both are denied for the same reason, that reason must be about the principal rather than the action.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask
@@ -109,7 +109,7 @@ func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Acce
 	if denied, _ := second.Denied(); err != nil || denied < 0 {
 		return "", second, err
 	}
-	// A reason may quote the action.
+	// A reason may quote the action, so replace the actions' names before comparing the reasons.
 	others := strings.Split(strings.ReplaceAll(second.Decisions[0].Reason, string(onTask), "this"), separator)
 	reasons := strings.Split(strings.ReplaceAll(first.Decisions[0].Reason, string(onCluster), "this"), separator)
 	both := slices.DeleteFunc(reasons, func(r string) bool { return !slices.Contains(others, r) })

@@ -8,9 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so they're the only changes whose decisions the host caches.
-// The cache works only while the authorizer is up and lists the fields that a decision depends on. An authorizer that
-// logs its decisions lists no fields, so it sees every launch.
+// The host caches authorization decisions for launches, but not for other changes, because only launches come by the
+// thousand. Caching requires the authorizer to be up, and to list the fields that each decision depends on. An
+// authorizer that logs its decisions lists no fields, so it sees every launch.
 
 // launchKey is a cache key: a hash of a launch's principal and of the fields that the decision depends on.
 type launchKey [sha256.Size]byte
@@ -32,7 +32,7 @@ func launchKeys(who Principal, objects []Object, fields []string) []launchKey {
 	return keys
 }
 
-// Disconnected tells the Control that the authorizer's process has ended. No launch is cached until Run sees a revision again.
+// Disconnected tells Control that the authorizer's process has ended. Launch caching stays off until Run next sees a revision.
 func (c *Control) Disconnected() {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()
@@ -61,7 +61,7 @@ func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
 	return v, true
 }
 
-// putLaunches caches the decisions in answer, if the authorizer allows that. The answer may cover only the first few objects.
+// putLaunches caches an answer's decisions, if the authorizer allows that. The answer may cover only the first few objects.
 func (c *cache) putLaunches(asked uint64, who Principal, objects []Object, answer authorizer.Answer) {
 	if len(answer.DependsOn) == 0 || len(objects) > many {
 		return

@@ -10,10 +10,10 @@ import (
 )
 
 // labelActions maps each privileged network label to the extra action that it needs. The run_task action isn't enough,
-// because policies that don't know the label would allow it.
+// because a policy that doesn't know about the label would allow the task.
 var labelActions = map[string]authorizer.Action{"mezzo.expose": authorizer.ExposePort, "mezzo.front_door": authorizer.RunFrontDoor}
 
-// withLabelActions amends a run_task verdict: it denies each task whose network labels need an action that isn't allowed.
+// withLabelActions amends a run_task verdict. It denies a task if the caller lacks an action that its network labels require.
 func (c *Control) withLabelActions(ctx context.Context, who Principal, v Verdict, tasks []Object) (Verdict, error) {
 	places, asked := map[authorizer.Action][]int{}, map[authorizer.Action][]Object{}
 	for n, task := range tasks {

@@ -18,18 +18,18 @@ type Principal = server.Principal
 // Anonymous is the principal of requests that aren't authenticated.
 var Anonymous = Principal{}
 
-// GuestName is the principal of clients that allow_anonymous lets in without credentials. Unlike Anonymous, it counts as
-// authenticated, because older policies allow everything for unauthenticated requests. No credentials can have this name.
+// GuestName is the principal for clients that allow_anonymous admits without credentials. Unlike Anonymous, it counts
+// as authenticated. Otherwise, older policies would let guests do everything. Nobody can sign in under this name.
 const GuestName = "mezzo:anonymous"
 
-// Limits on a principal, in bytes. The principal is copied into every question to the authorizer, and into a header of each request
-// that the master passes to an agent. Microsoft Entra ID sends up to 200 groups, which take 7,800 bytes without a prefix.
+// Limits on a principal's size, in bytes. A principal is copied into every authorizer request, and into a header of each request
+// proxied to an agent. Still, there must be room for Microsoft Entra ID's 200 groups, which take 7,800 bytes without a prefix.
 const (
 	maxName      = 255
 	maxPrincipal = 16 << 10
 )
 
-// checkPrincipal returns an error if clients can't sign in as the principal.
+// checkPrincipal returns an error if the principal is invalid, reserved, expired or too large.
 func checkPrincipal(p Principal) error {
 	switch {
 	case p.Name == "":

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// LoginRevisions returns an authenticator's values for Logins and Secrets in replica.Revisions. If key is empty, so is secrets.
+// LoginRevisions computes an authenticator's Logins and Secrets for replica.Revisions. Without an HMAC key, Secrets is empty.
 func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 	var allLogins, allSecrets []string
 	chain, _ := a.(Chain)

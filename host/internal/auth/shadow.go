@@ -20,7 +20,7 @@ func (c *Control) Shadow(ctx context.Context) (authorizer.ShadowReport, error) {
 	return report, nil
 }
 
-// Input returns the input of a decision, as a decision log has it.
+// Input returns the policy input for a decision, in the decision log's format.
 func Input(who Principal, action authorizer.Action, o Object) map[string]any {
 	s := subject(who)
 	return map[string]any{

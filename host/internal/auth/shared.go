@@ -25,7 +25,7 @@ import (
 // a limit, a user could make every administrator's write fail with a conflict, including the write that removes that user.
 const secretInterval = time.Second
 
-// ErrNotSharedUser means that a request doesn't have the name and the secret of a user in the shared logins.
+// ErrNotSharedUser means that a request's name and secret don't match any user in the shared logins.
 var ErrNotSharedUser = errors.New("only a user from 'mezzo user list' can change their secret, and they must send the current one")
 
 // Shared is HTTP basic authentication with the cluster's shared logins. It is safe for concurrent use.
@@ -39,8 +39,8 @@ type Shared struct {
 	replacing     turn.Lines // by user
 }
 
-// NewShared returns an authenticator that follows a master's documents. It also accepts the secrets that job schedulers derive from
-// one of schedulerKeys.
+// NewShared returns an authenticator that reads logins from a master's shared documents. It also accepts job
+// schedulers, whose secrets are derived from the keys that schedulerKeys returns.
 func NewShared(documents *replica.Replica, schedulerKeys func() []string, log *slog.Logger) *Shared {
 	s := &Shared{
 		documents: documents, schedulerKeys: schedulerKeys, guesses: newGuesses(log),
@@ -50,7 +50,7 @@ func NewShared(documents *replica.Replica, schedulerKeys func() []string, log *s
 	return s
 }
 
-// Authenticate implements Authenticator. It limits guesses like Basic.
+// Authenticate implements Authenticator. It throttles wrong guesses in the same way as Basic.
 func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
 	name, given, ok := r.BasicAuth()
 	if !ok {
@@ -79,7 +79,7 @@ func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
 // Challenge implements Authenticator.
 func (*Shared) Challenge(realm string) string { return fmt.Sprintf("Basic realm=%q", realm) }
 
-// checkUser returns the user whose name and secret a request has.
+// checkUser verifies a request's basic credentials, and returns the user.
 func (s *Shared) checkUser(r *http.Request) (user.User, error) {
 	name, given, _ := r.BasicAuth()
 	u, _ := s.user(name) // no secret matches the hash of an unknown user
@@ -97,14 +97,14 @@ func (s *Shared) user(name string) (user.User, bool) {
 	return u, found
 }
 
-// isDerived reports whether given is the secret that a job scheduler derives from its key to sign in as name.
+// isDerived reports whether the given secret is one that a job scheduler derives from its key for this login name.
 func (s *Shared) isDerived(name, given string) bool {
 	return s.isSchedulers(name) && slices.ContainsFunc(s.schedulerKeys(), func(key string) bool {
 		return hmac.Equal([]byte(team.Secret([]byte(key), name)), []byte(given))
 	})
 }
 
-// isSchedulers reports whether name is one of the logins whose secrets the job schedulers derive from their key.
+// isSchedulers reports whether a login belongs to the job schedulers, which derive its secret from their key.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams
 	_, isTeam := teams.Teams[name]

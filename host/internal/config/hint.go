@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// hintAtConfig adds a hint to the errors about unknown names in a plugin block: they may belong in its config block.
+// hintAtConfig extends the errors about unknown names in a plugin block with a hint that settings belong in the config block.
 func hintAtConfig(block *hcl.Block, diags hcl.Diagnostics) hcl.Diagnostics {
 	body := block.Body.(*hclsyntax.Body)
 	hint := func(at hcl.Range, example string) {
@@ -51,7 +51,7 @@ func resourceWarnings(resources string, at hcl.Range) (warnings []string) {
 	return warnings
 }
 
-// resourceNames returns the names in a valid resources setting, in text or JSON form. resource.Parse would drop zero amounts.
+// resourceNames returns the names in a valid resources setting, in text or JSON form. It avoids resource.Parse, which drops zero amounts.
 func resourceNames(resources string) (names []string) {
 	var list []struct{ Name string }
 	if json.Unmarshal([]byte(resources), &list) == nil {
@@ -68,10 +68,9 @@ func resourceNames(resources string) (names []string) {
 	return names
 }
 
-// synonyms are other words for known resources.
 var synonyms = map[string]string{"core": "cpus", "cores": "cpus", "vcpu": "cpus", "vcpus": "cpus", "memory": "mem", "ram": "mem", "mem_mb": "mem", "memory_mb": "mem"}
 
-// nearMiss returns the known resource for which name is a synonym or a typo, or "". Names such as tpus and disk2 don't count as typos.
+// nearMiss returns the known resource that name is probably a mistake for, or "". Names such as tpus and disk2 aren't mistakes.
 func nearMiss(name string, all []string) string {
 	lower := strings.ToLower(name)
 	if known := synonyms[lower]; known != "" && !slices.Contains(all, known) {

@@ -26,7 +26,7 @@ var (
 )
 
 func (m *Master) joinFields() []field {
-	// An entry with a typo would revoke nothing. Errors don't echo the entry, because it may be a whole token.
+	// Check the format, because an entry with a typo would revoke nothing. Errors omit the entry, which may be a whole token.
 	list := func(name string, to *[]string, format *regexp.Regexp, what string) field {
 		return texts(name, to).and(func() error {
 			for i, entry := range *to {
@@ -64,7 +64,7 @@ func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
 	return nil
 }
 
-// setJoinTLS gives a tls block to an agent that is enrolled or has a join token. The block names the files that joining stores.
+// setJoinTLS sets a.TLS to JoinedTLS if the agent is enrolled or has a join token. It rejects conflicting settings.
 func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) hcl.Diagnostics {
 	at, file := content.Attributes["join_token"], content.Attributes["join_token_file"]
 	if at == nil {
@@ -85,7 +85,7 @@ func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) 
 	return nil
 }
 
-// JoinedTLS returns a tls block that names the files which an agent stores when it joins.
+// JoinedTLS returns the tls block for an agent that joins. It points to the key and certificates that the agent stores in workDir.
 func JoinedTLS(workDir string) *TLS {
 	own := filepath.Join(workDir, "joined.pem")
 	return &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(workDir, "joined-ca.pem"), joined: true}

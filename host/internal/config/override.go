@@ -11,7 +11,6 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// blockName returns a block's type and labels as they are written.
 func blockName(kind string, labels []string) string {
 	for _, label := range labels {
 		kind += fmt.Sprintf(" %q", label)
@@ -19,11 +18,11 @@ func blockName(kind string, labels []string) string {
 	return kind
 }
 
-// override merges the blocks that have the same name, but are in different files. The result takes the first block's position, and
-// each attribute comes from the last block that sets it. Nested blocks are only collected, so call override on them, too.
+// override merges blocks that have the same name but are in different files. The merged block takes the first block's position,
+// and each attribute comes from the last block that sets it. Nested blocks aren't merged, so call override on them, too.
 //
-// A second block in one file stays a block of its own, for the decoder to accept or reject. If isList says that the blocks are a
-// list, the last file's blocks replace all others.
+// If one file repeats a block, the repeat stays separate, and the decoder accepts or rejects it. If isList returns true
+// for a group of blocks, the last file's blocks replace all the others.
 func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool) (out hclsyntax.Blocks) {
 	groups := map[string]hclsyntax.Blocks{}
 	for _, b := range blocks {
@@ -48,7 +47,7 @@ func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool)
 
 func sameFile(a, b *hclsyntax.Block) bool { return a.TypeRange.Filename == b.TypeRange.Filename }
 
-// merge merges the first block of each file into one, and appends the remaining blocks. It doesn't modify its input.
+// merge combines each file's first block into one block. It returns that block, followed by the unmerged ones. It doesn't modify group.
 func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 	merged, body := *group[0], *group[0].Body
 	merged.Body, body.Attributes = &body, maps.Clone(body.Attributes)
@@ -70,12 +69,12 @@ func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 	return out
 }
 
-// overrideAll applies override at every depth, except in the config blocks of plugins, which need a schema for that.
+// overrideAll applies override at every depth. It skips the contents of plugins' config blocks, because merging them takes a schema.
 func overrideAll(body *hclsyntax.Body) {
 	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // package hclfile merges locals
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
 	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
-		// If one file has several authentication blocks for a scheme, treat them as a list: it's unclear which block a later file overrides.
+		// If one file repeats a scheme's authentication block, it's unclear which one a later file overrides, so it replaces them all.
 		return group[0].Type == "authentication" && len(merge(group)) > 1
 	})...)
 	for _, b := range body.Blocks {

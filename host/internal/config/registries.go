@@ -35,7 +35,6 @@ func (i *Images) checkInsecure() error {
 	return nil
 }
 
-// redirects returns the field for a map from registries to lists of addresses and ranges.
 func redirects(name string, to *map[string][]string) field {
 	return field{name: name, to: to, kind: "map of lists of strings", set: func(v cty.Value) error {
 		if !v.Type().IsObjectType() && !v.Type().IsMapType() {

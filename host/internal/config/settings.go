@@ -24,7 +24,7 @@ type Settings struct {
 	Plugins []Plugin
 	Log     Log
 	Tracing *Tracing // nil without the block
-	// Warnings should be logged at every start. An example is a listener that `insecure` leaves unprotected.
+	// Warnings should be logged at every start. For example, one warns that `insecure` leaves a listener unprotected.
 	Warnings []string
 
 	// body holds the blocks of all files, with overrides applied. scope holds the variables and locals.
@@ -70,25 +70,27 @@ type Master struct {
 	ElectionTimeout time.Duration
 	// RegistryStoreTimeout is how long a write to data_dir may take before the master exits.
 	RegistryStoreTimeout time.Duration
-	// RecoveryAgentRemovalLimit is the percentage of agents that a new leader may mark unreachable because they didn't come back. If
-	// more are missing, it logs an error and keeps waiting.
+	// RecoveryAgentRemovalLimit is the percentage of agents that a new leader may mark unreachable for failing to
+	// reconnect. If more agents are missing, the leader logs an error and keeps waiting.
 	RecoveryAgentRemovalLimit int
-	// AgentRemovalRateLimit is how many agents may become unreachable in a given time, evenly spaced, such as "2/10m". The others wait
-	// in line, and stay if they answer or come back. The line stops while the authorizer is down. By default, there is no limit.
+	// AgentRemovalRateLimit is how many agents may become unreachable in a given time, evenly spaced, such as "2/10m".
+	// Other missing agents wait in line, and aren't marked unreachable if they answer or come back. The line doesn't
+	// move while the authorizer is down. By default, there is no limit.
 	AgentRemovalRateLimit Rate
 	// Hostname is the machine's name, to show to people. By default, it's the host name.
 	Hostname string
-	// Region is the region of the fault domain. All masters need the same. See docs/maintenance.md.
+	// Region is the region of the fault domain. All masters must have the same region. See docs/maintenance.md.
 	Region string
 	// Zone is the zone of the fault domain. Set both `region` and `zone`, or neither.
 	Zone string
 	// RequireAgentDomain refuses agents without a fault domain.
 	RequireAgentDomain bool
-	// DrainMaxGracePeriod is the longest grace period of a task in a drain that sets no limit, and of a task whose borrowed resources are taken back.
+	// DrainMaxGracePeriod limits the grace period of tasks in a drain that sets no limit of its own. It also limits the
+	// grace period of a task whose borrowed resources are taken back.
 	DrainMaxGracePeriod time.Duration
 	// DrainAcknowledgementTimeout is how long a drain waits for frameworks to acknowledge that their tasks have ended.
 	DrainAcknowledgementTimeout time.Duration
-	// RegistryGCInterval is how often the registry forgets the unreachable and gone agents that are too old or too many.
+	// RegistryGCInterval is how often the registry removes the unreachable and gone agents that exceed its age or count limit.
 	RegistryGCInterval time.Duration
 	// RegistryMaxAgentAge is how long the registry remembers an unreachable or gone agent.
 	RegistryMaxAgentAge time.Duration
@@ -99,7 +101,7 @@ type Master struct {
 	Cluster string
 	// DataDir is the folder for the master's persistent state: its agents, who owns which framework, quotas and maintenance.
 	DataDir string
-	// AuditSize is how much the audit records in data_dir may take, at least 16MiB. See docs/security.md#the-audit-trail.
+	// AuditSize is the disk space for audit records in data_dir. It must be at least 16MiB. See docs/security.md#the-audit-trail.
 	AuditSize int64
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
 	// and an agent in one configuration need the same.
@@ -108,80 +110,82 @@ type Master struct {
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
-	// AllowAnonymous lets clients without credentials in, as the principal mezzo:anonymous: for "frameworks", "reads" or "writes". See
-	// docs/authentication.md.
+	// AllowAnonymous lists what clients without credentials can access: "frameworks", "reads" or "writes". Such clients
+	// get the principal mezzo:anonymous. See docs/authentication.md.
 	AllowAnonymous []string
 	// SessionLifetime is how long a browser stays signed in.
 	SessionLifetime time.Duration
 
-	// JoinKeyFile lets agents join with a token from `mezzo cluster token` or `mezzo tls token`. All masters need the same file, with one key of at least 32 characters
-	// on each line. The first key signs, and all are accepted. To rotate it, add a new first line and restart the masters; agents move to
-	// that key within a day. Removing a key revokes its certificates, and its tokens from `mezzo tls token`.
+	// JoinKeyFile lets agents join with a token from `mezzo cluster token` or `mezzo tls token`. All masters need the
+	// same file, with one key of at least 32 characters on each line. The first key signs, and all keys are accepted.
+	// To rotate keys, add a new first line and restart the masters. Agents move to the new key within a day. Removing a
+	// key revokes the certificates and the `mezzo tls token` tokens that depend on it.
 	JoinKeyFile string
-	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew it at each
-	// start and at least once a day. An agent that is off for longer needs a valid token again, but an enrolled agent
-	// has 90 more days. It's also the lifetime of a master's certificate with `renew`.
+	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew their certificates
+	// at each start and at least once a day. If its certificate expires, an agent needs a valid token again, but an enrolled
+	// agent can still renew for 90 more days. This setting is also the lifetime of a master's certificate with `renew`.
 	JoinCertificateLifetime time.Duration
-	// RevokedJoinTokens are the IDs of tokens that no more agents can join with. Agents that have joined stay.
+	// RevokedJoinTokens are the IDs of tokens that agents can no longer join with. Agents that have already joined aren't affected.
 	RevokedJoinTokens []string
-	// RevokedAgents refuses agents that have joined. Each entry is the name in an agent's certificate, from the audit log, or the ID of a token,
-	// which revokes the token and all agents that joined with it.
+	// RevokedAgents revokes agents that have already joined. An entry is either the name in an agent's certificate, which
+	// the audit log shows, or the ID of a token. A token's ID revokes the token and all agents that joined with it.
 	RevokedAgents []string
 
-	// IdentityIssuer is the URL that tasks' identity tokens name as their issuer, such as that of a load balancer for
-	// all masters. By default, it's the URL of the master that made the first key. That URL is stored with the keys, so
-	// it stays the same after a failover.
+	// IdentityIssuer is the issuer URL in tasks' identity tokens, such as the URL of a load balancer in front of the
+	// masters. By default, it's the URL of the master that created the first signing key. That URL is stored with the
+	// keys, so it stays the same after a failover.
 	IdentityIssuer string
 	// IdentityTokenLifetime is how long an identity token is valid. Agents renew a token within the first third of that time, so tasks
 	// can do without a master for the other two thirds.
 	IdentityTokenLifetime time.Duration
-	// IdentityKeyLifetime is how long a key signs identity tokens. Its successor is published for just as long before it signs.
+	// IdentityKeyLifetime is how long a key signs identity tokens. The next key is published this long before it starts to sign.
 	IdentityKeyLifetime time.Duration
-	// IdentityTeams has the principal of each `team` block in the job scheduler's configuration, as in `{ web = "web-jobs" }`. Only the
-	// tasks of that principal get tokens that name the team. Teams from `mezzo team` need no entry.
+	// IdentityTeams maps each `team` block in the job scheduler's configuration to its principal, as in `{ web =
+	// "web-jobs" }`. Only that principal's tasks get tokens that name the team. Teams from `mezzo team` need no entry.
 	IdentityTeams map[string]string
 
 	// AgentPingTimeout is the time between pings to an agent.
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
 	MaxAgentPingTimeouts int
-	// AgentReregisterTimeout is how long agents may stay away during an outage. An outage is when over half of the agents haven't come back
-	// to a new leader, or when over half (and at least three) are missing. Otherwise, an agent is unreachable once it has missed its pings.
-	// If you set this timeout, even to its default, it applies to every agent that is disconnected or hasn't come back to a new leader.
+	// AgentReregisterTimeout is how long the master waits for missing agents during an outage. It's an outage if over half of the
+	// agents haven't reconnected to a new leader, or if over half (and at least three) are missing. At other times, missed pings
+	// make an agent unreachable. If you set this timeout, even to its default, it applies to disconnected agents at all times.
 	AgentReregisterTimeout time.Duration
 	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
 	ExplicitReregisterTimeout bool
 	// OfferTimeout is how long a framework may keep an offer without answering it. After that, other frameworks get offers first. "0s"
 	// means forever, as in Mesos.
 	OfferTimeout time.Duration
-	// MaxCompletedFrameworks is how many completed frameworks to remember. Beyond that, the principal with the most loses its oldest.
+	// MaxCompletedFrameworks is how many completed frameworks to remember. If there are more, the master picks the
+	// principal that has the most, and forgets that principal's oldest framework.
 	MaxCompletedFrameworks int
 	// MaxCompletedTasksPerFramework is how many of a framework's completed tasks to remember.
 	MaxCompletedTasksPerFramework int
 	// MaxUnreachableTasksPerFramework is how many of a framework's tasks on unreachable agents to remember.
 	MaxUnreachableTasksPerFramework int
 	// MaxAgentsPerCertificate is how many agents can share a certificate or, without TLS, connect from one host. A higher number also
-	// lets these agents use more of the master's memory. Up to 20, one principal can have about 7,000 tasks on them.
+	// lets these agents use more of the master's memory. With a value of 20 or less, one principal can have about 7,000 tasks on them.
 	MaxAgentsPerCertificate int
-	// MaxHTTPConnections is how many connections the API has at a time, up to 3/4 of `ulimit -n`. By default, it's 3/8
-	// of that limit, and at most 10,000. The master reserves 512 open files for itself, and a sixteenth of the limit
-	// (at most 4,096) for raft_listen. Agents get the rest, one each.
+	// MaxHTTPConnections is the limit on open connections to the API, and can be up to 3/4 of `ulimit -n`. By default,
+	// it's 3/8 of `ulimit -n`, and at most 10,000. Of the remaining open files, the master reserves 512 for itself, and
+	// 1/16 of `ulimit -n` (at most 4,096) for raft_listen. The rest are for agents, which need one each.
 	MaxHTTPConnections int
 	// MaxOperatorEventStreamSubscribers is how many clients can follow the events at a time.
 	MaxOperatorEventStreamSubscribers int
 	// DisabledEndpoints are paths that answer with status 403, such as ["/files/debug"]. Calls at /api/v1 can still return the same
 	// data: use policies to protect it.
 	DisabledEndpoints []string
-	// Weights are the weights of roles for which no operator has set one, such as { "eng/web" = 2 }. See docs/quota.md.
+	// Weights are default weights for roles, such as { "eng/web" = 2 }. A weight that an operator sets wins. See docs/quota.md.
 	Weights map[string]float64
-	// MaxPrincipalMemory is how much memory the frameworks and tasks of one principal can take: by default, a quarter of the machine's
-	// memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB is about 250,000 tasks.
-	// It also sets the limits on roles, reservations and scattered ports. See docs/reference/limits.md.
+	// MaxPrincipalMemory is how much of the master's memory one principal's frameworks and tasks can use. By default, it's a quarter of the
+	// machine's memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB holds about
+	// 250,000 tasks. This setting also determines the limits on roles, reservations and scattered ports. See docs/reference/limits.md.
 	MaxPrincipalMemory int64
 	// MaxAgentShare is how much of a resource one principal can take on each agent, as a percentage of what other
 	// principals leave free, as in { ports = 50 }. 100 means no limit.
 	MaxAgentShare map[string]int
-	// RootSubmissions lets frameworks and tasks run as root. Any that name no user run as root.
+	// RootSubmissions lets frameworks and tasks run as root. Root is the default for those that don't specify a user.
 	RootSubmissions bool
 }
 
@@ -189,9 +193,9 @@ type Master struct {
 type Agent struct {
 	// Listen is the host:port of the HTTP API.
 	Listen string
-	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if `listen`
-	// has a wildcard address, as in 0.0.0.0:5051. If it's a loopback address and the master's isn't, the agent
-	// advertises the address from which it reaches the master, so that other machines can reach its tasks.
+	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if `listen` has a
+	// wildcard address, as in 0.0.0.0:5051. If the agent has a loopback address here but the master is on another address, the
+	// agent instead advertises the local address of its connection to the master, so that other machines can reach its tasks.
 	Advertise string
 	// Masters are the host:port addresses of the masters' HTTP APIs. By default, the agent uses the master in the same configuration.
 	Masters []string
@@ -206,9 +210,9 @@ type Agent struct {
 	Zone string
 	// WorkDir is the folder for the agent's state and the tasks' sandboxes.
 	WorkDir string
-	// RuntimeDir is the folder for sockets and exit statuses, and for the agent's records while work_dir is full. Keep it on another
-	// file system than work_dir, and don't let other users write to it. By default, it's /run/mezzo for root, a folder in the temporary
-	// folder for other users, and `runtime` in work_dir on Windows.
+	// RuntimeDir is the folder for sockets and exit statuses. It also holds the agent's records while work_dir is full,
+	// so keep it on a different file system. Don't let other users write to it. By default, it's /run/mezzo for root, a
+	// subfolder of the temporary folder for other users, and `runtime` in work_dir on Windows.
 	RuntimeDir string
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
 	// and an agent in one configuration need the same.
@@ -217,23 +221,23 @@ type Agent struct {
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
-	// AllowAnonymous lets clients without credentials in, as the principal mezzo:anonymous: for "reads" or "writes".
+	// AllowAnonymous lists what clients without credentials can access: "reads" or "writes". Their principal is mezzo:anonymous.
 	AllowAnonymous []string
 	// JoinToken is a token from `mezzo tls token`, in place of a tls block. The agent trades it for a certificate, which it keeps in work_dir
 	// and renews. Tasks must not be able to read the token.
 	JoinToken Secret
 	// JoinTokenFile is a file with the token, in place of `join_token`. Once the agent has joined, the file may be removed.
 	JoinTokenFile string
-	// Enrolled uses the certificate that `mezzo cluster join` has stored in work_dir, in place of a tls block or a token. The agent renews it.
+	// Enrolled uses the certificate that `mezzo cluster join` stored in work_dir, instead of a tls block or token. Renewal is automatic.
 	Enrolled bool
 
 	// Resources are what to offer, as in "cpus:4;mem:8192;ports:[31000-32000]", or as Mesos's JSON. By default, the agent offers what
 	// the machine has, minus a reserve. See docs/configure.md.
 	Resources string
-	// Attributes are facts about the machine, for frameworks: a map such as { rack = "r7" }, or Mesos's text. Each value can have up to 1,024
-	// bytes.
+	// Attributes describe the machine to frameworks, as a map such as { rack = "r7" } or in Mesos's text format. Each
+	// value can have up to 1,024 bytes.
 	Attributes string
-	// DefaultRole is the role of resources that name none.
+	// DefaultRole is the role for resources that don't specify a role.
 	DefaultRole string
 
 	// ExecutorEnvironmentVariables are environment variables for all tasks.
@@ -246,11 +250,10 @@ type Agent struct {
 	ExecutorShutdownGracePeriod time.Duration
 	// ExecutorRegistrationTimeout is how long a custom executor may run without a subscription.
 	ExecutorRegistrationTimeout time.Duration
-	// AuthenticateHTTPExecutors makes executors send their token on the agent's port, if the agent or its master has authentication. An
-	// agent learns about the master's when it connects, and remembers that across restarts.
+	// AuthenticateHTTPExecutors makes executors send their token on the agent's port, if the agent or its master has authentication.
+	// When the agent connects, it learns whether the master has authentication, and it remembers the answer across restarts.
 	AuthenticateHTTPExecutors bool
-	// HTTPExecutorDomainSockets serves the executor API on Unix sockets in runtime_dir, too: one for each principal. It's off on
-	// Windows.
+	// HTTPExecutorDomainSockets also serves the executor API on Unix sockets in runtime_dir, one for each principal. It's off on Windows.
 	HTTPExecutorDomainSockets bool
 	// ExecutorReregistrationTimeout is the longest that executors should wait between attempts to reach the agent. After a restart, the
 	// agent waits for them this long or for executor_registration_timeout, whichever is longer.
@@ -263,12 +266,12 @@ type Agent struct {
 	LaunchTimeout time.Duration
 	// Strict makes the agent refuse to start if it can't read part of its saved state.
 	Strict bool
-	// ReconfigurationPolicy says whether an agent can come back with more resources and attributes ("additive"), or only with the same
-	// ("equal").
+	// ReconfigurationPolicy says whether an agent can restart with more resources and attributes ("additive"), or must
+	// keep the same ones ("equal").
 	ReconfigurationPolicy string
 	// DockerVolumeChown makes the task's user the owner of each writable volume, but not of the files in it.
 	DockerVolumeChown bool
-	// VolumeGID is an unused group ID through which tasks of different users can write to volumes that they share. 0 means none.
+	// VolumeGID is an otherwise unused group ID that lets tasks of different users write to shared volumes. 0 means none.
 	VolumeGID int
 	// ResourceProviderConfigDir is the folder with a JSON file for each storage provider. By default, it's providers/config in work_dir.
 	ResourceProviderConfigDir string
@@ -278,11 +281,11 @@ type Agent struct {
 	// it's "linux" for root on Linux, "windows" on Windows, and otherwise "posix". Isolators can start some or all containers
 	// themselves.
 	Launcher string
-	// FrameworksHome is the folder that relative URIs are fetched from. Without it, they fail.
+	// FrameworksHome is the folder that relative URIs are fetched from. If it isn't set, fetching a relative URI fails.
 	FrameworksHome string
-	// FetcherIsolation lets a task's downloads reach only the servers and files that the task can, and keeps pulls of images away from
-	// teams' forwarded ports. Both also stop before they fill the disk. `mezzo cluster init` and `join` turn it on.
-	// See docs/downloads.md.
+	// FetcherIsolation limits a task's downloads to the servers and files that the task itself can reach. It also keeps
+	// image pulls away from teams' forwarded ports, and stops downloads and pulls before they fill the disk. `mezzo
+	// cluster init` and `join` turn it on. See docs/downloads.md.
 	FetcherIsolation bool
 	// FetcherStallTimeout is how long a download or a pull can stall before it fails.
 	FetcherStallTimeout time.Duration
@@ -292,10 +295,11 @@ type Agent struct {
 	FetcherMaxSize int64
 	// FetcherMaxFiles is how many files a task's URIs can add to its sandbox.
 	FetcherMaxFiles int
-	// FetcherSpareMemory is the memory for URIs that need more to unpack than their task requests, up to 256 MiB. 0 means none.
+	// FetcherSpareMemory is the memory for a second attempt to fetch and unpack a task's URIs, if the memory that the
+	// task requests wasn't enough. The agent uses at most 256 MiB. 0 means no second attempt.
 	FetcherSpareMemory int64
-	// FetcherCacheSize is the size of the cache for downloads with `cache = true`, which tasks with the same principal and user share. 0
-	// turns the cache off.
+	// FetcherCacheSize is the size of the cache for downloads with `cache = true`. Tasks with the same principal and
+	// user share cached files. 0 turns the cache off.
 	FetcherCacheSize int64
 	// FetcherPrograms are programs that fetch URIs with other schemes than file, http, https, ftp and ftps, as in { s3 =
 	// "/usr/local/bin/fetch-s3" }. A program runs as the task's user, gets the URI as its argument, and writes the content to its
@@ -307,15 +311,15 @@ type Agent struct {
 	// MaxSandboxes is how many sandboxes of ended tasks to keep for each principal. Beyond that, the oldest are deleted before gc_delay
 	// is over.
 	MaxSandboxes int
-	// MaxPrincipalMemory is how much of the agent's memory the tasks and containers of one principal can take: by default, 1/256 of the
-	// machine's memory or of the agent's cgroup limit, and at least 48 MiB. 48 MiB is 1,700 to 1,900 ordinary tasks with one isolator, or
-	// about 1,000 with three. Frameworks without a principal share it.
+	// MaxPrincipalMemory is how much of the agent's memory one principal's tasks and containers can use. By default, it's
+	// 1/256 of the machine's memory or of the agent's cgroup limit, and at least 48 MiB. 48 MiB holds 1,700 to 1,900
+	// ordinary tasks with one isolator, or about 1,000 with three. Frameworks without a principal count as one principal.
 	MaxPrincipalMemory int64
 
 	// MaxSmallContainers has no effect. It's accepted so that older configurations load.
 	MaxSmallContainers int
-	// MaxVolumes is how many different volumes from drivers each principal's tasks can have. Each one slows down other launches a
-	// little. 0 means no limit.
+	// MaxVolumes is how many different volumes from volume drivers one principal's tasks can use. Each volume slows
+	// down other launches a little. 0 means no limit.
 	MaxVolumes int
 
 	// GCDiskHeadroom is the fraction of the disk to keep free. Sandboxes are kept for gc_delay × (1 − gc_disk_headroom − the fraction in
@@ -323,26 +327,26 @@ type Agent struct {
 	GCDiskHeadroom float64
 	// DiskWatchInterval is how often to check how full the disk is.
 	DiskWatchInterval time.Duration
-	// MaxOutputSize is the size at which a sandbox's stdout and stderr are rotated. By default, they aren't. The shipped configurations
-	// set it.
+	// MaxOutputSize is the size at which a sandbox's stdout and stderr are rotated. By default, they aren't rotated,
+	// but the configurations that ship with Mezzo set a size.
 	MaxOutputSize int64
 	// MaxOutputFiles is how many rotated files of stdout and of stderr to keep, up to 100.
 	MaxOutputFiles int
 
-	// EffectiveCapabilities are the Linux capabilities of tasks that request none. By default, root in an image has Docker's, and tasks
-	// without an image keep their user's. See docs/reference/containers.md.
+	// EffectiveCapabilities are the Linux capabilities for tasks that don't request any. By default, root in an image gets
+	// Docker's default capabilities, and a task without an image keeps those of its user. See docs/reference/containers.md.
 	//
 	// It's nil if not set.
 	EffectiveCapabilities []string
-	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. Containers are limited to them. With
-	// CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By default, only a task that may
-	// be root on the machine can request more than Docker's.
+	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. No container gets others.
+	// If the list has CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By
+	// default, only a task that's allowed to be root on the machine can request more than Docker's default capabilities.
 	//
 	// It's nil if not set.
 	BoundingCapabilities []string
 	// SeccompConfigDir is the folder with seccomp profiles, in Docker's JSON format.
 	SeccompConfigDir string
-	// SeccompProfileName is the profile of tasks that request none. By default, tasks with an image get Docker's.
+	// SeccompProfileName is the seccomp profile for tasks that don't request one. By default, tasks with an image get Docker's profile.
 	SeccompProfileName string
 	// SandboxDirectory is where a container with an image sees its sandbox. By default, it's /mnt/mesos/sandbox, and `C:\mesos\sandbox`
 	// on Windows.
@@ -351,12 +355,12 @@ type Agent struct {
 	NoNewPrivs bool
 	// DockerCapabilities adds AUDIT_WRITE, MKNOD and NET_RAW to the default capabilities of containers with an image.
 	DockerCapabilities bool
-	// UnprivilegedLowPorts lets every user in a task's own network use ports below 1024. NFS servers trust those ports.
+	// UnprivilegedLowPorts lets every user in a task's own network use ports below 1024. Beware that NFS servers trust those ports.
 	UnprivilegedLowPorts bool
-	// HideSyslog hides journald's sockets, and so /dev/log, from tasks without an image that don't run as root.
+	// HideSyslog hides journald's sockets, and therefore /dev/log, from tasks that have no image and don't run as root.
 	HideSyslog bool
-	// PrivateFiles gives each task that has no image and isn't root its own /tmp and /var/tmp, which count toward its disk. For the user
-	// nobody, it also makes the machine's files read-only. See docs/reference/containers.md.
+	// PrivateFiles gives a non-root task without an image its own /tmp and /var/tmp, which count toward the task's disk
+	// usage. If the task runs as the user nobody, the machine's files are also read-only. See docs/reference/containers.md.
 	PrivateFiles bool
 	// SeccompWithoutImage also gives Docker's seccomp profile to tasks that have no image and aren't root.
 	SeccompWithoutImage bool
@@ -370,8 +374,8 @@ type Agent struct {
 	DisallowSharingAgentIPCNamespace bool
 	// DisallowSharingAgentPIDNamespace refuses tasks that want to see all processes of the machine.
 	DisallowSharingAgentPIDNamespace bool
-	// DefaultContainerInfo is a Mesos ContainerInfo in JSON, for tasks that have none. This keeps each task's /tmp in its sandbox:
-	// `jsonencode({ type = "MESOS", volumes = [{ container_path = "/tmp", host_path = "tmp", mode = "RW" }] })`.
+	// DefaultContainerInfo is a Mesos ContainerInfo in JSON, for tasks that have none. For example, to keep each task's /tmp in
+	// its sandbox: `jsonencode({ type = "MESOS", volumes = [{ container_path = "/tmp", host_path = "tmp", mode = "RW" }] })`.
 	DefaultContainerInfo string
 	// AllowedDevices are devices that every container can use besides the safe defaults, as in ["/dev/fuse"]. A folder, such as
 	// "/dev/infiniband", stands for the devices that it has when the agent starts.
@@ -383,17 +387,17 @@ type Agent struct {
 
 // TLS is a tls block. Its files are in PEM format.
 type TLS struct {
-	// CertFile is the daemon's certificate. It must be valid for both servers and clients, and have the host name or address that others
-	// connect to.
+	// CertFile is the daemon's certificate. It must be valid for both server and client authentication, and include the
+	// host name or address that others connect to.
 	CertFile string
 	// KeyFile is the certificate's private key.
 	KeyFile string
-	// CAFile is the certificate of the CA that signed those of masters and agents.
+	// CAFile is the certificate of the CA that signed the masters' and agents' certificates.
 	CAFile string
 	// RequireClientCertificate refuses HTTP clients without a certificate.
 	RequireClientCertificate bool
-	// Renew lets a master issue and renew its certificate itself, with the CA that `mezzo cluster init` has put in the registry. The master
-	// must be able to write the three files, and creates those that are missing.
+	// Renew lets a master issue and renew its own certificate, using the CA that `mezzo cluster init` put in the
+	// registry. The master must be able to write cert_file, key_file and ca_file, and creates them if they're missing.
 	Renew bool
 	// Hosts are more names and addresses for a certificate with `renew`, such as a load balancer's. The certificate also has the master's
 	// advertised address, and keeps the names that it had before. To drop a name, delete `cert_file`.

@@ -25,7 +25,7 @@ const hidden = "(hidden)"
 type Effective struct {
 	// Name is the setting's dotted path, as in agent.images.registry.
 	Name string `json:"name"`
-	// Value is nil for a setting that isn't set and has no fixed default. Durations and sizes are as in a file. A secret is "(hidden)".
+	// Value is nil if the setting is unset and has no fixed default. Durations and sizes are written as in HCL. A secret is "(hidden)".
 	Value any `json:"value"`
 	// Source is "file", "lock" or "default".
 	Source string        `json:"source"`
@@ -45,7 +45,7 @@ func (e Effective) Text() string {
 	return shownValue(nil, e.Value)
 }
 
-// Origin returns the source in words.
+// Origin describes where the value came from, such as a file and line.
 func (e Effective) Origin() string {
 	text := cmp.Or(e.File, e.Source)
 	if e.Line > 0 {
@@ -95,7 +95,6 @@ func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Bloc
 	return l.all, wrong
 }
 
-// inner returns the body of a block. It's empty if there is no such block.
 func inner(body *hclsyntax.Body, kind string, labels ...string) *hclsyntax.Body {
 	for _, b := range body.Blocks {
 		if b.Type == kind && slices.Equal(b.Labels, labels) {
@@ -113,7 +112,7 @@ type listing struct {
 // urlPassword matches a URL up to the end of its credentials.
 var urlPassword = regexp.MustCompile(`(://)[^/@\s"]+@`)
 
-// add appends a setting. value must be encodable as JSON. a is nil for a default.
+// add appends a setting. The value must be encodable as JSON. The attribute is nil if the setting has its default value.
 func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
 	e := Effective{Name: name, Value: value, Source: "default"}
 	if a != nil {

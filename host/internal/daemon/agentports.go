@@ -41,8 +41,8 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Local: local, Welcome: w})
 }
 
-// likelyIP uses the routing table to predict which address the agent will advertise in place of a loopback address. The
-// checks of recovered tasks need that address before a master answers. The UDP socket that it connects sends no packets.
+// likelyIP predicts which address the agent will advertise in place of a loopback address. Checks on recovered tasks
+// need that address before a master answers. A UDP dial gets it from the routing table without sending any packets.
 func (a *agentDaemon) likelyIP(configured string) string {
 	if configured != "localhost" && !net.ParseIP(configured).IsLoopback() {
 		return configured
@@ -152,7 +152,7 @@ func (a *agentDaemon) sendDecorated(conn string, msg *linkv1.ToMaster) {
 
 const fullPause = time.Second
 
-// runsPort writes to the run store. It blocks if even the spare folder is full, because the agent must not act on unsaved state.
+// runsPort writes to the run store. Writes block while the store has no disk space, because the agent must not act on unsaved state.
 type runsPort struct {
 	daemon *agentDaemon
 	ctx    context.Context //nolint:containedctx // ends with the agent

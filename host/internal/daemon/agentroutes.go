@@ -69,11 +69,11 @@ func (a *agentDaemon) recovering() []string {
 	return nil
 }
 
-// masterGrace is how long an agent without a master still counts as healthy. It covers the time right after a restart
-// and during a failover, when restarting the agent wouldn't help.
+// masterGrace is how long an agent without a master still counts as healthy. It's normal to have no master right after
+// a restart or during a failover, and restarting the agent wouldn't help.
 const masterGrace = 30 * time.Second
 
-// masterless returns a problem if the agent has never had a master, or has had none for too long.
+// masterless returns a health problem if the agent has never had a master, or has been without one for too long.
 func (a *agentDaemon) masterless() []string {
 	s := a.State()
 	if s == nil {
@@ -93,7 +93,6 @@ func masterless(hadOne bool, since time.Time, masters []string, lastErr error) [
 	return []string{text}
 }
 
-// refusing returns a problem if the agent refuses new tasks.
 func (a *agentDaemon) refusing() []string {
 	if s := a.State(); s != nil && s.Lacking != "" {
 		return []string{containerizer.Refuses + s.Lacking}
@@ -101,7 +100,6 @@ func (a *agentDaemon) refusing() []string {
 	return nil
 }
 
-// refusalMetrics returns the metrics that say whether the agent refuses new tasks, and why.
 func (a *agentDaemon) refusalMetrics() []prometheus.Collector {
 	gauge := func(cause agent.RefusalCause, opts prometheus.GaugeOpts) prometheus.Collector {
 		return prometheus.NewGaugeFunc(opts, func() float64 {

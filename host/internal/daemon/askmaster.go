@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// askingMasters implements an agent's `authentication "master"`. It also tries the masters that the agent has learned
-// of since it started.
+// askingMasters implements an agent's `authentication "master"` block. Before each request, it adds any masters that
+// the agent has discovered since it started.
 type askingMasters struct {
 	auth.AskMaster
 

@@ -29,7 +29,7 @@ var signInTypes = map[string][]string{
 	"basic": {"basic"}, "jwt": {"token"}, "certificate": {"certificate"}, "plugin": {"basic", "token"}, "shared": {"basic"},
 }
 
-// authSources are the parts of a running daemon that some schemes need. Each is nil while the configuration is only checked.
+// authSources are the parts of a running daemon that some authentication schemes need. They're nil when only validating a configuration.
 type authSources struct {
 	plugins   *plugin.Host
 	documents *replica.Replica
@@ -88,8 +88,8 @@ func authenticator(c *config.Authentication, from authSources, log *slog.Logger)
 	return basic, c.At("credentials_file", err)
 }
 
-// schedulerKeys returns a function that returns the current keys in a file. Job schedulers derive their secrets from
-// these keys. If path is empty, there are no keys.
+// schedulerKeys returns a getter for the current keys in the given file. Job schedulers derive their secrets from these
+// keys. If path is empty, there are no keys.
 func schedulerKeys(path string, log *slog.Logger) (func() []string, error) {
 	if path == "" {
 		return func() []string { return nil }, nil
@@ -136,13 +136,13 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 	return p, c.At("issuer", err)
 }
 
-// checkAuthentication returns an error if the blocks' files can't be read. It discards warnings, which the daemon logs when it uses a file.
+// checkAuthentication returns an error if the blocks' files can't be read. It discards warnings, because the daemon logs them later.
 func checkAuthentication(blocks []*config.Authentication) error {
 	_, err := authentication(blocks, authSources{}, slog.New(slog.DiscardHandler))
 	return err
 }
 
-// secure checks a daemon's files for TLS and authentication before it starts, and watches its certificate until ctx ends.
+// secure checks a daemon's TLS and authentication files at startup, and then watches its certificate until ctx ends.
 func secure(ctx context.Context, d tlsconfig.Daemon, log *slog.Logger) error {
 	err := errors.Join(d.Load(), checkAuthentication(d.Auth))
 	if err == nil {

@@ -51,7 +51,7 @@ func (m *masterDaemon) enrollmentRoutes() []endpoint.Route {
 	}
 }
 
-// runEnrollment renews the master's certificate, and does the leader's chores for enrolled agents, until ctx ends.
+// runEnrollment renews the master's certificate until ctx ends. The leader also drops revoked agents and publishes the masters' addresses.
 func (m *masterDaemon) runEnrollment(ctx context.Context) {
 	if m.conf.TLS.Renews() {
 		go tlsconfig.NewRenewer(m.conf, m.documents, m.Log).Run(ctx)

@@ -28,7 +28,7 @@ func (a *agentDaemon) Recovered() <-chan struct{} { return a.ready }
 // Post queues an event for the state machine. The agent must have recovered.
 func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
 
-// executorRoute returns the executor API for the agent's port.
+// executorRoute returns the route that serves the executor API on the agent's port.
 func (a *agentDaemon) executorRoute() endpoint.Route {
 	return a.executors.api.Route(func() bool {
 		guarded, known := a.Authenticates()

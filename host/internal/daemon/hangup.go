@@ -16,8 +16,8 @@ func hangupSignal() chan os.Signal {
 	return hangups
 }
 
-// reloadOnHangup reads the configuration again and restarts all plugins on each SIGHUP, until ctx ends. If a new
-// process fails, the old process keeps running, and the reason is logged.
+// reloadOnHangup rereads the configuration and restarts all plugins on each SIGHUP, until ctx ends. If a plugin's new
+// process fails, its old process keeps running, and the failure is logged.
 func reloadOnHangup(ctx context.Context, hangups chan os.Signal, o Options, h *plugin.Host, dir string, kinds []string) {
 	go func() {
 		defer signal.Stop(hangups)

@@ -15,13 +15,13 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// An address on the cluster network gives access to a team's containers, so an agent can't get or keep one just by asking. Only the
-// leader knows which tasks it has launched, so this file passes that information to the network's plugin. See docs/design/network.md.
+// An address on the cluster network gives access to a team's containers, so an agent may only have addresses for tasks launched on
+// it. Only the leader knows those tasks, so this file passes that information to the network plugin. See docs/design/network.md.
 const (
 	// clusterNetwork is the name of the network, and of its plugins.
 	clusterNetwork = "cluster"
 	frontDoorLabel = "mezzo.front_door"
-	// A group's name is one of these prefixes, followed by a principal.
+	// A group is one principal's containers or front doors. Its name is one of these prefixes, followed by the principal.
 	containersOf, frontDoorsOf = "/", "front_door/"
 	// The leader forgets an agent's group once mostMisses checks in a row have found no task of that group.
 	checkInterval, mostMisses = 10 * time.Second, 4
@@ -43,10 +43,11 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 	return h.epoch.vouch(agent, groupsOnNetwork(s, agent)[agent], 0)
 }
 
-// checkGroups keeps the documents launched/AGENT-ID current until the epoch ends, whether or not the agents write their entries.
+// checkGroups periodically updates each agent's launched/AGENT-ID document until the epoch ends, even if the agent writes nothing.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// An agent of an earlier release may have started a container in an address block just as that block was taken away.
+		// Check again soon after a change. An agent running an older release may have started a container in an address
+		// block just as it lost that block.
 		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
 			e.vouchForAll(0)
 		}
@@ -74,7 +75,8 @@ func (e *epoch) vouchForAll(miss int) bool {
 	return len(changes) > 0
 }
 
-// vouch returns the change that updates launched/AGENT-ID, if any. For each group that isn't in found, it adds miss to the miss count.
+// vouch returns the change that records an agent's current groups in launched/AGENT-ID, or nil if that document is up
+// to date. For each recorded group that's no longer on the agent, it adds miss (0 or 1) to the group's miss count.
 func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.Change {
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)
@@ -104,8 +106,8 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 // groupSets maps each agent ID to a set of groups.
 type groupSets map[string]map[string]bool
 
-// groupsOnNetwork returns each agent's groups that have a task or an executor on the network. If the only argument isn't empty,
-// it's the ID of the single agent to look at.
+// groupsOnNetwork returns, for each agent, the groups that have a task or an executor on the network. To look at a
+// single agent, pass its ID as the second argument. To look at all agents, pass "".
 func groupsOnNetwork(s *master.State, only string) groupSets {
 	found, now := groupSets{}, time.Now()
 	for f := range s.Frameworks() {

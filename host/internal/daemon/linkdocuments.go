@@ -45,8 +45,8 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 
 const sweepInterval = 2 * time.Second
 
-// sweepEntries deletes the entries of agents that the registry no longer has, until the epoch ends. Unreachable agents keep their
-// entries. It polls, because a leader can die between removing an agent and deleting its entry, and an agent's last write can land late.
+// sweepEntries deletes the entries of agents that have left the registry, until the epoch ends. Unreachable agents keep theirs. It
+// has to poll, because a leader can die between removing an agent and deleting its entry, and an agent's last write can arrive late.
 func (e *epoch) sweepEntries() {
 	members := func() (func(string) bool, error) {
 		state, err := e.daemon.store.State()

@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
-// decorator returns the function that lets the hooks modify tasks, or nil if there are no hooks.
 func (m *masterDaemon) decorator() scheduler.Decorator {
 	if len(m.hooks) == 0 {
 		return nil
@@ -49,7 +48,7 @@ func (e *epoch) announceLoss(op registry.Op) {
 
 // announceLeadership tells the hooks every second that this master is the leader, until the epoch ends.
 func (e *epoch) announceLeadership() {
-	// Clients connect to this host name, so use the same name as in redirects.
+	// Clients connect to the host name that the hooks receive, so use the same name as in redirects.
 	host, _, _ := net.SplitHostPort(e.daemon.advertised) // masterInfo has checked it
 	info := proto.CloneOf(e.info)
 	info.Hostname, info.Address.Hostname = &host, &host

@@ -88,7 +88,7 @@ func (c allocatorClient) TakeBack(ctx context.Context, generation uint64, batch 
 type linkHandler struct{ epoch *epoch }
 
 func (h linkHandler) enqueue(e master.Event) {
-	// The only error is that the epoch has ended.
+	// Enqueue only fails if the epoch has ended.
 	_ = h.epoch.loop.Enqueue(h.epoch.ctx, e)
 }
 
@@ -101,7 +101,7 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
 	switch msg.GetBody().(type) {
 	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
-		// One tenant can make all agents send these at once.
+		// These use the bulk queue, because one tenant can make all agents send them at once.
 		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // as in enqueue
 	default:
 		h.enqueue(ev)
@@ -123,7 +123,7 @@ func (m *masterDaemon) considered(ctx context.Context) {
 
 func isReady(p *plugin.Plugin) bool { return p.Status().State == plugin.Ready }
 
-// filters returns how many of a framework's declines are in effect in a role.
+// filters returns the number of decline filters that are in effect for a framework in a role.
 func (m *masterDaemon) filters(framework, role string) int {
 	if e := m.epoch.Load(); e != nil && e.driver != nil {
 		return e.driver.Filters(framework, role)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// policyRevision returns the value for replica.Revisions.Policies.
+// policyRevision returns the revision of the policies in use, or "" if authorization is off.
 func policyRevision(c *auth.Control) string {
 	if !c.Enabled() {
 		return ""
@@ -32,7 +32,6 @@ func (m *masterDaemon) revisions(key []byte) *replica.Revisions {
 	return r
 }
 
-// agentRevisions returns what an agent has reported, or nil.
 func (m *masterDaemon) agentRevisions(a *master.Agent) *replica.Revisions {
 	r := m.link.Revisions(string(a.Conn))
 	if r == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
-// Validate checks the files that a configuration refers to. It also starts each plugin to check its config block, and returns the
-// number of plugins in checked. As in the daemons, plugins need a checksum unless the configuration has both a master and an agent.
+// Validate checks the files that a configuration refers to, and starts each plugin to check its config block. It returns the number
+// of plugins checked. Like the daemons, it requires plugin checksums unless the configuration has both a master and an agent.
 func Validate(ctx context.Context, s *config.Settings) (warnings []string, checked int, err error) {
 	specs, err := admin.AllSpecs(s)
 	if err != nil {

@@ -10,26 +10,26 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// maxOwners and maxRevisions limit a subscription's owners and its Revisions, in bytes, because the master keeps both in memory.
+// maxOwners and maxRevisions limit the size in bytes of an agent's owner list and Revisions, because the master keeps both in memory.
 const maxOwners, maxRevisions = 4 << 10, 4 << 10
 
 // feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and
 // fetches the next update only after it has sent the current one. A slow agent therefore skips versions.
 type feed struct {
-	// wake tells the connection's sender that there are pieces.
+	// wake tells the connection's sender that pieces of an update are ready to send.
 	wake func()
 
 	mu sync.Mutex
 	// agent is the ID under which the master has accepted the agent. While it's empty, the agent gets nothing.
 	agent string
-	// at is the position that the agent will reach once it has received everything in the pieces field. It's zero without a subscription.
+	// at is the agent's position once all pending pieces have arrived. It's zero if there's no subscription.
 	at     position
 	pieces []*linkv1.ToAgent
 	// revisions is the agent's last report, or nil.
 	revisions *linkv1.Revisions
 }
 
-// accept notes the ID of a registered agent. The empty ID ends the subscription.
+// accept records the ID of a registered agent. An empty ID ends the subscription.
 func (f *feed) accept(agent string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -38,7 +38,6 @@ func (f *feed) accept(agent string) {
 	}
 }
 
-// accepted returns the agent's ID, or "" if it isn't registered.
 func (f *feed) accepted() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +66,6 @@ func (f *feed) advance(p *publisher) {
 	}
 }
 
-// pop returns the next piece, or nil.
 func (f *feed) pop(p *publisher) *linkv1.ToAgent {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,7 +118,7 @@ func (c *conn) receiveShared(s *Server, h Handler, msg *linkv1.ToMaster) bool {
 	return true
 }
 
-// Revisions returns what the agent at the other end of a connection has reported last, or nil.
+// Revisions returns the revisions last reported by the agent on the given connection, or nil.
 func (s *Server) Revisions(id string) *linkv1.Revisions {
 	_, c := s.find(id)
 	if c == nil {

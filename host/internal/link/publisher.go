@@ -15,12 +15,13 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible holds the documents that agents may read. copied is the source's mark when they were last copied. latest is visible's mark.
+	// visible is a copy of the documents that agents may read. The two marks are separate: copied is the mark of source
+	// when visible was last refreshed, and latest is the mark of visible itself.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
 	revisions map[document.Key]string
-	// updates caches the update from each position to latest. Agents at the same position share an update.
+	// updates caches the update that brings an agent from a given position up to date. Agents at the same position share it.
 	updates map[position][]*linkv1.ToAgent
 }
 
@@ -31,7 +32,7 @@ type position struct {
 	mark   replica.Mark
 }
 
-// match returns a function that reports whether the agent reads a document.
+// match returns a function that reports whether the agent subscribes to a document.
 func (at position) match() func(document.Key) bool {
 	owners := strings.Fields(at.owners)
 	return func(key document.Key) bool {
@@ -61,7 +62,7 @@ func (s *Server) Publish(source *replica.Replica) {
 	}()
 }
 
-// refresh catches up with the source. The returned channel is closed when the source changes again.
+// refresh copies new changes from p.source to p.visible. The returned channel is closed when the source changes again.
 func (p *publisher) refresh() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +90,8 @@ func (p *publisher) refresh() <-chan struct{} {
 	return changed
 }
 
-// answer returns a subscription's first update, which has whatever differs from the agent's copy, and the agent's position after it.
+// answer returns a subscription's first update, and the position that the agent reaches with that update. The update
+// has only what differs from the agent's copy.
 func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position) {
 	p.refresh() // an agent must not go back to versions that the source has already replaced
 	known := make(map[document.Key]*linkv1.KnownDocument, len(r.GetKnown()))
@@ -114,7 +116,8 @@ func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position
 	return pieces, at
 }
 
-// since returns the update from position at to the present (nil if nothing changed), and the new position. Don't modify the update.
+// since returns the changes after the given position, or nil if there are none. It also returns the new position.
+// Agents share the returned update, so don't modify it.
 func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,14 +132,14 @@ func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 }
 
 const (
-	// documentPiece limits the data in one DocumentPart. It's also roughly the size at which a DocumentUpdate stops taking
-	// more parts. That way, each piece fits into the sender's buffer, and no connection needs a copy of a large document.
+	// documentPiece limits the data in one DocumentPart, and is also the target size of a DocumentUpdate message. The
+	// limit makes each message fit into the sender's buffer, so that no connection needs its own copy of a large document.
 	documentPiece = 12 << 10
 	// partOverhead is about the size of a part without its key and its data.
 	partOverhead = 24
 )
 
-// split returns the pieces of an update. They share the documents' data.
+// split breaks an update into small messages. The messages point to the documents' data instead of copying it.
 func split(u document.Update) (pieces []*linkv1.ToAgent) {
 	piece, size := &linkv1.DocumentUpdate{}, 0
 	end := func() {
@@ -165,7 +168,6 @@ func split(u document.Update) (pieces []*linkv1.ToAgent) {
 	return pieces
 }
 
-// assemble undoes split for one piece.
 func assemble(u *document.Update, piece *linkv1.DocumentUpdate) {
 	u.Complete = piece.GetComplete()
 	if more := len(piece.GetParts()); len(u.Put)+more > cap(u.Put) {

@@ -39,11 +39,11 @@ type Subscriber struct {
 	wanted, sent, answered uint64
 	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update
-	// unsaved merges the updates that run hasn't applied yet.
+	// unsaved holds the updates that the run goroutine hasn't applied yet, merged into one.
 	unsaved document.Update
 }
 
-// merge combines two updates into one. It reuses their slices, and usually copies nothing, because older is usually empty.
+// merge combines two updates into one, reusing their slices. The older update is usually empty, and then nothing is copied.
 func merge(older, newer document.Update) document.Update {
 	if older.Empty() || newer.Complete {
 		return newer
@@ -60,14 +60,14 @@ func merge(older, newer document.Update) document.Update {
 	return older
 }
 
-// Subscribe makes the client keep a copy of the shared documents up to date. If documents is nil, the Subscriber only reports
-// revisions. Before calling Run, call Subscribe and then Subscriber.Read.
+// Subscribe makes the client keep a copy of the shared documents up to date. If documents is nil, the Subscriber keeps
+// no copy, but still sends writes and reports revisions. Before calling Run, call Subscribe and then Subscriber.Read.
 func (c *Client) Subscribe(documents *replica.Replica) *Subscriber {
 	c.subscriber = &Subscriber{documents: documents, log: c.log, due: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	return c.subscriber
 }
 
-// Read sets which documents the agent needs; see linkv1.ReadDocuments. All others are deleted from the copy.
+// Read subscribes to the given owners' documents, and deletes all others from the agent's copy. See linkv1.ReadDocuments.
 func (s *Subscriber) Read(owners []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,8 +94,8 @@ func (s *Subscriber) report() {
 	}
 }
 
-// resubscribe starts a new subscription. Until the master answers it, arriving pieces are dropped, so that the copy
-// stays as the new subscription describes it. The caller must hold s.mu.
+// resubscribe starts a new subscription. The request will list the documents in the agent's copy, so the copy must not
+// change until the master answers. Pieces that arrive in the meantime are dropped. The caller must hold s.mu.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}
@@ -109,7 +109,7 @@ func (s *Subscriber) wake() {
 	}
 }
 
-// use switches to a connection on which the agent is registered. nil means that there is none.
+// use switches to the connection on which the agent is now registered, or to no connection if conn is nil.
 func (s *Subscriber) use(conn *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +118,7 @@ func (s *Subscriber) use(conn *connection) {
 	s.report()
 }
 
-// receive sees each message from a master that supports documents. It reports whether it consumed the message.
+// receive is called for each message from a master that supports documents. It reports whether it consumed the message.
 func (s *Subscriber) receive(conn *connection, msg *linkv1.ToAgent) bool {
 	switch body := msg.Body.(type) {
 	case *linkv1.ToAgent_Registered:

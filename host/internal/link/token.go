@@ -22,9 +22,9 @@ const (
 
 // These errors of Client.Token are final. After any other error, the caller should try again.
 var (
-	// ErrTokenRefused means that the policies deny the audience, or that the master knows no such running task on this agent.
+	// ErrTokenRefused means that the policies deny the audience, or that the master doesn't list the task as running on this agent.
 	ErrTokenRefused = errors.New("the master refused the identity token")
-	// ErrNoTokens means that the leader is too old.
+	// ErrNoTokens means that the leader runs a release that can't sign identity tokens.
 	ErrNoTokens = errors.New("the master is too old to sign identity tokens: upgrade the masters")
 )
 
@@ -46,7 +46,7 @@ type Token struct {
 
 // TokenHandler is a Handler that signs identity tokens.
 type TokenHandler interface {
-	// Token answers the registered agent with this ID. It returns ErrTokenRefused if trying again won't help. Calls are concurrent.
+	// Token signs a token for the given registered agent. It returns ErrTokenRefused if retrying won't help. Calls are concurrent.
 	Token(ctx context.Context, agent string, r TokenRequest) (Token, error)
 }
 

@@ -12,9 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks such a task with a label, so that
-// agents store the mark and a new leader learns it. Only marked tasks are ever preempted. Executors are marked too, and never
-// run both borrowing and ordinary tasks, because an agent shuts down all of an executor's tasks if the executor ignores a kill.
+// A task borrows resources if it doesn't fit into the ordinary offers in its ACCEPT call. Only borrowing tasks are ever
+// preempted. The master marks them with a label, which agents store, so a new leader can tell which tasks borrow.
+//
+// Executors are marked too. Borrowing tasks never share an executor with ordinary tasks, because if an executor ignores
+// a kill, the agent shuts down all of that executor's tasks.
 
 func labelValue(labels *mesos.Labels, key string) (value string, found bool) {
 	for _, l := range labels.GetLabels() {
@@ -70,8 +72,8 @@ func (x *acceptance) fitsOrdinary(r resource.Resources) bool {
 	return x.borrowedLeft.IsEmpty() || x.left.Minus(x.borrowedLeft).Covers(r)
 }
 
-// borrowIfNeeded marks valid tasks and their executor e as borrowing, if they need borrowed resources. It returns an error if
-// they need to borrow but can't. e may be nil. The total argument is all the resources that they need, including l.executor's.
+// borrowIfNeeded marks validated tasks and their executor, which may be nil, as borrowing if they need borrowed resources. It fails
+// if they aren't allowed to borrow. The total must cover all the tasks' resources, plus the executor's if the executor is new.
 func (x *acceptance) borrowIfNeeded(l *launching, e *mesos.ExecutorInfo, total resource.Resources, tasks ...*mesos.TaskInfo) error {
 	id := e.GetExecutorId().GetValue()
 	var running *Executor
@@ -104,7 +106,7 @@ func isUninterruptible(t *mesos.TaskInfo) bool {
 	return value != "true"
 }
 
-// borrow records the loan of a launch that borrows. The launch uses borrowed resources first, which leaves ordinary ones for later tasks.
+// borrow records a launch as a loan. The launch uses up borrowed resources first, to leave the ordinary resources for later tasks.
 func (x *acceptance) borrow(l *launching, total resource.Resources) {
 	share := loanShare{tasks: len(l.tasks), resources: total}
 	if l.executor != nil {

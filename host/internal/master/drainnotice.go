@@ -51,7 +51,7 @@ func (d *Deactivation) NoticeDeadline() int64 {
 	return d.LeaveBy
 }
 
-// followDrainNotice gives, replaces or withdraws an agent's notice to match its deactivation.
+// followDrainNotice gives, replaces or withdraws an agent's drain notice to match the deadline in a.Deactivation.
 func (m *Master) followDrainNotice(a *Agent) {
 	key, deadline := noticeKey(a.ID, lending.Drain, ""), a.Deactivation.NoticeDeadline()
 	if deadline == 0 {

@@ -46,7 +46,7 @@ func (m *Master) reportUses() {
 	m.changedUses = m.changedUses[:0]
 }
 
-// appendInUse adds what runs on an agent to a snapshot.
+// appendInUse appends an allocator.InUse update for each framework that uses resources on the agent.
 func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
 	for i := range a.Uses {
 		if u := &a.Uses[i]; !u.Used.IsEmpty() {
@@ -56,8 +56,8 @@ func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
 	return updates
 }
 
-// shortened returns the resources unchanged if they're small. Otherwise, it returns only their total amounts per role, because
-// a tenant's volume descriptions can take megabytes, which would be sent again whenever one of its tasks starts or ends.
+// shortened reduces a large set of resources to its totals per role, and leaves a small set unchanged. A tenant's volume
+// descriptions can take megabytes, and they'd otherwise be sent to the allocator whenever one of the tenant's tasks starts or ends.
 func shortened(used resource.Resources) resource.Resources {
 	if used.Size() <= largeUse {
 		return used

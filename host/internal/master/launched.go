@@ -12,14 +12,14 @@ import (
 // killSlack is how long after its grace period a killed task still counts as running.
 const killSlack = 30 * time.Second
 
-// Reconciled reports whether the agent is connected, and the master has added all the tasks that it has reported.
+// Reconciled reports whether the agent is connected, and the master has added all the tasks that the agent reported.
 func (a *Agent) Reconciled() bool { return a.ready }
 
 // Joining reports whether the master may not know all of the agent's tasks yet.
 func (a *Agent) Joining() bool { return a.joining }
 
-// Entitles reports whether the task gives its agent rights, such as getting identity tokens. Only a live task that a master launched does;
-// see proof.go. A killed task stops counting at t.killDue even if the agent never confirms the kill, because the agent could be lying.
+// Entitles reports whether the task gives its agent rights, such as getting identity tokens. The task must be live and launched by
+// a master; see proof.go. A killed task stops counting at t.killDue, because an agent could falsely claim that it's still running.
 func (t *Task) Entitles(now time.Time) bool {
 	return isLive(t.State) && isLive(t.UpdateState) && (t.proven || !t.reported) && (t.killDue == 0 || now.Unix() <= t.killDue)
 }
@@ -28,16 +28,17 @@ func isLive(s mesos.TaskState) bool {
 	return !Terminal(s) && s != mesos.TaskState_TASK_UNREACHABLE && s != mesos.TaskState_TASK_UNKNOWN
 }
 
-// Entitles reports whether the executor gives its agent rights even without a task. Only custom executors do: others end with their tasks.
+// Entitles reports whether the executor alone gives its agent rights. Only custom executors do, because others end with their tasks.
 func (e *Executor) Entitles() bool {
 	const commandField = 7 // only a custom executor has a command
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil
 }
 
-// isLaunched reports whether a master has launched the executor. If only an agent has reported it, its account is that agent's.
+// isLaunched reports whether a master launched the executor. The account shows this, because an executor that's known
+// only from an agent's report is charged to the agent's account.
 func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAgent }
 
-// graceOf returns the task's own grace period or the grace period in other, whichever is longer. other may be nil.
+// graceOf returns the longer of two grace periods: the task's own, and the one in the given kill policy, which may be nil.
 func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	const policyField = 12
 	own := &mesos.KillPolicy{}

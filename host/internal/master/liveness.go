@@ -13,7 +13,8 @@ type pings struct {
 	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
 	latest uint64
 	missed int
-	// successor is a connection from another address that was refused because the current one was still open. successor may be closed by now.
+	// successor is a connection on which the agent tried to register from another address. The master refused it
+	// because the current connection was still open. The refused connection may have closed since.
 	successor ConnID
 }
 
@@ -76,8 +77,8 @@ func (m *Master) awaitAgent(id string) {
 	m.setTimer(TimerReregister, id, m.timeToReregister(id))
 }
 
-// timeToReregister returns how much longer an agent may stay disconnected, unless there is an outage. With an empty ID,
-// it returns the timeout for agents that a new leader hasn't heard from.
+// timeToReregister returns how much longer an agent may stay disconnected when there's no outage. If id is empty, it
+// returns the timeout for agents that a new leader hasn't heard from.
 func (m *Master) timeToReregister(id string) time.Duration {
 	if m.cfg.PingsWhileDisconnected {
 		return min(m.cfg.ReregisterTimeout, m.pingTimeLeft(id))
@@ -122,7 +123,7 @@ func (m *Master) reregisterTimer(id string) {
 	})
 }
 
-// markUnreachable starts marking a registered or recovered agent unreachable. It must be called in the agent's turn.
+// markUnreachable starts marking a registered or recovered agent unreachable. Call it only from a function passed to inTurn.
 func (m *Master) markUnreachable(id string) {
 	if a := m.editAgent(id); a != nil {
 		a.leaving = true

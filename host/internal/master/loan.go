@@ -13,7 +13,7 @@ import (
 // loan is the unit that the master takes back: a borrowing command task, or a borrowing executor with all its tasks. It's immutable.
 type loan struct {
 	agent, framework string
-	// name is the ID of the task, or executorPrefix and the ID of the executor.
+	// name is the task's ID, or executorPrefix followed by the executor's ID.
 	name string
 	// number distinguishes the loan from earlier loans with the same name. It's never 0.
 	number uint64
@@ -29,7 +29,6 @@ type loanShare struct {
 	resources        resource.Resources
 }
 
-// borrowingState says whether a task borrows.
 type borrowingState uint8
 
 const (
@@ -57,7 +56,7 @@ func (t *Task) loanName() string {
 	return t.ID
 }
 
-// lend adds to a loan, and begins the loan if there is none.
+// lend adds tasks, executors and their resources to a loan. It creates the loan if needed.
 func (m *Master) lend(agent, framework, name string, since time.Time, more loanShare) {
 	l := loan{agent: agent, framework: framework, name: name, since: since}
 	if old := m.loans.get(l.key()); old != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// notice is the cause of inverse offers with a deadline, such as a drain. It exists only on the leader, and is immutable.
+// notice asks frameworks to give up resources on an agent by a deadline, for example before a drain. Frameworks receive
+// it as inverse offers. A notice exists only on the leader, and is immutable.
 type notice struct {
 	cause lending.Cause
 	agent string
@@ -19,7 +20,7 @@ type notice struct {
 	// resources is what the framework should give back. It's empty if the framework should leave the agent.
 	resources resource.Resources
 
-	// loans has the loans to take back at the deadline: it maps their names to their numbers. owner is the role that needs the resources.
+	// loans maps the name of each loan that's due at the deadline to the loan's number. owner is the role that needs the resources.
 	loans map[string]uint64
 	owner string
 
@@ -55,7 +56,7 @@ func (m *Master) withdrawNotice(key string) {
 	}
 }
 
-// announce sends a notice's inverse offers to the frameworks that lack them.
+// announce sends a notice's inverse offers to the affected frameworks that don't have one yet.
 func (m *Master) announce(n *notice) {
 	ask := func(framework string) {
 		if m.notices.get(n.key()) == n { // it may have been withdrawn between two steps

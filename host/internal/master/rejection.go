@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxRejectionPart limits the size of a Rejection's message and of its task, because they aren't charged to any account.
+	// maxRejectionPart limits a Rejection's message and its task description, because no account is charged for their memory.
 	maxRejectionPart = 1024
 	// maxQuotedName limits the length of the IDs and user names that explanations quote.
 	maxQuotedName = 100
@@ -22,7 +22,7 @@ const (
 // Rejection describes the last task of a framework that this master rejected with TASK_ERROR. The master keeps it because
 // a rejected task never enters the state, and many frameworks don't show why it failed. A Rejection is immutable.
 type Rejection struct {
-	// Count is how many tasks the master has rejected, including this one.
+	// Count is how many of the framework's tasks the master has rejected, including this one.
 	Count   int
 	Time    time.Time
 	Task    string

@@ -53,7 +53,7 @@ func (m *Master) ignoreRequest(f *Framework, why error) {
 	m.complain(slog.LevelWarn, f.Principal, "resource request ignored", slog.String("framework", f.ID), slog.String("reason", truncate(why.Error())))
 }
 
-// addPiece passes one entry of a REQUEST call to the allocator, and adds it to the pieces.
+// addPiece forwards one entry of a REQUEST call to the allocator. It also counts the entry in the map, where equal entries share a piece.
 func (m *Master) addPiece(f *Framework, entry *mesos.Request, pieces map[pieceKey]allocator.Piece) error {
 	parts := conversion.Parts(entry.GetResources())
 	m.weighParts(parts)
@@ -80,7 +80,7 @@ func (m *Master) addPiece(f *Framework, entry *mesos.Request, pieces map[pieceKe
 	return nil
 }
 
-// requestedRole returns the role of an entry whose resources are allocated to the given roles.
+// requestedRole returns the role that a REQUEST entry is for, given the roles in its resources' allocation_info.
 func requestedRole(f *Framework, roles []string) (string, error) {
 	switch {
 	case len(roles) > 1:
@@ -131,7 +131,6 @@ func (m *Master) dropRequests(f *Framework) {
 	}
 }
 
-// dropRequestsOfOldRoles withdraws a framework's requests in roles that it no longer has.
 func (m *Master) dropRequestsOfOldRoles(f *Framework) {
 	kept := slices.DeleteFunc(slices.Clone(f.requests), func(r allocator.Request) bool { return !f.HasRole(r.Role) })
 	if len(kept) < len(f.requests) {

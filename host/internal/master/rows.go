@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// rows is a collection of objects, sorted by key. The tree stores only slot numbers, so it changes only when an object is added or
-// removed. Most changes just replace an object, which after a snapshot copies three small blocks instead of a path in the tree.
+// rows is a collection of objects, sorted by key. Replacing an object is the most common change, so the tree maps keys to slot
+// numbers instead of objects. After a snapshot, a replacement then only copies three small blocks instead of a path through the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]
@@ -71,7 +71,6 @@ func (r *editedRows[T]) get(key string) *T {
 	return nil
 }
 
-// set sets the object of a key, and returns the one that it replaces.
 func (r *editedRows[T]) set(key string, v *T) (old *T, replaced bool) {
 	slot, replaced := r.slotOf[key]
 	if !replaced {
@@ -85,7 +84,6 @@ func (r *editedRows[T]) set(key string, v *T) (old *T, replaced bool) {
 	return r.swap(slot, v), replaced
 }
 
-// delete removes a key, and returns its object.
 func (r *editedRows[T]) delete(key string) (old *T, found bool) {
 	slot, found := r.slotOf[key]
 	if !found {
@@ -100,7 +98,6 @@ func (r *editedRows[T]) delete(key string) (old *T, found bool) {
 	return old, true
 }
 
-// swap puts an object into a slot, and returns what was there.
 func (r *editedRows[T]) swap(slot uint32, v *T) (old *T) {
 	if r.snapshot != nil {
 		r.snapshot, r.slots = nil, slices.Clone(r.slots)
@@ -116,7 +113,7 @@ func (r *editedRows[T]) swap(slot uint32, v *T) (old *T) {
 	return old
 }
 
-// writable returns a block that a generation may modify. It creates a missing block, and copies a block that snapshots may share.
+// writable makes *at safe for the given generation to modify. It creates a missing block, and copies one that snapshots may share.
 func writable[E any](at **block[E], generation uint64) *block[E] {
 	switch b := *at; {
 	case b == nil:

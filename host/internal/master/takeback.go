@@ -17,7 +17,7 @@ import (
 )
 
 // Notices are the allocator's requests to take back borrowed resources. The master ignores any listed task that doesn't
-// borrow. It ignores the whole batch if Generation differs from that of the latest AllocatorReady.
+// borrow. It ignores the whole batch unless Generation matches the latest AllocatorReady event.
 type Notices struct {
 	Generation uint64
 	Batch      []allocator.Notice
@@ -45,7 +45,7 @@ func (ev Notices) handle(m *Master) {
 	})
 }
 
-// askBack gives a notice and starts its timer. If the notice has no loans, it only withdraws the earlier notice.
+// askBack asks a framework to return borrowed resources by a deadline. If the notice has no loans, it withdraws the earlier notice instead.
 func (m *Master) askBack(n *notice) {
 	if len(n.loans) == 0 {
 		m.withdrawNotice(n.key())
@@ -73,7 +73,6 @@ func (m *Master) hasLoans(n *notice) bool {
 	return false
 }
 
-// overdueNotice returns the notice about a loan if its deadline has passed, and otherwise nil. l may be nil.
 func (m *Master) overdueNotice(l *loan) *notice {
 	if l == nil {
 		return nil
@@ -85,11 +84,11 @@ func (m *Master) overdueNotice(l *loan) *notice {
 	return n
 }
 
-// takeBackInterval is how often the master repeats takeBackTimer while an overdue notice has loans.
+// takeBackInterval is how often takeBackTimer runs after a notice's deadline, until the notice's loans have ended.
 const takeBackInterval = time.Second
 
-// takeBackTimer kills the tasks of a notice's loans, and shuts down their executors once the tasks have ended. This may take several
-// steps, and the notice can change in between, so each kill checks it again.
+// takeBackTimer kills the borrowing tasks that a notice covers, and shuts down their executors once the tasks have ended. It
+// looks up the notice again before each kill, because the work may take several steps, and the notice can change between them.
 func (m *Master) takeBackTimer(key string) {
 	n := m.notices.get(key)
 	m.setTimer(TimerTakeBack, key, takeBackInterval)
@@ -114,7 +113,7 @@ func (m *Master) takeBackTimer(key string) {
 	})
 }
 
-// eachBorrower calls do for each unfinished borrowing task of a notice's framework on the notice's agent. It may continue in later steps.
+// eachBorrower calls the function for each unfinished borrowing task of n.framework on n.agent. It may continue in later steps.
 func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	m.tasksOn.each(n.agent, func(t *Task) {
 		if t.Framework == n.framework && t.borrowing != notBorrowing && !t.freed {
@@ -161,8 +160,8 @@ func (m *Master) shutDownBorrower(l *loan) {
 	}
 }
 
-// explainTakeBack sets the reason in the last status of a task that was taken back. If an earlier leader killed the
-// task, only the agent's message shows that it was taken back.
+// explainTakeBack sets the reason in the final status of a task whose borrowed resources were taken back. It also
+// checks the agent's status message, because that's the only evidence if an earlier leader killed the task.
 func explainTakeBack(t *Task, s *mesos.TaskStatus) {
 	const killed = "Killed by " + lender
 	if t.borrowing == notBorrowing || !Terminal(s.GetState()) || s.GetState() == mesos.TaskState_TASK_FINISHED {

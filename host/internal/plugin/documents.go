@@ -22,7 +22,7 @@ type documentFeed struct {
 	owner   string
 	kind    kind.Kind
 
-	// mark and rights are what the process has been sent so far. Only one goroutine uses them at a time.
+	// mark and rights record the documents and rights that the process has received so far. Only one goroutine uses them at a time.
 	mark   replica.Mark
 	rights document.Rights
 }
@@ -68,7 +68,7 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents filters out the documents that must stay on the masters. An agent has such documents only if it shares its copy with a master.
+// forAgents filters out the documents that are only for masters. An agent only has those if it shares its replica with a master.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {
@@ -99,7 +99,7 @@ func (f *documentFeed) follow(ctx context.Context) error {
 	}
 }
 
-// serveWrites carries out the writes of one stream, in order, until the stream ends.
+// serveWrites opens a stream to the plugin, and performs the writes that the plugin requests, in order, until the stream ends.
 func (f *documentFeed) serveWrites(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -126,8 +126,8 @@ func (f *documentFeed) write(ctx context.Context, changes []document.Change) (ui
 	return f.options.Documents.Write(ctx, changes...)
 }
 
-// share serves the documents of the current process until that process ends or is replaced. A process that misses an
-// update is killed, so that it doesn't go on with outdated documents.
+// share sends document updates to a plugin process and performs its writes, until the process ends or is replaced. If
+// the process misses an update, share kills it, so that it doesn't keep running with outdated documents.
 func (p *Plugin) share(i *instance) {
 	go func() {
 		_ = Follow(i.streams, func() (bool, error) { // it ends with the process, or if the plugin never writes

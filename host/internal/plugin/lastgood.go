@@ -27,9 +27,11 @@ func (k *keptProgram) release() {
 	}
 }
 
-// outdated reports whether starting s would use a different program or configuration than g. The configuration can
-// change because it can depend on files. Operators disable a plugin by removing its program and killing it, so a
-// missing program counts as outdated only after a refused reload.
+// outdated reports whether starting s would use a different program or configuration than g. The configuration can differ
+// because it can depend on files. Set refused if the host has already rejected the program or configuration on disk.
+//
+// A missing program counts as outdated only if refused is true. That lets operators disable a plugin by removing its
+// program and killing its process, without the host falling back to the last good program.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +77,7 @@ func (p *Plugin) setRefused(err error) {
 	p.refused = err
 }
 
-// keep records a ready process as the last good one. nil clears the record.
+// keep records a ready process's program and configuration as the last good ones. Passing nil clears the record.
 func (p *Plugin) keep(i *instance) {
 	var next *lastGood
 	if i != nil {

@@ -18,7 +18,7 @@ const (
 	Ready State = "ready"
 	// BackingOff means that the process ended or didn't start, and will be started again after a pause.
 	BackingOff State = "backing_off"
-	// Failed means that the process keeps ending. It's still started again from time to time.
+	// Failed means that the process has ended many times in a row. The host still restarts it from time to time.
 	Failed State = "failed"
 	// Stopping means that the plugin is being stopped permanently.
 	Stopping State = "stopping"
@@ -33,14 +33,12 @@ const (
 	settledAfter = time.Minute
 )
 
-// lifeEvent is something that happened to a plugin.
 type lifeEvent uint8
 
 const (
 	// eventStarted means that a process was started and configured.
 	eventStarted lifeEvent = iota + 1
-	// eventEnded means that the process ended, didn't start, rejected its configuration, or was killed because it didn't
-	// answer.
+	// eventEnded means that the process ended, didn't start, rejected its configuration, or was killed for not answering.
 	eventEnded
 	// eventWaited means that the last action's Wait has elapsed.
 	eventWaited
@@ -50,15 +48,14 @@ const (
 	eventStop
 )
 
-// lifeAction says what to do now.
 type lifeAction struct {
-	// Start means: start the process.
+	// Start tells the caller to start the process.
 	Start bool
-	// Wait is the delay before eventWaited. Zero means no such event, and cancels a pending one.
+	// Wait is how long the caller should wait before it sends eventWaited. Zero means don't send it, even if one is pending.
 	Wait time.Duration
 	// Alarm means that the plugin has just become Failed.
 	Alarm bool
-	// Kill means: kill what is left of the process.
+	// Kill tells the caller to kill what is left of the process.
 	Kill bool
 }
 
@@ -77,7 +74,7 @@ func newLifecycle(random *rand.Rand) *lifecycle { return &lifecycle{state: Start
 // State returns the current state.
 func (m *lifecycle) State() State { return m.state }
 
-// Restarts returns how often the process was started again.
+// Restarts returns how many times the process has been restarted.
 func (m *lifecycle) Restarts() int { return m.restarts }
 
 // Step handles an event and returns what to do. It ignores an event that makes no sense in the current state.
@@ -134,5 +131,5 @@ func (m *lifecycle) ended(now time.Time) lifeAction {
 	return action
 }
 
-// firstFailed is the number of consecutive failures at which the back-off reaches mostBackoff, since leastBackoff<<9 exceeds it.
+// firstFailed is how many failures in a row make a plugin Failed. That's when the back-off, leastBackoff<<9, reaches mostBackoff.
 const firstFailed = 10

@@ -10,8 +10,8 @@ import (
 // documentService is the optional service of plugins that read shared documents.
 const documentService = "mezzo.document.v1.DocumentService"
 
-// DocumentOwners returns the sorted owners of the documents that the plugins read, and a channel that is closed when
-// that list may have changed. In the list, document.Host stands only for the document.Teams document.
+// DocumentOwners returns the sorted owners of the documents that the plugins read. The channel is closed when that list may have
+// changed. In the list, document.Host stands only for document.Teams, because plugins read none of the host's other documents.
 func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 	changed = h.options.sharing.next()
 	for _, p := range h.all() {

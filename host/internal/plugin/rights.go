@@ -13,7 +13,7 @@ func (h *Host) SetLeading(leading bool) {
 	h.options.sharing.change(func(r *document.Rights) { r.Leading = leading })
 }
 
-// SetAgentID tells the agent's plugins which document they may write. It's cheap if the ID is the same as before, or still empty.
+// SetAgentID lets the agent's plugins write the entry for the given agent ID. It does nothing if the ID is empty or unchanged.
 func (h *Host) SetAgentID(id string) {
 	entry := document.AgentEntry(id)
 	if id != "" && entry != h.options.sharing.rightsOf(kind.Kind{Agent: true}).Entry {
@@ -21,7 +21,7 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
-// SendEntriesTo makes the agent's plugins write to w instead of Options.Documents. Use it if a master shares Options.Documents.
+// SendEntriesTo makes the agent's plugins write to w. Use it if the agent shares Options.Documents with a master.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
 // sharing holds a daemon's rights to the shared documents, and notifies waiters when the rights or the set of readers change.
@@ -47,7 +47,7 @@ func (s *sharing) change(edit func(*document.Rights)) {
 	s.changed = make(chan struct{})
 }
 
-// announce wakes the goroutines that wait on next, because a plugin has a new process.
+// announce signals that a plugin has a new process, by closing the channel that s.next returned.
 func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
 
 // rightsOf returns the rights of a kind of plugin. If a master and an agent share the host, their plugins have different rights.

@@ -12,13 +12,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
 )
 
-// Reason says why a plugin gets another version. It only affects the history that the host keeps.
+// Reason says why a plugin's version is being changed. It only affects the history that the host keeps.
 type Reason string
 
 const (
 	// Rollout records the current version as the previous one.
 	Rollout Reason = "rollout"
-	// Rollback also records the abandoned version, so that repeating a rollback completes it instead of going back another version.
+	// Rollback is like Rollout, but also records the abandoned version. With that record, a repeated rollback finishes
+	// on the remaining agents instead of going back another version.
 	Rollback Reason = "rollback"
 	// Undo takes back the last change as if it had never happened.
 	Undo Reason = "undo"
@@ -33,7 +34,7 @@ type Choice struct {
 	RolledBackFrom string `json:"rolled_back_from,omitempty"`
 }
 
-// Release says which version of its source a plugin runs.
+// Release describes the running version of a plugin that has a source.
 type Release struct {
 	Choice
 	// Configured is the version in the configuration. Previous is the one that a rollback returns to, if any.
@@ -45,13 +46,13 @@ type Release struct {
 type history struct {
 	// Configured is the version in the configuration. If that changes, the history no longer applies.
 	Configured string `json:"configured"`
-	// Choices has the current version, the previous version, and the version before that, which Undo needs.
+	// Choices holds the last three versions, newest first. The third is needed to restore the previous version after an Undo.
 	Choices []Choice `json:"choices"`
 }
 
 const maxChoices = 3
 
-// then returns the history that results from changing to version.
+// then returns the history as it will be after a change to the given version.
 func (h history) then(version string, why Reason, now time.Time) history {
 	if why == Undo && len(h.Choices) > 1 && h.Choices[1].Version == version {
 		return history{h.Configured, h.Choices[1:]}
@@ -82,7 +83,7 @@ func (o Options) histories() checkpoint.Store[history] {
 	return checkpoint.Store[history]{Dir: o.DataDir}
 }
 
-// rolledOut takes a spec from the configuration, and replaces its version with the version that the latest rollout chose, if any.
+// rolledOut returns the configured spec with its version replaced by the one from the latest rollout, if there was one.
 func (o Options) rolledOut(s Spec) (Spec, error) {
 	if s.Source == nil || o.DataDir == "" {
 		return s, nil
@@ -120,9 +121,8 @@ func (p *Plugin) tidy() {
 	}
 }
 
-// RunVersion replaces the plugin's process with another version from its source, with the same configuration and
-// trusted keys. The choice survives restarts of the host, until the configured version changes. After an error, the
-// plugin has the same version as before.
+// RunVersion switches the plugin to another version from its source, keeping the configuration and trusted keys. The new version survives
+// restarts of the host, until the version in the configuration changes. After an error, the plugin has the same version as before.
 func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) error {
 	p.changing.Lock()
 	defer p.changing.Unlock()
@@ -139,7 +139,7 @@ func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) err
 	if err := p.change(ctx, next); err != nil {
 		return err
 	}
-	// Store the history last, so that a host that crashes earlier doesn't restart with a version that has never started successfully.
+	// Store the history last. Otherwise, after a crash, the host could restart with a version that has never started successfully.
 	if err := p.options.histories().Save(historyDir, old.processName(), next.history); err != nil {
 		return errors.Join(err, p.change(context.WithoutCancel(ctx), old))
 	}

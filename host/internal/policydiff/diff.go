@@ -1,5 +1,5 @@
-// Package policydiff finds out what other policies would change, for `mezzo policy diff`. It passes decision logs and the launches of
-// running tasks to an authorizer, and groups the differences. It doesn't evaluate policies, and must not import OPA.
+// Package policydiff implements `mezzo policy diff`, which shows what new policies would change. It has an authorizer replay decision
+// logs and the launches of running tasks, and groups the differences. It doesn't evaluate policies itself, and must not import OPA.
 package policydiff
 
 import (
@@ -22,7 +22,7 @@ const (
 	batchBytes   = 2 << 20
 )
 
-// maxBroken is how many broken lines a report names. The wrong file could have millions.
+// maxBroken is how many broken lines a report lists. If the user passes the wrong file, there could be millions.
 const maxBroken = 1000
 
 // Report is the output of `mezzo policy diff -o json`.
@@ -50,7 +50,7 @@ type Changes struct {
 	byKey map[authorizer.Difference]*Group
 }
 
-// Group counts the differences that are equal except for their object.
+// Group counts the differences that have the same change, principal, action and reason.
 type Group struct {
 	Change    string  `json:"change"`
 	Principal string  `json:"principal"`
@@ -85,7 +85,7 @@ type Diff struct {
 	entries [][]byte
 	size    int
 	waiting []func([]authorizer.Difference)
-	// finishCall waits for the latest call, and hands out its differences.
+	// finishCall waits for the latest call to the authorizer, and passes the results to that call's callbacks.
 	finishCall func()
 	last       Line // the last broken line
 }
@@ -110,7 +110,7 @@ func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entr
 	}
 }
 
-// flush starts a call, and then finishes the previous call. That way, the authorizer always has work.
+// flush sends the queued entries to the authorizer, and only then waits for the previous call, so that the authorizer stays busy.
 func (d *Diff) flush(ctx context.Context) {
 	request, waiting := authorizer.ReplayRequest{Paths: d.paths, Entries: d.entries}, d.waiting
 	if d.entries, d.size, d.waiting = nil, 0, nil; d.err != nil {
@@ -164,7 +164,7 @@ func (d *Diff) broken(l Line) {
 	}
 }
 
-// Tasks audits the running tasks. open returns the master's response for scheduler.LaunchesPath. Errors go into Report.TasksError.
+// Tasks audits the running tasks. The callback must fetch scheduler.LaunchesPath from the master. Errors go into Report.TasksError.
 func (d *Diff) Tasks(ctx context.Context, open func() (io.ReadCloser, error)) {
 	body, err := open()
 	if err == nil {
@@ -194,8 +194,9 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides a launch, and its index. It finds the worst difference at each of the task's
-// trust levels, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
+// verdict returns the difference that decides whether a task could launch, and that difference's index. The ways argument
+// groups the indexes by trust level. A launch needs only one level to pass, so verdict takes the worst difference at each
+// level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {

@@ -13,7 +13,7 @@ const maxEntry = 4 << 20
 
 // splitter finds a log's entries: JSON objects, on their own or in arrays. Unlike a JSON decoder, it continues after a broken entry.
 type splitter struct {
-	// found is called with each entry, which may be invalid, or with the reason why a line has no entry.
+	// found is called with each entry, which may be invalid JSON. For a broken line, it gets a problem instead of an entry.
 	found func(line int, entry []byte, problem string)
 
 	line, start  int // the current line, and the line where entry began
@@ -87,7 +87,7 @@ func (s *splitter) read(text []byte) {
 	}
 }
 
-// extend adds text to the entry, and returns what follows the entry's end.
+// extend appends text to the current entry, up to the entry's closing brace. It returns the rest of the text.
 func (s *splitter) extend(text []byte) []byte {
 	n := 0
 	for ; n < len(text) && s.depth > 0; n++ {
@@ -114,7 +114,7 @@ func (s *splitter) extend(text []byte) []byte {
 
 func (s *splitter) cutOff() { s.broken(s.start, "the entry is cut off") }
 
-// broken gives up on the rest of a line, and on an array that began there.
+// broken reports a problem at the given line, and abandons the current entry. It also abandons an array that began on that line.
 func (s *splitter) broken(line int, problem string) {
 	s.found(line, nil, problem)
 	if s.depth, s.quoted, s.skip = 0, false, false; s.array == line {

@@ -16,7 +16,8 @@ import (
 // ErrNoPush means that a cluster has no shared policies yet.
 var ErrNoPush = errors.New("no policies have been pushed to this cluster; `mezzo policy push FOLDER` does that")
 
-// Load reads the active policies and their history. If somebody pushes during the call, writing the result's Changes fails with a conflict.
+// Load reads the active policies and their history. If somebody pushes during the call, the returned State is stale,
+// and a write that is based on it fails with a conflict.
 func Load(ctx context.Context, c replica.Client, a Authorizer) (State, error) {
 	s := State{Authorizer: a, versions: map[document.Key]uint64{}}
 	all, err := c.List(ctx)
@@ -41,7 +42,6 @@ func Load(ctx context.Context, c replica.Client, a Authorizer) (State, error) {
 	return s, nil
 }
 
-// readFiles returns nil if the document doesn't exist.
 func readFiles(ctx context.Context, c replica.Client, key document.Key) (policyset.Set, error) {
 	d, err := c.Get(ctx, key)
 	if err != nil || d.Version == 0 {

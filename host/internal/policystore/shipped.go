@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// nobodyListed replaces the shipped data.json, whose examples would give rights to whoever gets the login "operator" or "web".
+// nobodyListed replaces the shipped data.json, because that file's examples grant rights to any login named "operator" or "web".
 const nobodyListed = `{
   "admins": [],
   "admin_groups": [],

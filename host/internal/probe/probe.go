@@ -1,5 +1,5 @@
-// Package probe is the program in the container of `mezzo doctor`. It tries what a team's containers need, and prints what has failed.
-// mezzo-fetch runs it, because that is the smallest of Mezzo's programs that can use the network.
+// Package probe is the program that `mezzo doctor` runs in a container. It tests the features that a team's containers
+// need, and prints the failures. It's part of mezzo-fetch, which is the smallest Mezzo program that can use the network.
 //
 // It imports only the standard library.
 package probe
@@ -9,7 +9,7 @@ import "time"
 // PlanVariable is the environment variable that holds the Plan, in JSON.
 const PlanVariable = "PROBE_PLAN"
 
-// Patience is how long a step is retried before it counts as failed. WireGuard resends a lost handshake after 5 and 10 seconds.
+// Patience is how long a step is retried before it fails. It covers WireGuard's handshake retries, which come after 5 and 10 seconds.
 const Patience = 12 * time.Second
 
 // Plan says what to try. The probe leaves out a step whose field is empty.
@@ -26,7 +26,7 @@ type Plan struct {
 
 // Result has an error message for each step of the Plan that has failed.
 type Result struct {
-	// UserNamespace is set if the container's root isn't the machine's.
+	// UserNamespace is set if root in the container is a different user than root on the machine.
 	UserNamespace bool   `json:"user_namespace"`
 	Volume        string `json:"volume,omitempty"`
 	Name          string `json:"name,omitempty"`

@@ -19,7 +19,7 @@ import (
 // attemptTime is how long one attempt waits for an answer, and pause is the time between two attempts.
 const attemptTime, pause = 3 * time.Second, 100 * time.Millisecond
 
-// Run follows the plan in the environment, and prints the Result.
+// Run reads the Plan from the environment, tries its steps, and prints the Result.
 func Run(ctx context.Context, out io.Writer) error {
 	var plan Plan
 	if err := json.Unmarshal([]byte(os.Getenv(PlanVariable)), &plan); err != nil {
@@ -76,9 +76,9 @@ func connect(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// reachPeer checks that the peer answers a ping and that a TCP connection gets through, even if it's refused. Both
-// checks are needed: some firewalls let only pings through, and others refuse connections just as the peer does. The
-// peer's kernel sends both replies, so the peer's machine can run any release.
+// reachPeer pings the peer, and then checks that a TCP connection is accepted or refused. It needs both checks, because
+// some firewalls pass only pings, and others refuse connections just as the peer would. The peer's kernel sends both
+// replies, so it doesn't matter which release of Mezzo runs there.
 func reachPeer(ctx context.Context, address string) error {
 	if err := ping(ctx, address); err != nil {
 		return fmt.Errorf("ping %s: %w", address, err)

@@ -10,15 +10,14 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 )
 
-// This file follows a framework's call through the master, the agent and their plugins, with OpenTelemetry. Only a Tracer begins traces.
-// Other code continues the trace in its context, and does nothing if there is none.
+// This file uses OpenTelemetry to trace a framework's call through the master, the agent and their plugins. Only a Tracer starts
+// new traces. All other code continues the trace that it finds in a context, and does nothing if the context has no trace.
 
-// TraceHeader is the name of the trace context in HTTP and gRPC.
+// TraceHeader is the HTTP and gRPC header that carries the trace context.
 const TraceHeader = "traceparent"
 
 const scope = "github.com/mezzo-cluster/mezzo"
 
-// untraced is the span of work that isn't traced.
 var untraced trace.Span = noop.Span{}
 
 // Traced reports whether ctx belongs to a trace.
@@ -48,7 +47,7 @@ func CarryTrace(ctx, from context.Context) context.Context {
 	return trace.ContextWithSpan(ctx, trace.SpanFromContext(from))
 }
 
-// TraceParent returns the value of TraceHeader with which another process continues the trace, or "" if there is none.
+// TraceParent returns the TraceHeader value that lets another process continue the trace. It returns "" if ctx isn't traced.
 func TraceParent(ctx context.Context) string {
 	if !Traced(ctx) {
 		return ""

@@ -1,4 +1,4 @@
-// Package clusterca lets a client that doesn't have a cluster's CA yet get it from a master, and check it against a fingerprint.
+// Package clusterca lets a new client fetch the cluster's CA from a master, and check the CA against a fingerprint.
 //
 // It imports only the standard library.
 package clusterca
@@ -17,13 +17,13 @@ import (
 
 const fetchTimeout = 10 * time.Second
 
-// ErrNotShown means that a server's certificate comes without its CA, as with certificates from `mezzo tls init`.
+// ErrNotShown means that a server sent its certificate without the CA. This happens with certificates from `mezzo tls init`.
 var ErrNotShown = errors.New("the server doesn't send its CA along with its certificate")
 
 // Fingerprint returns "sha256:" followed by the certificate's hash, the same hash that browsers and openssl show.
 func Fingerprint(ca *x509.Certificate) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(ca.Raw)) }
 
-// Matches reports whether a fingerprint is the certificate's. It ignores case, colons and white space, and "sha256:" is optional.
+// Matches reports whether ca has the given fingerprint. It ignores case, colons and white space, and "sha256:" is optional.
 func Matches(ca *x509.Certificate, fingerprint string) bool {
 	return digits(fingerprint) == digits(Fingerprint(ca))
 }

@@ -2,12 +2,13 @@ package ledger
 
 import "time"
 
-// Usage is kept by the hour for today and the hourlyDays days before, and by the day for this month and the dailyMonths months before.
+// hourlyDays is the number of past days for which a ledger keeps hourly usage, not counting today. dailyMonths is the
+// number of past months for which it keeps daily usage, not counting the current month.
 const hourlyDays, dailyMonths = 2, 3
 
 const day = 24 * time.Hour
 
-// grains holds the times since which usage is kept by the hour, and by the day. Older usage is kept by the month.
+// grains holds two cutoff times. Usage before g.hourly is merged into days, and usage before g.daily is merged into months.
 type grains struct{ hourly, daily time.Time }
 
 func grainsAt(now time.Time) grains {
@@ -29,7 +30,7 @@ func (g grains) around(t time.Time) (start, end time.Time) {
 	return start, start.AddDate(0, 1, 0)
 }
 
-// MonthOf returns the start of the month, in UTC, that a time is in.
+// MonthOf returns the start of the UTC month that contains t.
 func MonthOf(t time.Time) time.Time {
 	year, month, _ := t.UTC().Date()
 	return time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)

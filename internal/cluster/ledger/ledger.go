@@ -36,7 +36,7 @@ type Row[K Key[K]] struct {
 	Hours map[string]float64 `json:"hours"`
 }
 
-// Use records that Key held Amounts of resources, by name, between From and To.
+// Use records that Key held resources between From and To. Amounts is keyed by resource name.
 type Use[K Key[K]] struct {
 	Key      K
 	From, To time.Time
@@ -61,7 +61,7 @@ func (l Ledger[K]) Add(now time.Time, uses ...Use[K]) Ledger[K] {
 // draft is a ledger that is being changed.
 type draft[K Key[K]] struct {
 	periods Ledger[K]
-	// copied is the set of periods, by start in Unix time, whose rows have been cloned and may be modified.
+	// copied marks the periods whose rows have been cloned, and so may be modified. It's keyed by the period's start in Unix time.
 	copied map[int64]bool
 }
 

@@ -18,13 +18,13 @@ import (
 	"unicode/utf8"
 )
 
-// Document is the name of the document that has an authorizer's policies. Its owner is the authorizer's name.
+// Document is the name of the document that holds an authorizer's policies. The document's owner field is the authorizer's name.
 const Document = "policies"
 
-// ToolsFolder is the name of the temporary folder in which an authorizer's tools unpack a set. Messages leave it out of the files' paths.
+// ToolsFolder names the temporary folder where an authorizer's tools unpack a set. It's stripped from file paths in messages.
 const ToolsFolder = "pushed-policies"
 
-// TestSuffix ends the name of a file with tests.
+// TestSuffix is the suffix of the names of test files.
 const TestSuffix = "_test.rego"
 
 // Set maps the path of each policy, test and data file to its content. Paths are relative, with slashes.
@@ -84,7 +84,7 @@ func Revision(sets ...Set) string {
 	return hex.EncodeToString(sum.Sum(nil))[:16]
 }
 
-// Ignored reports whether a file or folder is no part of a set: it's hidden, or it's neither a policy nor data.
+// Ignored reports whether a set leaves out a file or folder. Sets contain only policy and data files, and nothing hidden.
 func Ignored(name string, isFolder bool) bool {
 	base := path.Base(name)
 	if strings.HasPrefix(base, ".") && base != "." && base != ".." {

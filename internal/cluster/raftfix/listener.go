@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Listener gives Raft only the connections that have passed a greeting.
+// Listener passes a connection to Raft only after the peer's greeting has been accepted.
 type Listener struct {
 	net.Listener
 
@@ -66,8 +66,8 @@ func (l *Listener) Close() error {
 // maxGreeting is the maximum size of a greeting and of its answer, in bytes.
 const maxGreeting = 1 << 20
 
-// WriteGreeting sends v as JSON. It adds no trailing newline, because Raft would read that as its own data. The sender
-// writes nothing more until the other end has answered, so ReadGreeting can't read past the greeting.
+// WriteGreeting sends v as JSON. It adds no trailing newline, because Raft would read the newline as its own data. The caller
+// must write nothing more until the peer has answered. Otherwise, the peer's ReadGreeting could read past the greeting.
 func WriteGreeting(conn net.Conn, v any) error {
 	data, err := json.Marshal(v)
 	if err == nil {

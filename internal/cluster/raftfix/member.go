@@ -20,13 +20,13 @@ func SplitAddress(a raft.ServerAddress) (id, hostPort string) {
 	return id, hostPort
 }
 
-// HostPort returns the host:port in an Address, or "" for a member that has never had one.
+// HostPort returns the host:port in an Address, or "" if the member has never had a host:port.
 func HostPort(a raft.ServerAddress) string {
 	_, hostPort := SplitAddress(a)
 	return hostPort
 }
 
-// Find returns the member with an ID, and whether there is one.
+// Find returns the member with the given ID, and reports whether it was found.
 func Find(members []raft.Server, id raft.ServerID) (raft.Server, bool) {
 	for _, m := range members {
 		if m.ID == id {

@@ -22,7 +22,7 @@ const PoliciesHeader = "Mezzo-Policies"
 // WriteRequest is the body of a POST to Path.
 type WriteRequest struct {
 	Changes []document.Change `json:"changes"`
-	// ID is random. If the request is sent again after a failover, the masters recognize it, and don't report a conflict.
+	// ID is random. It lets the masters recognize a request that's resent after a failover, so that they don't report a conflict.
 	ID string `json:"id,omitempty"`
 	// Note says what the changes do, for the audit log: "remove user alice".
 	Note string `json:"note,omitempty"`
@@ -68,13 +68,13 @@ func (c Client) Get(ctx context.Context, key document.Key) (d document.Document,
 	return d, err
 }
 
-// Await is like Get, but long-polls: the master delays its answer for some seconds while the document has the given revision.
+// Await is like Get, but long-polls. The master waits up to several seconds for the document to differ from the given revision.
 func (c Client) Await(ctx context.Context, key document.Key, revision string) (d document.Document, err error) {
 	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path + "/" + key.String() + "?known=" + url.QueryEscape(revision)}, &d)
 	return d, err
 }
 
-// Write applies the changes atomically. The error is document.ErrConflict if one of the documents has another version.
+// Write applies the changes atomically. It returns document.ErrConflict if a document isn't at the version that its change expects.
 func (c Client) Write(ctx context.Context, note string, changes ...document.Change) (version uint64, err error) {
 	body, _ := json.Marshal(WriteRequest{Changes: changes, ID: rand.Text(), Note: note}) // can't fail
 	var answer WriteResponse

@@ -17,7 +17,7 @@ import (
 // folder is a directory with one JSON file per document. If its path is "", it stores nothing.
 type folder string
 
-// path returns a document's file. The file's name is a hash of the key, because some file systems ignore the case of names.
+// path returns the path of a document's file. The file is named after a hash of the key, because some file systems ignore case.
 func (f folder) path(key document.Key) string {
 	sum := sha256.Sum256([]byte(key.String()))
 	return filepath.Join(string(f), fmt.Sprintf("%x.json", sum[:16]))

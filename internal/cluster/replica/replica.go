@@ -42,7 +42,7 @@ type Replica struct {
 	mu sync.RWMutex
 	// documents holds pointers, because growing a map of large values would dominate the cost of an update.
 	documents map[document.Key]*document.Document
-	// recent has the keys of the latest changes. mark identifies the last of them.
+	// recent lists the keys of the most recently changed documents. mark identifies the state after the last change.
 	recent  []document.Key
 	mark    Mark
 	changed chan struct{}
@@ -52,7 +52,7 @@ type Replica struct {
 // Mark identifies a state of a Replica. A reader that has nothing yet passes the zero Mark.
 type Mark uint64
 
-// Open reads the copy in dir. The folder is created when the first document is stored. If dir is empty, the copy is only in memory.
+// Open loads the replica from dir, which is created when the first document is stored. If dir is "", the replica is only in memory.
 func Open(dir string) (*Replica, error) {
 	documents, err := folder(dir).read()
 	return &Replica{folder: folder(dir), documents: documents, mark: 1, changed: make(chan struct{})}, err
@@ -74,8 +74,8 @@ func (r *Replica) All() []document.Document {
 	return u.Put
 }
 
-// Since returns the changes to matching documents after mark, and the mark for the next call. changed is closed when
-// any document next changes.
+// Since returns the changes to matching documents after mark, and the mark for the next call. The returned channel is
+// closed the next time any document changes.
 func (r *Replica) Since(mark Mark, match func(document.Key) bool) (_ document.Update, next Mark, changed <-chan struct{}) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -101,7 +101,7 @@ func (r *Replica) Since(mark Mark, match func(document.Key) bool) (_ document.Up
 	return u, r.mark, r.changed
 }
 
-// compareKeys sorts by OWNER/NAME, and seldom has to build those strings.
+// compareKeys orders keys by OWNER/NAME. It avoids building those strings if the owners are equal.
 func compareKeys(a, b document.Key) int {
 	if a.Owner == b.Owner {
 		return strings.Compare(a.Name, b.Name)
@@ -191,7 +191,7 @@ func (r *Replica) publish(u document.Update) {
 	r.changed = make(chan struct{})
 }
 
-// WriteTo sets the writer that reaches the leading master. Until it's called, Write returns ErrNoLeader.
+// WriteTo sets the writer that sends changes to the leading master. Until a writer is set, Write returns ErrNoLeader.
 func (r *Replica) WriteTo(w document.Writer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

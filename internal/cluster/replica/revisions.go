@@ -1,18 +1,18 @@
 package replica
 
-// Unknown stands in for the revision of the policies while a daemon's authorizer reports none.
+// Unknown is used as the policy revision while a daemon's authorizer doesn't report a revision.
 const Unknown = "unknown"
 
-// Revisions says which policies, teams and logins a master or an agent uses, whether they come from documents or from files. Each field is
-// empty if the daemon has no such thing.
+// Revisions identifies the policies, teams and logins that a master or an agent uses. They may come from documents or
+// from files. A field is empty if it doesn't apply to the daemon.
 type Revisions struct {
 	// Policies is the authorizer's revision, or Unknown.
 	Policies string `json:"policies,omitempty"`
-	// Teams is the revision of the shared teams. Teams in a file belong to the policies.
+	// Teams is the revision of the shared teams. Teams that are defined in a file count as part of Policies.
 	Teams string `json:"teams,omitempty"`
 	// Logins covers the shared logins, and the names and groups in credentials files.
 	Logins string `json:"logins,omitempty"`
-	// Secrets covers the secrets in a master's credentials files. It's made with a key that only the masters have, so nobody else can test
-	// guesses against it.
+	// Secrets is the revision of the secrets in a master's credentials files. It's computed with a key that only the
+	// masters have, so nobody else can use the revision to guess the secrets.
 	Secrets string `json:"secrets,omitempty"`
 }

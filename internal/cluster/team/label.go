@@ -7,8 +7,8 @@ const (
 	JobLabel  = "mezzo.job"
 )
 
-// The job scheduler uses these labels to name people. OwnerLabel says who started the task's job, and is only shown in
-// lists. PersonLabel is set if the job is personal. The shipped policies then keep other people out of the task.
+// The job scheduler uses these labels to name people. OwnerLabel says who started the task's job, and is only for display.
+// PersonLabel is set if the job is personal. The shipped policies deny other people access to a task with that label.
 const (
 	OwnerLabel  = "mezzo.owner"
 	PersonLabel = "mezzo.person"

@@ -6,10 +6,10 @@ import (
 	"encoding/hex"
 )
 
-// Scheduler is the principal with which a job scheduler reads the teams and the list of schedulers.
+// Scheduler is the principal that a job scheduler uses to read the teams and the list of schedulers.
 const Scheduler = "mezzo-jobs"
 
-// SchedulerClaim is the claim that tells policies that a job scheduler has signed in as a team. Its value is "true".
+// SchedulerClaim tells policies that the caller is a job scheduler that has signed in as a team. The claim's value is "true".
 const SchedulerClaim = "mezzo.scheduler"
 
 // Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key comes from the
@@ -20,7 +20,7 @@ func Secret(key []byte, principal string) string {
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// Schedulers is the content of mezzo/schedulers, from which the job schedulers form their Raft group.
+// Schedulers is the content of the shared document mezzo/schedulers. The job schedulers use it to form their Raft group.
 type Schedulers struct {
 	Schedulers []Address `json:"schedulers"`
 }

@@ -21,15 +21,15 @@ type Document struct {
 	AdminGroups []string `json:"admin_groups,omitempty"`
 	// Monitors are the principals who may read the job scheduler's metrics of all teams.
 	Monitors []string `json:"monitors,omitempty"`
-	// Teams has the teams by their names. A team's name is also the principal of its framework.
+	// Teams is keyed by team name. A team's name is also the principal of the team's framework.
 	Teams map[string]Team `json:"teams,omitempty"`
-	// Removed has the names of former teams. A new team with such a name would get their volumes.
+	// Removed lists the names of former teams, because a new team with the same name would get the old team's volumes.
 	Removed []string `json:"removed_teams,omitempty"`
 }
 
 // Team says who belongs to a team, and what its tasks may do. configs/schemas/data.json describes the rights.
 type Team struct {
-	// ID distinguishes the team from an earlier team of the same name, whose jobs and secrets it must not get.
+	// ID tells the team apart from an earlier team of the same name, so that it doesn't inherit the old jobs and secrets.
 	ID string `json:"id,omitempty"`
 	// Members may use the team's jobs. They are principals, or groups as "group:NAME".
 	Members []string `json:"members,omitempty"`
@@ -37,19 +37,19 @@ type Team struct {
 	Owners []string `json:"owners,omitempty"`
 	// Viewers are like Members, but may only see jobs and read logs.
 	Viewers []string `json:"viewers,omitempty"`
-	// Deployers has the names of the jobs that a principal or group may deploy. A name that ends with * is a prefix.
+	// Deployers maps each principal or group to the names of the jobs that it may deploy. A name that ends with * is a prefix.
 	Deployers map[string][]string `json:"deployers,omitempty"`
 	// Balancers are like Members, but may only get endpoints.
 	Balancers []string `json:"balancers,omitempty"`
-	// DNS shows the addresses of the team's jobs to all teams.
+	// DNS lets all teams look up the addresses of this team's jobs.
 	DNS bool `json:"dns,omitempty"`
 	// Role is the role in which the job scheduler runs the team's jobs.
 	Role string `json:"role,omitempty"`
-	// User runs the tasks that name no user.
+	// User is the default user for the team's tasks.
 	User string `json:"user,omitempty"`
-	// PersonalUsers runs each job as the machine's user with the name of the person who starts the job.
+	// PersonalUsers runs each job as the person who starts it, using the machine's user of the same name.
 	PersonalUsers bool `json:"personal_users,omitempty"`
-	// DefaultNetwork is the network of the jobs that name none, with or without an image. It replaces the scheduler's default_network.
+	// DefaultNetwork is the network for jobs that don't name one, with or without an image. It overrides the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
 	// WorkspaceIdle is how long a workspace may be idle before it's stopped, such as "90m". "0s" means forever.
 	WorkspaceIdle string `json:"workspace_idle,omitempty"`
@@ -61,7 +61,7 @@ type Team struct {
 	// Budget has the resource-hours that the team's jobs may use in a calendar month, by resource name.
 	Budget map[string]float64 `json:"budget,omitempty"`
 
-	// In the rights, a nil list stands for a missing key, which doesn't always mean the same as an empty list.
+	// The fields below are the team's rights. A nil list stands for a missing key, which can mean something other than an empty list.
 
 	Roles            []string `json:"roles,omitzero"`
 	Users            []string `json:"users,omitzero"`
@@ -97,7 +97,7 @@ func (t Team) People() []string {
 	return people
 }
 
-// MatchesJob reports whether an entry in a deployer's list stands for a job.
+// MatchesJob reports whether job matches a pattern from Team.Deployers.
 func MatchesJob(pattern, job string) bool {
 	prefix, isPrefix := strings.CutSuffix(pattern, "*")
 	return job == pattern || isPrefix && strings.HasPrefix(job, prefix)
@@ -109,7 +109,7 @@ const Default = "default"
 // Nobody is a team's default user on the machines.
 const Nobody = "nobody"
 
-// First returns the teams of a new cluster: one administrator, who is also the only member of the team Default.
+// First returns the teams of a new cluster. There is one administrator, who is also the only member of the Default team.
 func First(admin string) Document {
 	return Document{Admins: []string{admin}, Teams: map[string]Team{Default: New(Default, admin)}}
 }

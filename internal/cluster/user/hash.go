@@ -21,7 +21,7 @@ type Hash struct {
 	Sum        []byte `json:"sum"`
 }
 
-// SlowHash hashes a secret that a person has chosen. Such a secret could be guessed from a quick hash.
+// SlowHash hashes a secret that a person has chosen. Such secrets can be guessed, so each guess has to be expensive.
 func SlowHash(secret string) Hash { return newHash(secret, slowIterations) }
 
 // QuickHash returns a hash that takes no time to check. Store it only if the secret is random.

@@ -12,7 +12,8 @@ const Host = "images.mezzo"
 // Is reports whether the job schedulers keep the image with this name.
 func Is(name string) bool { return strings.HasPrefix(name, Host+"/") }
 
-// Access replaces Docker's config.json in a task whose image the job schedulers store. Any framework can set it, so agents don't trust it.
+// Access holds the credentials for an image that the job schedulers store. A task carries it in place of Docker's
+// config.json. Any framework can set it, so agents don't trust it.
 type Access struct {
 	// User and Token prove the right to read the image.
 	User  string `json:"user"`

@@ -1,4 +1,4 @@
-// Package clusternet has the names that frameworks, policies and the plugin isolator-cluster use for the network "cluster".
+// Package clusternet defines the names that frameworks, policies and the isolator-cluster plugin share for the "cluster" network.
 //
 // It imports only the standard library.
 package clusternet
@@ -6,17 +6,17 @@ package clusternet
 // Name is the network's name.
 const Name = "cluster"
 
-// Attribute is the attribute of agents that have the network. Its value is "true".
+// Attribute marks the agents that are on the cluster network. Its value is "true".
 const Attribute = "mezzo.network.cluster"
 
-// TaskTTL is the IP time to live that marks the packets of tasks, and of image pulls that agents must treat like tasks.
+// TaskTTL is the IP time to live that marks tasks' packets. It also marks the image pulls that agents must treat like task traffic.
 const TaskTTL = 160
 
 // The labels that a task can set on the network. Containers of the same principal need no label to reach each other.
 const (
 	// ExposeLabel opens ports of the container to other principals. See ParseExposures.
 	ExposeLabel = "mezzo.expose"
-	// RoutedLabel lists the container's TCP ports that front doors reach, such as "80,8080".
+	// RoutedLabel lists the container's TCP ports that front doors (see FrontDoorLabel) may connect to, such as "80,8080".
 	RoutedLabel = "mezzo.routed"
 	// FrontDoorLabel makes the container a front door. It maps the machine's TCP ports to the container's, as in "80:8080,443:8443".
 	FrontDoorLabel = "mezzo.front_door"

@@ -18,7 +18,7 @@ type Labels struct {
 	FrontDoor []Forward
 }
 
-// ParseLabels reads the labels that a task has given the network, and ignores those that it doesn't know.
+// ParseLabels parses a task's network labels. It ignores unknown labels.
 func ParseLabels(labels map[string]string) (Labels, error) {
 	var parsed Labels
 	var err error
@@ -34,8 +34,8 @@ func ParseLabels(labels map[string]string) (Labels, error) {
 	return parsed, nil
 }
 
-// ParseExposures reads the value of ExposeLabel, such as "5432/tcp=billing,53/udp=*". The default protocol is TCP. A
-// principal is escaped like a part of a URL's path, so it can contain a comma.
+// ParseExposures parses the value of ExposeLabel, such as "5432/tcp=billing,53/udp=*". The default protocol is TCP.
+// Principals are escaped with url.PathEscape, so they can contain commas.
 func ParseExposures(value string) ([]Exposure, error) { return parseList(value, parseExposure) }
 
 // FormatExposures returns the value of ExposeLabel.

@@ -15,11 +15,12 @@ var DefaultCapabilities = []string{
 	"CAP_SETPCAP", "CAP_SETUID", "CAP_SYS_CHROOT",
 }
 
-// DroppedLabel is a task label that lists capabilities to drop, such as "CAP_MKNOD CAP_NET_RAW". It applies to those that an agent adds
-// to DefaultCapabilities. A bounding set could drop them too, but policies would see that set as a request for every capability in it.
+// DroppedLabel is a task label that lists capabilities to drop, such as "CAP_MKNOD CAP_NET_RAW". It's for the
+// capabilities that an agent grants on top of DefaultCapabilities. A task could drop them with a bounding set instead,
+// but policies would read that set as a request for every capability in it.
 const DroppedLabel = "dropped_capabilities"
 
-// Capability returns the whole name of a capability such as NET_RAW or CAP_NET_RAW.
+// Capability returns a capability's full name. It accepts both NET_RAW and CAP_NET_RAW.
 func Capability(name string) (string, error) {
 	full := "CAP_" + strings.TrimPrefix(name, "CAP_")
 	if !slices.Contains(kernel.Capabilities, full) {

@@ -16,7 +16,7 @@ var plainName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,252}$`)
 // Host is a line of /etc/hosts.
 type Host struct {
 	Name string
-	// Address is the zero value for the agent's address.
+	// Address is the host's IP address. The zero value stands for the agent's address.
 	Address netip.Addr
 }
 

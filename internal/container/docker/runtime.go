@@ -5,7 +5,7 @@ import "errors"
 // RuntimeLabel is the task's label that chooses one of isolator-oci's runtimes.
 const RuntimeLabel = "runtime"
 
-// runtime takes the name of an OCI runtime. Docker's default, runc, stands for an ordinary container.
+// runtime parses the name of an OCI runtime. Docker's default, runc, means an ordinary container.
 func (o *Options) runtime(value string) error {
 	switch {
 	case value == "runc":
@@ -20,8 +20,8 @@ func (o *Options) runtime(value string) error {
 	return nil
 }
 
-// runtime sets RuntimeLabel. The Docker parameter is kept, because an agent without the runtime must refuse the task,
-// and would ignore the label alone.
+// runtime sets RuntimeLabel. An agent without the runtime would ignore the label, but it must refuse the task. So the
+// task also keeps its Docker parameter.
 func (t *translation) runtime(value string) {
 	var o Options
 	if o.runtime(value) == nil && o.Runtime != "" && !t.labels[RuntimeLabel] {

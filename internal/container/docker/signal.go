@@ -7,7 +7,7 @@ import (
 	"github.com/moby/sys/signal"
 )
 
-// ParseSignal reads a signal as Docker's STOPSIGNAL and --stop-signal name it.
+// ParseSignal parses a signal in the format of Docker's STOPSIGNAL and --stop-signal.
 func ParseSignal(text string) (syscall.Signal, error) {
 	const last = 64
 	s, err := signal.ParseSignal(text)

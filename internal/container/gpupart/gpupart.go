@@ -10,18 +10,18 @@ const (
 
 	// LabelPrefix is the prefix of the labels below.
 	LabelPrefix = "mezzo.gpu_"
-	// SharedLabel, with the value "true", marks a holder: a task with exactly one GPU, which other tasks may use.
+	// SharedLabel marks a holder when its value is "true". A holder has exactly one GPU, and lets other tasks use it.
 	SharedLabel = LabelPrefix + "shared"
 	// HolderLabel marks a part. Its value is the task ID of a holder with the same agent, framework and role.
 	HolderLabel = LabelPrefix + "holder"
 	// FractionLabel is a part's share of the GPU, as a number between 0 and 1, such as 0.25.
 	FractionLabel = LabelPrefix + "fraction"
 
-	// FractionVariable tells a part how much of the GPU's memory it should use. It has the number in FractionLabel.
+	// FractionVariable tells a part how much of the GPU's memory it should use. Its value comes from FractionLabel.
 	FractionVariable = "MEZZO_GPU_FRACTION"
 
 	// HolderGone appears in the status message of a part that failed because its holder ended or never started.
 	HolderGone = "the task that holds the shared GPU isn't running"
-	// GPUFailed begins the message of any task, with a whole GPU or a part, whose GPU is lost or needs a reset.
+	// GPUFailed begins a task's status message if its GPU is lost or needs a reset. It applies to both whole GPUs and parts.
 	GPUFailed = "the task's GPU has failed: "
 )

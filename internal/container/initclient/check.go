@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Check makes one attempt of a check; see isolator.Checker.
+// Check runs a check once; see isolator.Checker.
 func (r *Runtime) Check(ctx context.Context, request isolator.CheckRequest) (isolator.CheckResult, error) {
 	result, err := request.Within(ctx, func(ctx context.Context) (isolator.CheckResult, error) {
 		c, err := r.Find(request.Container.ID)
@@ -42,7 +42,7 @@ func (r *Runtime) Check(ctx context.Context, request isolator.CheckRequest) (iso
 	return result, Final(err)
 }
 
-// check has the container's mezzo-init run the command of a check.
+// check asks the container's mezzo-init to run a check's command.
 func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (isolator.CheckResult, error) {
 	message := initproto.ProbeRequest(request.Index)
 	if request.Quiet {
@@ -84,7 +84,8 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
-	// A decoded note can take a megabyte, so limit each tenant's concurrent checks, as Look does. A check counts until its plan is written.
+	// A decoded Note can take a megabyte of memory, so limit how many a tenant can have in memory at once. The check
+	// gives up its slot once its plan has been sent.
 	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
 	if err != nil {
 		return result, err

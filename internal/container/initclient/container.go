@@ -35,10 +35,10 @@ type Record struct {
 	Control bool `json:"control,omitempty"`
 	// SharedPID says that the container is in the machine's pid namespace, although this runtime normally creates one.
 	SharedPID bool `json:"shared_pid,omitempty"`
-	// JoinedNetwork is the path of the network namespace that the container has joined. Only one thread of mezzo-init is in it.
+	// JoinedNetwork is the path of the network namespace that the container joined. Only one of mezzo-init's threads is in that namespace.
 	JoinedNetwork string `json:"joined_network,omitempty"`
-	// Guest says that the first process is the command itself. Its parent process, called the host, is the root
-	// container's mezzo-init.
+	// Guest says that the container has no mezzo-init of its own, so its first process is the command itself. That
+	// process's parent, called the host, is the root container's mezzo-init.
 	Guest     bool     `json:"guest,omitempty"`
 	HostPid   int      `json:"host_pid,omitempty"`
 	HostStart uint64   `json:"host_start,omitempty"`
@@ -50,7 +50,7 @@ type Heritage struct {
 	// Sandbox is the sandbox's path on the machine, and Inside is its path in the container.
 	Sandbox string `json:"sandbox,omitempty"`
 	Inside  string `json:"inside,omitempty"`
-	// Hosts says that the container is in the pid namespace of a mezzo-init that can start guests.
+	// Hosts says that the container shares a pid namespace with a mezzo-init, and that this mezzo-init can start guests.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
@@ -60,7 +60,7 @@ type Heritage struct {
 
 // Process is a container's first process.
 type Process interface {
-	// Signal sends a signal to the command's process group, and Stop starts the grace period. It's no error if the process has ended.
+	// Signal signals the command's process group. Stop starts the grace period. Neither returns an error if the process has ended.
 	Signal(ctx context.Context, s syscall.Signal) error
 	Stop(ctx context.Context, s initproto.Stopping) error
 	// Kill starts to kill all processes of the container.
@@ -115,7 +115,7 @@ func (r *Runtime) newContainer(instance, id string) *Container {
 	return c
 }
 
-// restore reads a handle, and finds the first process if that may still run.
+// restore decodes a handle, and looks for the container's first process in case it's still running.
 func (c *Container) restore(h isolator.Handle) (err error) {
 	if h.HandleVersion > handleVersion {
 		return fmt.Errorf("a newer release has started it (its handle has version %d)", h.HandleVersion)
@@ -145,7 +145,7 @@ func (c *Container) Root() *Container {
 	return c
 }
 
-// Own reports whether this runtime started the container's mezzo-init. If so, both are from the same release.
+// Own reports whether this runtime started the container's mezzo-init. If so, mezzo-init is from the same release as the runtime.
 func (c *Container) Own() bool {
 	p, ok := c.First.(*initProcess)
 	return ok && p.Child
@@ -154,10 +154,10 @@ func (c *Container) Own() bool {
 // Alive reports whether the first process is known to be running.
 func (c *Container) Alive() bool { return c.First != nil && !c.First.Ended() }
 
-// plain reports whether the container lacks its own PID namespace, so that its processes can outlive its first process.
+// plain reports whether the container lacks its own PID namespace. If so, its other processes can outlive the first process.
 func (c *Container) plain() bool { return c.runtime.System == nil || c.SharedPID || c.session }
 
-// ControlFolder returns the folder of all control sockets, which only the runtime's user can enter.
+// ControlFolder returns the folder that holds all control sockets. Only the runtime's user can enter it.
 func (c *Container) ControlFolder() string { return filepath.Dir(c.Status) + ".control" }
 
 // bundle returns the folder of the container's OCI bundle. Only containers with hooks have a bundle.
@@ -180,7 +180,6 @@ func (c *Container) Kill() {
 	})
 }
 
-// await returns when no process of the container is left.
 func (c *Container) await(ctx context.Context) error {
 	select {
 	case <-c.ended():
@@ -193,7 +192,7 @@ func (c *Container) await(ctx context.Context) error {
 	return nil
 }
 
-// settle reports whether an earlier runtime released the command. If that's still unknown when ctx ends, it kills the container.
+// settle reports whether an earlier runtime released (started) the command. If there's no sign of that, it kills the container.
 func (c *Container) settle(ctx context.Context) bool {
 	if c.released(ctx) || c.First == nil {
 		return c.released(ctx)
@@ -204,8 +203,8 @@ func (c *Container) settle(ctx context.Context) bool {
 	return c.released(ctx)
 }
 
-// released reports whether the command was released, according to the status file. If that file is gone, released reports whether
-// mezzo-init is still running when ctx ends. That works because mezzo-init exits almost at once if its runtime dies before the release.
+// released reports whether the status file says that the command was released. If the file is gone, it relies on mezzo-init, which
+// exits almost at once if its runtime dies before the release. So if mezzo-init is still running when ctx ends, the result is true.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
@@ -224,7 +223,6 @@ func (c *Container) released(ctx context.Context) bool {
 	}
 }
 
-// exit returns how a container has ended.
 func (c *Container) exit() isolator.ExitStatus {
 	s, _ := ReadStatus(c.Status)
 	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command died

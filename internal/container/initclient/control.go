@@ -66,7 +66,6 @@ func ReadReply(r io.Reader) (initproto.Message, error) {
 // container's processes are stopped.
 const controlPatience = 10 * time.Second
 
-// listen creates mezzo-init's control socket, and the sockets' folder if it's missing.
 func (c *Container) listen() (socket *os.File, err error) {
 	const backlog = 32
 	listen := func(path string) (err error) {
@@ -81,7 +80,6 @@ func (c *Container) listen() (socket *os.File, err error) {
 	return socket, err
 }
 
-// withControl calls f with a path that leads to the container's control socket.
 func (c *Container) withControl(f func(path string) error) error {
 	path, done, err := proc.SocketPath(c.ControlFolder(), ShortName(c.ID))
 	if err != nil {
@@ -111,7 +109,7 @@ func (c *Container) converseNow(ctx context.Context, f func(*Conversation) error
 	return f(conn)
 }
 
-// Converse is like converseNow, but retries while the control socket's backlog is full.
+// Converse calls f with a connection to the container's mezzo-init. It retries while the control socket's backlog is full.
 func (c *Container) Converse(ctx context.Context, f func(*Conversation) error) error {
 	for pause := (backoff.Backoff{First: time.Millisecond, Last: time.Second}); ; {
 		if err := c.converseNow(ctx, f); !errors.Is(err, syscall.EAGAIN) || pause.Wait(ctx) != nil {

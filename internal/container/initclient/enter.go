@@ -18,8 +18,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Enter runs another command in a container; see isolator.Enterer. It starts a new mezzo-init that joins the container's namespaces but is
-// invisible inside them, so no process in the container has to stay privileged. The new mezzo-init kills the command if the runtime exits.
+// Enter runs another command in a container; see isolator.Enterer. It starts a new mezzo-init that joins the
+// container's namespaces but is invisible inside them. That way, no process in the container has to stay privileged.
+// The new mezzo-init kills the command if the runtime exits.
 func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (_ isolator.ExitStatus, err error) {
 	v := visit{request: request}
 	defer v.closeFiles()
@@ -45,7 +46,7 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 	return status, Final(err)
 }
 
-// Output runs a command without input in a container, and returns the beginning of what it has printed to stdout and stderr.
+// Output runs a command in a container, without input. It returns the first 4 KiB of the command's combined stdout and stderr.
 func (r *Runtime) Output(ctx context.Context, c isolator.Container, as *isolator.Identity, command isolator.Command) (string, error) {
 	const most = 4 << 10
 	ours, theirs, err := proc.SocketPair()
@@ -82,8 +83,8 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// Use a name that removeOrphan doesn't look for. Killing this mezzo-init would leave its command running, and during a
-	// reload the old runtime may still be serving the session. The session ends anyway when this runtime exits.
+	// Change the name so that removeOrphan can't find this mezzo-init. Killing it would leave its command running, and during a reload,
+	// the old runtime may still be serving the session. There's no need to kill it anyway, because a session ends when its runtime exits.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
@@ -194,8 +195,8 @@ func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) 
 	return found, err
 }
 
-// Describe is like Inspect, and also reports whether the container has its own root filesystem. If an agent wrote the
-// container's Note itself, the Note has no memo, so Describe uses the Note without its secrets as the memo.
+// Describe is like Inspect, and also reports whether the container has its own root filesystem. If an older agent wrote
+// the Note itself, there is no memo, so Describe returns the Note as the memo, with the secrets removed.
 func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
 	c, err := r.Find(id)
 	if err != nil {

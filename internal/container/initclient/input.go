@@ -61,8 +61,8 @@ func (c *Container) openInput(ctx context.Context) (*input, error) {
 
 var errOlder = errors.New("an older release of mezzo started the container: restart its task")
 
-// open gets the file descriptor from mezzo-init. A container may control its mezzo-init, so open accepts only a socket
-// or a terminal.
+// open gets the file descriptor from mezzo-init. It accepts only a socket or a terminal, because the container may have
+// taken over its mezzo-init.
 func (in *input) open(conn *Conversation) error {
 	if _, err := conn.Ask(initproto.Request(initproto.OpenInput, nil)); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (in *input) open(conn *Conversation) error {
 	return nil
 }
 
-// write writes all of b, or returns an error. It waits while the command doesn't read.
+// write writes all of b, or returns an error. It blocks while the command isn't reading.
 func (in *input) write(ctx context.Context, b []byte) error {
 	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: 250 * time.Millisecond}
 	for len(b) > 0 {
@@ -106,7 +106,6 @@ func (in *input) write(ctx context.Context, b []byte) error {
 	return nil
 }
 
-// use calls f with the file descriptor, unless it's closed.
 func (in *input) use(f func(fd int) error) error {
 	in.mu.RLock()
 	defer in.mu.RUnlock()
@@ -152,7 +151,7 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return nil
 }
 
-// Resize changes the size of a terminal, and the kernel tells the command; see isolator.Attacher.
+// Resize changes the size of a terminal; see isolator.Attacher. The kernel notifies the command.
 func (r *Runtime) Resize(ctx context.Context, request isolator.ResizeRequest) error {
 	c, err := r.Find(cmp.Or(request.Exec, request.Container.ID))
 	var in *input

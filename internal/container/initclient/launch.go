@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// InitName is the first of mezzo-init's arguments.
+// InitName is mezzo-init's argv[0].
 const InitName = "mezzo-init"
 
 // InitEnv is mezzo-init's own environment. The command doesn't inherit it. The garbage collector is off because
@@ -99,7 +99,7 @@ func (l *Launch) start(ctx context.Context) (err error) {
 		return err
 	}
 	if l.charged && l.Cgroup != "" {
-		// Starting a process can stall the whole runtime if tasks have exhausted the cgroup, so let the process join the cgroup by itself.
+		// If tasks have exhausted the cgroup, starting a process there can stall the whole runtime. So the process joins the cgroup later.
 		l.Plan.JoinFiles, l.Cgroup = append(l.Plan.JoinFiles, l.Cgroup+"/cgroup.procs"), ""
 	}
 	message := initproto.AppendPlan(nil, l.Plan)
@@ -114,7 +114,8 @@ func (l *Launch) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// hold returns the connection that containers keep open so that no task can take the agent's ports, or nil.
+// hold returns a shared connection to the agent's socket at path, or nil. As long as a container keeps the connection
+// open, tasks can't take the agent's ports while the agent is down.
 func (r *Runtime) hold(path string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,8 +128,7 @@ func (r *Runtime) hold(path string) *os.File {
 	return r.held[path]
 }
 
-// spawn starts the container's mezzo-init with these file descriptors; nil means the null device. It adds the start and
-// control sockets.
+// spawn starts the container's mezzo-init with these files, plus the start and control sockets. A nil file means the null device.
 func (c *Container) spawn(files []*os.File, flags uintptr, cgroup string) error {
 	r := c.runtime
 	control, err := c.listen()
@@ -159,7 +159,7 @@ func (c *Container) spawn(files []*os.File, flags uintptr, cgroup string) error 
 	return nil
 }
 
-// OpenNull opens the null device again, so that commands don't share file locks and flags.
+// OpenNull opens a fresh descriptor for the null device, so that commands don't share file locks and flags.
 func (r *Runtime) OpenNull() (*os.File, error) {
 	return proc.OpenUnpolled(proc.PathOf(r.null), os.O_RDWR, 0)
 }
@@ -168,8 +168,8 @@ func (r *Runtime) OpenNull() (*os.File, error) {
 // about twice the plan's size in memory for as long as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so it's only done for large plans. With a small
-// plan, mezzo-init joins by itself after reading it. With cgroup v2, only nested containers that share their parent's cgroup are moved.
+// chargeMemory moves a mezzo-init into its memory cgroup before it reads a large plan. The move takes milliseconds, so
+// it's skipped for small plans: mezzo-init joins the cgroup by itself after reading the plan.
 func chargeMemory(pid int, joinFiles []string) {
 	for _, file := range joinFiles {
 		folder, name := filepath.Split(file)
@@ -179,7 +179,7 @@ func chargeMemory(pid int, joinFiles []string) {
 	}
 }
 
-// interrupt makes reads and writes on the start socket fail when ctx ends. Calling stop cancels that.
+// interrupt makes reads and writes on the start socket fail when ctx ends, unless stop is called first.
 func (c *Container) interrupt(ctx context.Context) (stop func() bool) {
 	socket := c.socket
 	return context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
@@ -257,7 +257,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	if _, err := c.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	// A guest's process is the command itself, and may get little CPU time. So record the release on its behalf instead of waiting.
+	// A guest's process is the command itself, so it may be slow to get CPU time. Record the release here instead of waiting for its reply.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
 		_, _ = c.socket.Read(make([]byte, 1)) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices

@@ -15,10 +15,10 @@ const noteVersion = 1
 // maxNoted limits the bytes of text in a note, because the runtime rereads the note for every command.
 const maxNoted = 256 << 10
 
-// Texts are strings of arbitrary bytes, stored as base64. As JSON strings, some bytes would change, and others would grow sixfold.
+// Texts holds strings of arbitrary bytes, encoded as base64. Plain JSON strings would corrupt some bytes, and expand others sixfold.
 type Texts [][]byte
 
-// newTexts converts list, and subtracts its size from room. It returns nil once room is negative.
+// newTexts converts list to Texts, and subtracts its size from *room. It returns nil if *room goes negative.
 func newTexts(list []string, room *int) (t Texts) {
 	const overhead = 8
 	for _, s := range list {
@@ -50,8 +50,8 @@ func (n *Note) check() error {
 
 var errTooLarge = errors.New("the container's environment and checks have more than 256 KiB: put large values into files")
 
-// Note describes how to start another command with the same settings as a container's own command. It contains secrets, so only
-// mezzo-init keeps it. Newer releases read it: don't rename its fields, or the fields of the initproto types in it.
+// Note describes how to start another command with the same settings as a container's own command. A Note contains secrets, so only
+// mezzo-init keeps it. Newer releases must be able to read it, so don't rename its fields, or those of the initproto types in it.
 type Note struct {
 	Version      int
 	TooLarge     bool // the rest is missing
@@ -72,7 +72,7 @@ type Note struct {
 
 	NoUserNamespaces bool
 
-	// Memo is the agent's data. Notes that an agent wrote itself have the fields below instead.
+	// Memo is the agent's data. Older agents wrote the note themselves, and set the fields below instead of Memo.
 	Memo        []byte   `json:",omitempty"`
 	User        string   `json:",omitempty"`
 	ImageUser   bool     `json:",omitempty"`
@@ -85,7 +85,7 @@ type Note struct {
 // Probe is a check's command: the program followed by its argument vector, and the check's extra environment variables.
 type Probe struct{ Command, Env Texts }
 
-// Probes encodes the commands of checks, unless they're too large.
+// Probes converts the commands of checks to Probes. It returns an error if they're too large.
 func Probes(checks []isolator.Command) ([]Probe, error) {
 	room := maxNoted
 	return newProbes(checks, &room)
@@ -104,7 +104,7 @@ func newProbes(checks []isolator.Command, room *int) (all []Probe, _ error) {
 	return all, nil
 }
 
-// ProbeAt returns the command of a check, with the variables that it adds.
+// ProbeAt returns the command of the check at index, including the check's extra environment variables.
 func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 	if int(index) >= len(all) || len(all[index].Command) == 0 {
 		return isolator.Command{}, errors.New("the container has no such check")
@@ -113,7 +113,8 @@ func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 	return isolator.Command{Path: command[0], Args: command[1:], Env: all[index].Env.Strings()}, nil
 }
 
-// Encode adds env and checks to the note and encodes it. An oversized note is stored as TooLarge. If it has checks, Encode fails instead.
+// Encode adds env and checks to the note, and encodes it. If the result is too large, Encode returns an empty note
+// marked TooLarge. If there are checks, it returns an error instead, because they couldn't run from an empty note.
 func (n Note) Encode(env []string, checks []isolator.Command) (_ string, err error) {
 	room := maxNoted - len(n.Dir) - len(n.Memo) - 64*len(n.Rlimits)
 	n.Version, n.Env = noteVersion, newTexts(env, &room)

@@ -52,7 +52,6 @@ func (l *Launch) makePlan() (err error) {
 	return nil
 }
 
-// isOther reports whether a command needs different user or group IDs than this process has.
 func isOther(uid, gid uint32, groups []uint32) bool {
 	return int(uid) != os.Geteuid() || int(gid) != os.Getegid() || len(groups) > 0
 }
@@ -111,7 +110,7 @@ func (l *Launch) addRlimits() error {
 	return nil
 }
 
-// addCgroups separates the cgroups by version: processes join v1 cgroups by themselves, and are started in a v2 cgroup.
+// addCgroups separates the cgroups by version. A process is started directly in its v2 cgroup, but joins v1 cgroups by itself.
 func (l *Launch) addCgroups() error {
 	for _, folder := range l.Request.Plan.CgroupPaths {
 		switch unified, err := proc.IsUnified(folder); {
@@ -158,7 +157,7 @@ func textSize(list []string) (size int) {
 	return size
 }
 
-// withVariables returns the variables of both lists. If a name is in both, the last list wins.
+// withVariables merges two lists of environment variables. If a name appears twice, the later value wins.
 func withVariables(env, more []string) []string {
 	all, places := make([]string, 0, len(env)+len(more)), map[string]int{}
 	for _, v := range slices.Concat(env, more) {
@@ -217,7 +216,7 @@ func (l *Launch) addHooks() error {
 	return nil
 }
 
-// hooks returns the hooks of one type, which see the container in the given state.
+// hooks returns the hooks of one type. Each hook gets an OCI container state with the given status.
 func (l *Launch) hooks(when isolator.HookType, status specs.ContainerState) (out []initproto.Hook) {
 	state, _ := json.Marshal(specs.State{Version: specs.Version, ID: l.ID, Status: status, Bundle: l.bundle()}) // can't fail: only strings
 	for _, h := range l.Request.Plan.Hooks {

@@ -40,7 +40,7 @@ func (p *initProcess) Signal(ctx context.Context, s syscall.Signal) error {
 	return err
 }
 
-// Stop starts the grace period. An older mezzo-init can only send signals.
+// Stop starts the grace period. An older mezzo-init doesn't support that, so Stop falls back to sending the signal.
 func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
 	if p.c.Ask(ctx, initproto.StopRequest(s)) == nil || s.Told {
 		return nil
@@ -48,9 +48,9 @@ func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
 	return p.Signal(ctx, syscall.Signal(s.Signal))
 }
 
-// Kill kills the container. In a pid namespace, killing mezzo-init ends all processes but loses the output that it
-// hasn't copied yet, so Kill asks mezzo-init first. Without a pid namespace, processes that left the command's process
-// group would outlive mezzo-init. So Kill kills only the command, and mezzo-init kills the rest.
+// Kill kills the container. In a pid namespace, killing mezzo-init would lose any output that it hasn't copied yet, so
+// Kill first asks mezzo-init to do the killing. Without a pid namespace, killing mezzo-init would leave stray processes
+// behind. So Kill kills the command's process group, and lets mezzo-init kill the rest.
 func (p *initProcess) Kill() {
 	c, r := p.c, p.c.runtime
 	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended

@@ -32,12 +32,12 @@ type Config struct {
 	Folder string
 	// InitPath is the path of mezzo-init. The runtime keeps using that program, even after an upgrade has replaced the file.
 	InitPath string
-	// System is nil for plain processes.
+	// System is nil if the runtime runs containers as plain processes.
 	System System
 	Log    *slog.Logger
 }
 
-// System is what Linux adds to plain processes.
+// System provides the Linux features, such as namespaces and mounts, that a Runtime adds to plain processes.
 type System interface {
 	// Store puts a program where no container can change it, and returns a file descriptor for the copy.
 	Store(program []byte) (int, error)
@@ -47,15 +47,15 @@ type System interface {
 	Complete(l *Launch) error
 	// StartGuest starts a guest. It returns the process, and our end of its start socket.
 	StartGuest(ctx context.Context, l *Launch) (Process, *os.File, error)
-	// FindGuest returns the process of a guest that an earlier runtime has started, or nil if it has ended.
+	// FindGuest returns the process of a guest that an earlier runtime started, or nil if the process has ended.
 	FindGuest(c *Container) (Process, error)
 	// Join adds the namespaces of a session's parent to the session's plan.
 	Join(session *Container, p *initproto.Plan) error
 	// Charge prepares a container's first process to share its parent's memory cgroup.
 	Charge(c *Container) error
-	// Sweep waits for the first process of a killed container to end. Meanwhile, it keeps killing the container's other processes.
+	// Sweep keeps killing a container's remaining processes in the background, until the container's first process has ended.
 	Sweep(c *Container, first *proc.Process)
-	// MoveSocket replaces a new socket with one in the container's network namespace. c is nil for another launcher's container.
+	// MoveSocket swaps a new socket for one in the container's network namespace. If another launcher started the container, c is nil.
 	MoveSocket(socket syscall.RawConn, c *Container, at isolator.NetworkProcess) error
 }
 
@@ -170,7 +170,7 @@ func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
 
 const looksAtOnce = 4
 
-// Children returns the containers and sessions that are directly in a container.
+// Children returns the containers and sessions whose parent is c.
 func (r *Runtime) Children(c *Container) (all []*Container) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -192,8 +192,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: handleVersion, Data: data}
 }
 
-// settlePatience is how long half-launched containers get to notice that their runtime is gone. After that, they're killed.
-// They share one short deadline, because the wait delays the agent's startup, and a task can make its own setup take minutes.
+// settlePatience is how long half-launched containers get to notice that their runtime is gone, before they're killed. A task
+// can make its own setup take minutes, and waiting delays the agent's startup, so all containers share one short deadline.
 const settlePatience = 500 * time.Millisecond
 
 // State reports how far each container's launch has progressed; see isolator.Stater.
@@ -240,7 +240,7 @@ func (r *Runtime) Signal(ctx context.Context, request isolator.SignalRequest) er
 	case signal != syscall.SIGKILL:
 		return Final(c.First.Signal(ctx, signal))
 	}
-	// Wait until Kill has escalated to SIGKILL. If this process exits first, the agent repeats the call.
+	// Kill may set a timer to force the exit, so wait long enough for it to fire. If the runtime exits first, the agent repeats the call.
 	c.Kill()
 	ctx, stop := context.WithTimeout(ctx, Patience+flushPatience)
 	defer stop()
@@ -258,7 +258,7 @@ func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) 
 }
 
 // remove kills a container and forgets it. A mezzo-init that is blocked on a dead file system may not exit until the file
-// system answers. If that mezzo-init hasn't started its command yet, it never will, so remove doesn't wait for the exit.
+// system answers. If the command hasn't started yet, it never will, so in that case remove stops waiting after Patience.
 func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	if c.First != nil && !c.gone.Load() {
 		c.Kill()
@@ -303,8 +303,8 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final gives the code FailedPrecondition to an error that has no code, so that the agent reports the error. It also
-// shortens the message, which may quote long input from the task.
+// Final marks an error that has no code as FailedPrecondition, so that the agent reports it. Final also shortens that
+// error's message, which may quote long input from the task.
 func Final(err error) error {
 	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {

@@ -49,13 +49,13 @@ func ReadStatus(name string) (s initproto.Status, exists bool) {
 	return initproto.ParseStatus(b), true
 }
 
-// ShortName returns a name for a container's control socket or job object. The paths of sockets must be short.
+// ShortName returns a name for a container's control socket or job object. It hashes the ID, because socket paths must be short.
 func ShortName(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return hex.EncodeToString(sum[:8])
 }
 
-// AppendStatus adds a record to a status file, if that exists.
+// AppendStatus adds a record to an existing status file.
 func AppendStatus(name string, kind initproto.Kind) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

@@ -29,8 +29,8 @@ func seal(path string, system System) (string, *os.File, error) {
 		return "", nil, err
 	}
 	defer unix.Close(low) //nolint:errcheck // nothing is lost
-	// Between fork and exec, a child renumbers its file descriptors and may overwrite this one. So the path goes
-	// through this process's folder in /proc, not through /proc/self.
+	// The path uses this process's pid instead of /proc/self, because a child renumbers its file descriptors between
+	// fork and exec, and may overwrite its own copy of this descriptor.
 	const clear = 100
 	high, err := unix.FcntlInt(uintptr(low), unix.F_DUPFD_CLOEXEC, clear)
 	if err != nil {
@@ -39,7 +39,6 @@ func seal(path string, system System) (string, *os.File, error) {
 	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), high), os.NewFile(uintptr(high), InitName), nil
 }
 
-// copyToMemfd puts a program into a sealed file.
 func copyToMemfd(program []byte) (int, error) {
 	const flags = unix.MFD_CLOEXEC | unix.MFD_ALLOW_SEALING
 	fd, err := unix.MemfdCreate(InitName, flags|unix.MFD_EXEC)
@@ -71,9 +70,9 @@ func WriteProgram(fd int, program []byte) error {
 	return unix.Fchmod(fd, 0o555)
 }
 
-// calmInit calls f, which starts a mezzo-init, with a large timer slack. Otherwise, mezzo-init's Go runtime would wake up every 20
-// microseconds during setup, which on a busy machine takes more CPU time than everything else it does. Threads inherit their timer
-// slack, so mezzo-init's monitoring thread keeps the large value, while mezzo-init resets its own.
+// calmInit sets a large timer slack while f starts a mezzo-init, which inherits the slack. Otherwise, mezzo-init's Go
+// runtime would wake up every 20 microseconds during setup. On a busy machine, those wakeups cost more CPU time than
+// all of its real work. mezzo-init resets its own slack, but Go's monitoring thread keeps the large value.
 func calmInit(f func()) {
 	const slack = 10 * time.Millisecond
 	goruntime.LockOSThread()
@@ -84,7 +83,6 @@ func calmInit(f func()) {
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default
 }
 
-// reserve reserves disk space for a file, if the file system supports that.
 func reserve(f *os.File, length int64) error {
 	err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, length)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {

@@ -1,10 +1,10 @@
 package initproto
 
-// OutputProbe is like Probe or QuietProbe. If the command fails, the reply has the last MaxProbeOutput bytes of its
-// output after the wait status. It was added in version 6.
+// OutputProbe is like Probe or QuietProbe, but also returns output. If the command fails, the reply has the wait
+// status, followed by the last MaxProbeOutput bytes of output. The request was added in version 6.
 const OutputProbe = 10
 
-// MaxProbeOutput is how much of a command's output a reply can have.
+// MaxProbeOutput is the maximum number of bytes of a command's output in a reply.
 const MaxProbeOutput = 200
 
 // OutputProbeRequest returns the request to run a probe and keep the end of its output.

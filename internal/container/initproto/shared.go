@@ -1,4 +1,4 @@
 package initproto
 
-// SharedFolder is a folder of a parent's sandbox that all of its nested containers can write to, whatever their users are.
+// SharedFolder is a folder in a parent container's sandbox. All nested containers can write to it, whatever user they run as.
 const SharedFolder = "mezzo-shared"

@@ -1,6 +1,6 @@
 package jobproto
 
-// DockerArgumentsLabel set to "true" makes a MESOS container combine its command with the image's the way a DOCKER
-// container does: the arguments replace all of CMD, and a program replaces ENTRYPOINT. Agents of release 0.2.0 ignore a
-// DOCKER container's credentials, so a task with a pull secret needs this label to run on them too.
+// DockerArgumentsLabel, if "true", gives a MESOS container Docker's rules for commands: the arguments replace all of
+// CMD, and a program replaces ENTRYPOINT. A task with a pull secret uses this label instead of a DOCKER container,
+// because agents of release 0.2.0 ignore a DOCKER container's credentials.
 const DockerArgumentsLabel = "mezzo.docker_arguments"

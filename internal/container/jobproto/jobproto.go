@@ -1,10 +1,10 @@
 // Package jobproto defines how the job scheduler asks an agent for service discovery. Mesos's API has no fields for
-// that. So a task's resolver is sent in an environment variable, and new contents for its files are sent as the command
-// of a session. Policies see both forms, and the daemons of 0.1.0 write and read them, so the forms never change.
+// that. So the scheduler sends a task's resolver in an environment variable, and sends new file contents as a session's
+// command. These two formats must never change, because policies see them and the daemons of 0.1.0 use them.
 //
 // If a runtime has isolator.CanDiscover, the agent turns the variable into LaunchRequest.Resolver, and the session into
 // a call of ReplaceFiles. Other runtimes get both unchanged, because the isolator-linux of 0.1.0 parses them itself.
-// The current isolator-linux still does so for an agent of 0.1.0.
+// The current isolator-linux also parses them when it runs under an agent of 0.1.0.
 //
 // The package imports only initproto and the SDK's contracts.
 package jobproto
@@ -47,8 +47,8 @@ func FormatResolver(domain, key string, servers []netip.AddrPort) string {
 	return strings.Join(fields, " ")
 }
 
-// TakeResolver removes ResolverVariable from env, and returns the resolver that it described, or nil. A value that the image
-// sets is ignored, since it isn't from a scheduler. The image may be nil. The last two arguments are copied into the resolver.
+// TakeResolver removes ResolverVariable from env, and returns the parsed resolver, or nil. It ignores a value set by the
+// image, because that value isn't from a scheduler. The image may be nil. The last two arguments are copied into the resolver.
 func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
 	for _, v := range env {
 		text, found := strings.CutPrefix(v, ResolverVariable+"=")
@@ -66,7 +66,7 @@ func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetw
 
 var resolverShape = regexp.MustCompile(`^[a-z0-9-]+(\.[a-z0-9_-]+)+ [[:alnum:]]+( [!-~]+)+$`)
 
-// parseResolver returns nil if the text is invalid. Any tenant can set the text.
+// parseResolver returns nil if the text is invalid. The text is untrusted, because any tenant can set it.
 func parseResolver(text string) *isolator.Resolver {
 	if len(text) > 1024 || !resolverShape.MatchString(text) {
 		return nil
@@ -84,7 +84,7 @@ func ReplaceArguments(signals []string) []string {
 	return []string{ReplaceFiles, strings.Join(signals, " ")}
 }
 
-// ParseSession returns what a session with the command ReplaceFiles asks for.
+// ParseSession converts a session whose command is ReplaceFiles into a ReplaceFilesRequest.
 func ParseSession(session isolator.EnterRequest) (r isolator.ReplaceFilesRequest, err error) {
 	args := session.Command.Args
 	if len(args) < 4 || len(args)%2 != 0 {

@@ -3,7 +3,8 @@ package jobproto
 import "slices"
 
 const (
-	// SyncLabel plus a container_path is a label key. If the label is "true", an upload may update a volume that's already filled.
+	// SyncLabel is the prefix of a task label. The rest of the key is a volume's container_path. If the value is
+	// "true", an upload may update the volume even though it's already filled.
 	SyncLabel = "file_sync:"
 	// SyncOption is the mount option that the agent uses to pass SyncLabel to the runtime.
 	SyncOption = "x-sync"

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// HandOver connects as a TCP check does, and sends the connection to the socket r.HandOver. Users' connections mustn't
-// delay the tenant's checks, so HandOver doesn't use the checks' budget.
+// HandOver opens a connection the way a TCP check does, and passes it to the Unix socket at r.HandOver. It doesn't use
+// the checks' Budget, because the connection is for a user, and users must not be able to delay a tenant's checks.
 func HandOver(ctx context.Context, r isolator.CheckRequest, enter func(syscall.RawConn) error) (none isolator.CheckResult, err error) {
 	address, err := netip.ParseAddrPort(r.Address)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Option is an EDNS option of this protocol. The signature covers it, and the schedulers and resolvers of 0.1.0 ignore it.
+// Option is an EDNS option of this protocol. Options are covered by the signature. Schedulers and resolvers of 0.1.0 ignore them.
 type Option uint16
 
 // The options. Their codes are from the range for local use.
@@ -19,14 +19,14 @@ const (
 	Lasting
 	// Follow asks for the Roster of each job in the answer, to be sent in the additional section.
 	Follow
-	// Watch is a long poll for a job's whole Roster. Its value is the Tag of the resolver's current roster, the team
-	// and the job, separated by spaces. The scheduler replies when the tag changes, or after Hold with an empty reply.
+	// Watch is a long poll for a job's whole Roster. Its value is "TAG TEAM JOB", where TAG is the Tag of the resolver's
+	// current roster. The scheduler replies when the tag changes. If nothing changes within Hold, it sends an empty reply.
 	Watch
 )
 
-// RemoteTTL is a TTL that marks a record in a reply to Asker. It means that the address belongs to a container on another
-// machine, on a network that may not span machines. The resolver must check whether its own machine uses that address for
-// something else. The mark is a TTL, not an EDNS option, because a TTL takes no extra space and survives truncation.
+// RemoteTTL marks a record in the reply to a query with Asker. The record's address belongs to a container on another
+// machine, on a network that may not span machines. So the resolver must check whether its own machine uses that address
+// for something else. The mark is a TTL, not an EDNS option, because a TTL takes no extra space and survives truncation.
 const RemoteTTL = 0
 
 // Add adds the option to a message, if the message uses EDNS.

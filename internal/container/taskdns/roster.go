@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// MaxMembers is how many members fit into a reply over TCP. A larger job has no roster, so its addresses can't be taken over.
+	// MaxMembers is how many members fit in a TCP reply. A larger job has no roster, so no instance can take over another's address.
 	MaxMembers = 4096
-	// Hold is how long a scheduler keeps a query with Watch waiting for a change.
+	// Hold is how long a scheduler waits for a change before it answers a Watch query.
 	Hold = 4 * time.Second
 
 	// Sizes in bytes. The team's and the job's names together must fit in one DNS name.
@@ -34,7 +34,7 @@ const (
 	Leaving
 )
 
-// Scope says which instances may take over an address. It depends on the name that the address was given out for.
+// Scope says which instances may take over an address. The scope depends on the DNS name that resolved to the address.
 type Scope uint8
 
 // The scopes, the widest first.
@@ -68,7 +68,7 @@ type Roster struct {
 	Members []Member
 }
 
-// Record returns the roster as a record of type NULL: the team, the job, the scope and the members. Each name ends with a zero byte.
+// Record encodes the roster as a DNS NULL record: the team, the job, the scope and the members. Each name ends with a zero byte.
 func (r Roster) Record() *dns.NULL {
 	data := append([]byte(r.Team+"\x00"+r.Job+"\x00"), byte(r.Scope))
 	for _, m := range r.Members {

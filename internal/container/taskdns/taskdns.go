@@ -36,8 +36,8 @@ func Sign(m *dns.Msg, keyName string) {
 	m.SetTsig(dns.Fqdn(keyName), dns.HmacSHA256, math.MaxUint16, time.Now().Unix())
 }
 
-// Signature returns a message's TSIG record. It returns nil unless the message has exactly one, at the end. Several
-// would be unsafe: package dns verifies the first, but IsTsig returns the last, which can name any key.
+// Signature returns a message's TSIG record, or nil unless there is exactly one and it comes last. Allowing several
+// would be unsafe: package dns verifies the first record, but IsTsig returns the last, which can name any key.
 func Signature(m *dns.Msg) *dns.TSIG {
 	first := slices.IndexFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG })
 	if first != len(m.Extra)-1 {

@@ -1,5 +1,5 @@
-// Package tokenfile has the conventions for files with identity tokens, which frameworks ask for and agents make. It imports only the
-// standard library.
+// Package tokenfile defines the conventions for identity token files. Frameworks ask for these files, and agents create
+// them. The package imports only the standard library.
 package tokenfile
 
 import (

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// patience is how long a download retries while no scheduler can serve it. That's enough for a scheduler to restart.
+// patience is how long a download keeps retrying while no scheduler can serve it. That's enough time for a scheduler to restart.
 const patience = 30 * time.Second
 
 // Transport downloads upload URIs. If a scheduler fails, even in mid-download, it continues with the next scheduler.
@@ -44,14 +44,13 @@ type download struct {
 	link      Link
 	transport http.RoundTripper
 
-	// next selects the scheduler for the next attempt. The breaks field counts the attempts that failed in mid-download.
+	// next selects the scheduler for the next attempt, and breaks counts the attempts that failed in mid-download.
 	next, breaks   int
 	body           io.ReadCloser
 	size, received int64
 	hash           hash.Hash
 }
 
-// connect finds a scheduler that has the upload.
 func (d *download) connect() error {
 	for began := time.Now(); ; {
 		var failures []string
@@ -76,7 +75,7 @@ func (d *download) connect() error {
 	}
 }
 
-// resume opens the upload at a scheduler, and skips what has been received already.
+// resume opens the upload on a scheduler, and skips the bytes that were already received.
 func (d *download) resume(scheduler string) error {
 	body, size, err := d.link.Open(d.ctx, d.transport, scheduler)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 const (
 	// Scheme is the scheme of upload URIs.
 	Scheme = "mezzo-upload"
-	// Path is where a scheduler serves uploads. The team and the digest follow.
+	// Path is the URL path under which a scheduler serves uploads. It's followed by TEAM/DIGEST.
 	Path = "/uploads/"
 	// stallTime is how long a scheduler may be silent before the next one is asked.
 	stallTime = 15 * time.Second
@@ -25,16 +25,16 @@ const (
 // ErrMissing means that a scheduler has answered, and doesn't have the upload.
 var ErrMissing = errors.New("it doesn't have the upload")
 
-// Link says where an upload is, and proves the right to read it.
+// Link holds an upload's location, and the credentials to read it.
 type Link struct {
 	Team, Digest string
-	// Holder is who the Token is for.
+	// Holder and Token are the user name and password for HTTP basic authentication.
 	Holder, Token string
 	// Schedulers has the URLs of the schedulers' APIs.
 	Schedulers []string
 }
 
-// String returns the URI. The token is its password, which the fetcher keeps out of logs and errors.
+// String returns the URI. The token goes in the URI's password field, which the fetcher keeps out of logs and errors.
 func (l Link) String() string {
 	u := url.URL{
 		Scheme: Scheme, User: url.UserPassword(l.Holder, l.Token), Host: "schedulers", Path: "/" + l.Team + "/" + l.Digest,
@@ -52,7 +52,7 @@ func parse(u *url.URL) (l Link, _ error) {
 	return l, nil
 }
 
-// Request returns a request about the upload for one scheduler.
+// Request builds an HTTP request for the upload, addressed to the given scheduler.
 func (l Link) Request(ctx context.Context, method, scheduler string) (*http.Request, error) {
 	api, err := url.Parse(scheduler)
 	if err != nil {

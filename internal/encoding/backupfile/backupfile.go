@@ -24,7 +24,7 @@ const (
 	Registry = "registry"
 	// Jobs is a backup of the job scheduler's store.
 	Jobs = "jobs.json"
-	// Uploads plus TEAM/DIGEST is the name of an upload's part. The part is empty if the schedulers had lost the upload.
+	// Uploads is the prefix of an upload's part name, followed by TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
 	Uploads = "uploads/"
 )
 
@@ -47,12 +47,12 @@ type Part struct {
 	Content io.Reader
 }
 
-// InMemory returns a part with some data.
+// InMemory returns a part whose content is data.
 func InMemory(name string, data []byte) Part {
 	return Part{Name: name, Size: int64(len(data)), Content: bytes.NewReader(data)}
 }
 
-// Upload returns the team and the digest of a part, if it's an upload.
+// Upload reports whether the part is an upload, and if so, returns its team and digest.
 func (p Part) Upload() (team, digest string, isUpload bool) {
 	rest, isUpload := strings.CutPrefix(p.Name, Uploads)
 	at := strings.LastIndex(rest, "/")

@@ -1,5 +1,5 @@
-// Package hclfile has what Mezzo's configurations and job files share: variables, locals, quoting, and hints for common mistakes. It
-// imports the HCL libraries and internal/encoding/display.
+// Package hclfile implements the HCL features that Mezzo's configurations and job files share: variables, locals,
+// quoting, and hints for common mistakes. It imports the HCL libraries and internal/encoding/display.
 package hclfile
 
 import (
@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// envPrefix followed by a variable's name is the environment variable that sets that variable.
+	// envPrefix is the prefix of environment variables that set HCL variables: MEZZO_VAR_NAME sets var.NAME.
 	envPrefix = "MEZZO_VAR_"
 	// envFiles is the environment variable that lists variable files, separated as in PATH.
 	envFiles = "MEZZO_VARS_FILE"
@@ -20,9 +20,9 @@ const (
 	envFlags = "MEZZO_VARS_FLAGS"
 )
 
-// Inputs are the values that a user gives to variables. Values win over Files, and Files over the environment.
+// Inputs holds a user's settings for variables. The Values field overrides Files, and Files overrides the environment.
 type Inputs struct {
-	// Values come from flags, by name.
+	// Values holds the values from flags, keyed by variable name.
 	Values map[string]string
 	// Files lists files with lines of NAME = VALUE. Later files override earlier ones.
 	Files []string
@@ -57,7 +57,7 @@ func (in *Inputs) Set(text string) error {
 	return nil
 }
 
-// Export stores the inputs in this process's environment, so that later calls of [OfProcess], such as during a reload, return them.
+// Export stores the inputs in this process's environment, so that [OfProcess] returns them later, for example during a reload.
 func (in *Inputs) Export() error {
 	if len(in.Values)+len(in.Files) == 0 {
 		return nil

@@ -11,10 +11,10 @@ import (
 // doubledSign matches text that already looks like an escaped ${ or %{. Escaping it again wouldn't round-trip.
 var doubledSign = regexp.MustCompile(`\$\$+\{|%%+\{`)
 
-// LooksEscaped reports whether a text has $${ or %%{. A heredoc can't hold such a text, but Quote can.
+// LooksEscaped reports whether text contains $${ or %%{. Such text can't go in a heredoc, so use Quote for it.
 func LooksEscaped(text string) bool { return doubledSign.MatchString(text) }
 
-// Quote returns a string literal that HCL reads as text, and not as a template.
+// Quote returns text as an HCL string literal, escaped so that HCL doesn't read it as a template.
 func Quote(text string) string { return string(QuoteTokens(text).Bytes()) }
 
 // QuoteTokens is like Quote, for hclwrite.

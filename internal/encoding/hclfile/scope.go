@@ -11,10 +11,10 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 )
 
-// Options say how a kind of file treats variables.
+// Options configures how variables work in one kind of file.
 type Options struct {
 	Functions map[string]function.Function
-	// Flag is the flag that sets a variable, for messages.
+	// Flag is the command-line flag that sets a variable. It's used in messages.
 	Flag string
 	// Strings means that a variable without a declared type is a string, even if its default is a number or a bool.
 	Strings bool
@@ -70,7 +70,7 @@ func Evaluate(body hcl.Body, in Inputs, o Options) (*Scope, hcl.Body, hcl.Diagno
 	return s, rest, s.diags
 }
 
-// addLocals reads a locals block. A local replaces one from an earlier file.
+// addLocals reads a locals block. A local overrides a local of the same name from an earlier file.
 func (s *Scope) addLocals(block *hcl.Block) {
 	attributes, diags := block.Body.JustAttributes()
 	s.diags = append(s.diags, diags...)
@@ -82,8 +82,8 @@ func (s *Scope) addLocals(block *hcl.Block) {
 	}
 }
 
-// local evaluates a local, after evaluating the locals that it uses. The waiting list has the locals that depend on
-// this one. Once there is an error, this method does nothing, because further errors would only follow from the first.
+// local evaluates the named local, after evaluating its dependencies. The waiting argument lists the locals in
+// progress, to detect cycles. Evaluation stops at the first error, because later errors would only follow from it.
 func (s *Scope) local(name string, waiting []string) {
 	a := s.locals[name]
 	if _, done := s.values[name]; done || s.diags.HasErrors() {
@@ -116,7 +116,7 @@ func (s *Scope) local(name string, waiting []string) {
 	}
 }
 
-// references returns each NAME that expr uses as root.NAME, such as var.NAME. If expr uses the root as a whole, it returns every name.
+// references returns each NAME that expr uses as root.NAME, such as var.NAME. If expr uses root by itself, it returns all keys of the map.
 func references[V any](expr hcl.Expression, root string, all map[string]V) (names []string) {
 	for _, t := range expr.Variables() {
 		switch name := member(t); {

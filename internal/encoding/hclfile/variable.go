@@ -23,7 +23,7 @@ type variable struct {
 	// kind is the declared type, or else the default's type. It's cty.DynamicPseudoType if any value will do.
 	kind  cty.Type
 	value cty.Value // null without a value
-	// from says where the value comes from, in words.
+	// from describes the value's source, for messages.
 	from string
 }
 
@@ -94,7 +94,8 @@ func (s *Scope) assign(in Inputs) {
 	}
 }
 
-// setText takes a value from a flag or the environment. Lists and maps are parsed as HCL. Invalid HCL stays a string, which bind rejects.
+// setText sets the value from a flag or the environment. Lists and maps are parsed as HCL. If parsing fails, the value
+// stays a string, and bind rejects it later.
 func (v *variable) setText(text, from string) {
 	isAny := v.kind == cty.DynamicPseudoType
 	plain := v.kind.IsPrimitiveType() || isAny && (v.value.IsNull() || v.value.Type().IsPrimitiveType())
@@ -109,7 +110,7 @@ func (v *variable) setText(text, from string) {
 	}
 }
 
-// assignFile only warns of unknown names, so that several configurations can share a file.
+// assignFile sets variables from a file. An unknown name is only a warning, so that several configurations can share a file.
 func (s *Scope) assignFile(file string) {
 	source, err := os.ReadFile(file)
 	if err != nil {

@@ -1,10 +1,10 @@
-// Package jobtask is the format in which mezzo-jobs tells mezzo which tasks a job has. mezzo reads the tasks' sandboxes, but doesn't
-// contain the job scheduler's client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
+// Package jobtask defines how mezzo-jobs tells mezzo which tasks a job has. mezzo needs the list to read the tasks' sandboxes,
+// but it has no client for the job scheduler. So it runs `mezzo-jobs job tasks`, which prints each Task as a line of JSON.
 //
-// It also reads the exit codes of tasks for both programs, and imports nothing of ours.
+// The package also parses tasks' exit codes for both programs. It imports no other package of Mezzo.
 package jobtask
 
-// Command is the name of the hidden command below `mezzo job`.
+// Command is the name of the hidden subcommand of `mezzo job` that prints the tasks.
 const Command = "tasks"
 
 // Task is a task of a job. With --follow, a running task is printed again when it ends.
@@ -21,9 +21,9 @@ type Task struct {
 	Ended bool `json:"ended,omitempty"`
 	// New is set if the task was launched after the command began.
 	New bool `json:"new,omitempty"`
-	// Teammate is who started the job, if that is somebody else. It's set only with --results.
+	// Teammate is the person who started the job, unless that's the caller. It's set only with --results.
 	Teammate string `json:"teammate,omitempty"`
 }
 
-// RunCommand is the hidden command below `mezzo job` that takes over from `mezzo run`. Its argument is the job in JSON.
+// RunCommand is the hidden subcommand of `mezzo job` that `mezzo run` uses to run its task as a job. Its argument is the job in JSON.
 const RunCommand = "run-once"

@@ -24,7 +24,7 @@ func (s Settings) CertsFolder(registry string) string {
 	return filepath.Join(s.CertsDir, name)
 }
 
-// Load reads the certificates of some registries in advance, for a process that is about to give up its privileges.
+// Load reads the certificates of the given registries in advance. Call it before the process drops its privileges.
 func (s Settings) Load(registries ...string) (_ Settings, err error) {
 	loaded := map[string]*tls.Config{}
 	for _, registry := range registries {
@@ -36,7 +36,7 @@ func (s Settings) Load(registries ...string) (_ Settings, err error) {
 	return s, nil
 }
 
-// tlsConfig reads a registry's folder. Each NAME.crt adds to the system's CAs, and each NAME.cert with its NAME.key is a client certificate.
+// tlsConfig reads a registry's certificate folder. Each NAME.crt is an extra CA. Each NAME.cert and NAME.key pair is a client certificate.
 func (s Settings) tlsConfig(registry string) (*tls.Config, error) {
 	if config, ok := s.loaded[Canonical(registry)]; ok {
 		return config.Clone(), nil

@@ -24,16 +24,16 @@ type Settings struct {
 	CertsDir string
 	// Redirects lists, for each registry, the private addresses that it may redirect to or use as its token server.
 	Redirects map[string][]string
-	// Isolated keeps pulls away from teams' forwarded ports. Shared lists the hosts that are exempt; see isShared.
+	// Isolated blocks pulls from connecting to teams' forwarded ports. Shared lists the hosts that are exempt; see isShared.
 	Isolated bool
 	Shared   []string
 
 	loaded map[string]*tls.Config // by registry; see Load
 }
 
-// Transport returns the transport for requests to host during a pull from registry. Both are names or addresses, with
-// an optional port. The two differ when the host is a token server or an object store. As in Docker, such a host gets
-// the registry's TLS settings. The transport refuses plain HTTP unless the host is insecure, or on this machine.
+// Transport returns the transport for requests to host during a pull from registry. Both arguments are names or addresses,
+// with an optional port. They differ when the host is a token server or an object store. As in Docker, such a host gets
+// the registry's TLS settings. The transport refuses plain HTTP unless the host counts as insecure or is on this machine.
 func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
 	config, err := s.tlsConfig(registry)
 	if err != nil {
@@ -84,7 +84,7 @@ func (s Settings) IsInsecure(ctx context.Context, host string) bool {
 	return err == nil && len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !inRanges(s.Insecure, a) })
 }
 
-// names reports whether a host is insecure regardless of what its name resolves to.
+// names reports whether Insecure covers host as written, without a DNS lookup.
 func (s Settings) names(host string) bool {
 	a, err := netip.ParseAddr(hostname(host))
 	return slices.Contains(s.Insecure, host) || err == nil && inRanges(s.Insecure, a)
@@ -113,7 +113,7 @@ func inRanges(entries []string, a netip.Addr) bool {
 	})
 }
 
-// Allows reports whether Redirects lets a registry send the agent to a URL.
+// Allows reports whether s.Redirects lets a registry redirect the agent to a URL.
 func (s Settings) Allows(registry string, to *url.URL) bool {
 	a, err := netip.ParseAddr(Host(to))
 	if err != nil {

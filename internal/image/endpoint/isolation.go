@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// All teams share the images that an agent has pulled. So an isolated pull gets only the access of a task without a
-// team: it can connect only to those forwarded ports that are exposed to all teams. The cluster network enforces this.
+// All teams share the images that an agent has pulled, so an isolated pull gets no more access than a task without a team.
+// The pull can connect to a forwarded port only if the port is exposed to all teams. The cluster network enforces this.
 
 // isShared reports whether the operator has listed this exact host and port, which makes the host available to all
 // teams. An address range doesn't count, because it may include the agents.

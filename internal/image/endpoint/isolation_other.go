@@ -4,5 +4,5 @@ package endpoint
 
 import "syscall"
 
-// markAsTask does nothing, because on this system even tasks' connections look like those of outside clients.
+// markAsTask does nothing. On this system, tasks' connections aren't marked either, so they look like those of outside clients.
 func markAsTask(string, syscall.RawConn) error { return nil }

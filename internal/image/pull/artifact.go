@@ -25,10 +25,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// title is the annotation with the name of a layer's file, as other tools for artifacts expect it.
+// title is the annotation that holds a layer's file name. Other artifact tools expect the name there.
 const title = "org.opencontainers.image.title"
 
-// Artifact is a tag whose layers are plain files, such as a published plugin.
+// Artifact is a registry tag whose layers are plain files. A published plugin is one example.
 type Artifact struct {
 	*puller
 	keys keychain
@@ -36,7 +36,7 @@ type Artifact struct {
 	tags []name.Tag
 }
 
-// OpenArtifact reads the credentials and certificates for the tag job.Name. After that, the process needs no privileges.
+// OpenArtifact reads the credentials and certificates for the tag in job.Name. Once it returns, the process needs no privileges.
 func OpenArtifact(ctx context.Context, job image.Job) (*Artifact, error) {
 	own, err := name.NewTag(job.Name, name.StrictValidation)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
-// headway is how many new bytes an attempt must download to reset the failure count. Some proxies cut off every long download.
+// headway is how many new bytes an attempt must download to reset the failure count. The count is reset because some
+// proxies cut off every long download, which would otherwise use up all attempts.
 const headway = 1 << 20
 
 // blob is the content of a layer or a configuration. If the connection breaks, blob resumes the download, so the reader
@@ -40,7 +41,6 @@ func (b *blob) Read(p []byte) (int, error) {
 	return 0, b.err
 }
 
-// resume replaces the body after a failure.
 func (b *blob) resume(failure error) error {
 	_ = b.body.Close()
 	if b.offset-b.began >= headway {
@@ -70,7 +70,7 @@ func (b *blob) reopen() error {
 	return nil
 }
 
-// seek skips the part of a response that the reader already has. If the server ignores Range, that's everything up to the offset.
+// seek skips the bytes of a response that the reader already has. If the server ignores Range, seek skips b.offset bytes.
 func (b *blob) seek(r *http.Response) error {
 	if err := transport.CheckError(r, http.StatusOK, http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable); err != nil {
 		return err

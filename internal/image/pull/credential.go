@@ -16,8 +16,8 @@ import (
 // keychain maps a registry, or a prefix of a repository's name, to credentials.
 type keychain map[string]authn.AuthConfig
 
-// newKeychain returns the credentials for a job. The task's credentials replace the agent's, and a credential helper's
-// answer replaces the file's entry for that registry.
+// newKeychain returns the credentials for a job. It uses the task's Docker config if there is one, and the agent's
+// otherwise. Credentials from a helper override the config's entry for the same registry.
 func newKeychain(job image.Job) (keychain, error) {
 	text, whose := []byte(job.DockerConfig), "the task's"
 	if len(text) == 0 {
@@ -50,7 +50,7 @@ func newKeychain(job image.Job) (keychain, error) {
 	return keys, nil
 }
 
-// parseAuths returns the entries of a config.json, or of the older .dockercfg, which has them at its top level.
+// parseAuths returns the credentials in a config.json. It also accepts the older .dockercfg format, which has no "auths" key.
 func parseAuths(text []byte) (map[string]authn.AuthConfig, error) {
 	var file struct {
 		Auths map[string]authn.AuthConfig `json:"auths"`

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
-// open returns the content of a layer. It does what the layer's Uncompressed does, with a faster library.
+// open is like layer.Uncompressed, but uses a faster library for remote layers.
 func (s *source) open(layer v1.Layer, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
 	if !s.remote {
 		return layer.Uncompressed()
@@ -36,7 +36,7 @@ func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.
 	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
 }
 
-// decompressed is a layer's reader. It also drains what follows the compressed data, because the digest is checked only at EOF.
+// decompressed reads a layer's content. At the end, it drains the compressed stream, because the digest is checked only at EOF.
 type decompressed struct {
 	io.Reader
 	io.Closer

@@ -50,7 +50,7 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 }
 
 // parseName parses an image's name. As in Docker, each part of the repository must begin with a letter or a digit.
-// Otherwise, ".." could lead to images that policies don't allow, or out of the image folder.
+// Without this rule, a name could use ".." to escape the image folder or to reach images that policies don't allow.
 func parseName(image string, options ...name.Option) (name.Reference, error) {
 	ref, err := name.ParseReference(image, options...)
 	if err != nil {
@@ -77,7 +77,7 @@ func (p *puller) findAtMirror(ctx context.Context, ref name.Reference, mirror st
 	return p.findAt(ctx, there, true)
 }
 
-// findAt looks for an image in its registry. Each attempt signs in anew. If the lookup is optional, there are fewer attempts.
+// findAt looks for an image in its registry, and signs in again for each attempt. An optional lookup makes at most three attempts.
 func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) (found *source, err error) {
 	registry := ref.Context().RegistryStr()
 	if p.job.Sources.Endpoints().IsInsecure(ctx, registry) {

@@ -20,7 +20,7 @@ func (p *puller) machine() platforms.Platform {
 	return machine
 }
 
-// inIndex returns the image for a machine from an index. If tag isn't empty, only images with that tag count.
+// inIndex picks the image that suits a machine from an index. A non-empty tag rules out images that have a different tag.
 func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Image, error) {
 	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
 	for range deepest {
@@ -49,8 +49,8 @@ func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Im
 	return nil, errors.New("its indexes are nested too deeply")
 }
 
-// choose returns the best entry of an index for a machine, or nil. It prefers entries that containerd would run. It also accepts other
-// entries for the machine's system and architecture: the CPU may support a newer variant, and Hyper-V runs other builds of Windows.
+// choose returns the index entry that best suits a machine, or nil. It prefers entries that containerd would run. Any other entry with
+// the same OS and architecture is a fallback, because the CPU may support a newer variant, and Hyper-V can run other Windows builds.
 func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor {
 	runs := platforms.Only(machine)
 	var best, unlabeled *v1.Descriptor
@@ -66,7 +66,8 @@ func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor 
 	return cmp.Or(best, unlabeled)
 }
 
-// better reports whether a suits a machine better than b. Of two builds of Windows, it prefers the newest that isn't newer than the machine.
+// better reports whether platform a suits the machine better than platform b. On Windows, it prefers the newest build
+// that isn't newer than the machine's.
 func better(runs platforms.MatchComparer, machine, a, b platforms.Platform) bool {
 	if runs.Less(a, b) || runs.Less(b, a) || machine.OS != "windows" {
 		return runs.Less(a, b)

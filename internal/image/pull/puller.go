@@ -26,7 +26,7 @@ type puller struct {
 	total      atomic.Int64 // bytes to download; 0 if that's unknown
 	describing atomic.Bool  // responses are JSON, such as manifests, and are kept in memory
 
-	// loaded has the certificates, if they were read in advance.
+	// loaded holds the endpoint settings if their certificates were read in advance. Otherwise it's nil.
 	loaded *endpoint.Settings
 
 	answered sync.Map // the servers that have responded, by scheme and host
@@ -40,7 +40,7 @@ type puller struct {
 func (p *puller) explain(registry string, err error) error {
 	advice := ""
 	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"
-	// TLS errors come first, because the library may also have tried plain HTTP.
+	// Check for TLS errors first, because err may also include the failure of the library's fallback to plain HTTP.
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		err, advice = untrusted, "on the agent, put its CA as ca.crt into "+folder+", or add it to insecure_registries"
 	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {

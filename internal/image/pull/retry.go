@@ -59,8 +59,8 @@ func retryAfter(value string) time.Duration {
 	return 0
 }
 
-// broken reports whether a request failed because of the network, rather than a bad address or certificate. A refused
-// connection counts only if known is set, meaning that the server has answered before and may be restarting.
+// broken reports whether a request failed because of the network, rather than a bad address or certificate. Set known
+// if the server has answered before. A refused connection then counts too, because the server may be restarting.
 func broken(err error, known bool) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true
@@ -84,7 +84,6 @@ func (p *puller) newAttempts() *attempts {
 	return &attempts{puller: p, most: cmp.Or(p.job.Sources.Attempts, image.DefaultAttempts)}
 }
 
-// do calls f, and retries transient errors until the attempts are used up.
 func (a *attempts) do(ctx context.Context, f func() error) error {
 	for {
 		err := f()
@@ -97,7 +96,7 @@ func (a *attempts) do(ctx context.Context, f func() error) error {
 	}
 }
 
-// pause waits before the next attempt. If the failure shouldn't be retried, pause returns a final error, never a transient one.
+// pause waits before the next attempt. If the download should be given up, pause returns an error, which is never a transientError.
 func (a *attempts) pause(ctx context.Context, failure error) error {
 	transient, ok := errors.AsType[*transientError](failure)
 	if !ok {

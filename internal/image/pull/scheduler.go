@@ -29,7 +29,7 @@ const schedulerDialTime = 3 * time.Second
 // maxSchedulers limits how many servers a task can list for one pull. Real clusters have far fewer schedulers.
 const maxSchedulers = 16
 
-// findInCluster looks for an image that the job schedulers keep.
+// findInCluster looks for an image that is stored on the job schedulers.
 func (p *puller) findInCluster(ctx context.Context, ref name.Reference) (found *source, err error) {
 	servers, err := p.newSchedulers(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (p *puller) findInCluster(ctx context.Context, ref name.Reference) (found *
 	return found, nil
 }
 
-// schedulers sends each request to one job scheduler after another, until one serves it. It follows no redirects.
+// schedulers is a transport that tries each job scheduler in turn until one serves the request. It doesn't follow redirects.
 type schedulers struct {
 	wire   *wire
 	access clusterimage.Access
@@ -86,8 +86,8 @@ func (p *puller) newSchedulers(ctx context.Context) (*schedulers, error) {
 	return s, nil
 }
 
-// schedulerTransport returns a transport for a job scheduler. A task can name any server, so the rules for registries
-// apply. Unlike a registry's transport, it trusts the cluster's CA instead of the machine's, and uses no proxy.
+// schedulerTransport returns a transport for a job scheduler. A task can name any server as a scheduler, so the rules for
+// registries apply. The differences are that this transport trusts the cluster's CA instead of the machine's, and uses no proxy.
 func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Transport, error) {
 	t, err := p.job.Sources.Endpoints().Transport(ctx, clusterimage.Host, host)
 	if err != nil {
@@ -116,7 +116,7 @@ func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Tra
 	return t, nil
 }
 
-// RoundTrip implements http.RoundTripper. Its error is final only if all schedulers have refused the request.
+// RoundTrip implements http.RoundTripper. A failure is final if every scheduler refused the request, and transient otherwise.
 func (s *schedulers) RoundTrip(r *http.Request) (*http.Response, error) {
 	first := int(s.preferred.Load())
 	if r.Header.Get("Range") != "" { // resume an interrupted download on the next scheduler

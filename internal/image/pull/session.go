@@ -21,8 +21,8 @@ import (
 // redirectAdvice is appended to the errors about private addresses.
 const redirectAdvice = "if that's intended, add the address to images.allowed_redirects on the agent"
 
-// session sends the requests for one repository. It follows redirects and resumes blobs, so the registry library sees neither. Each
-// attempt starts at the registry, because both its token and the signed URL of an object store can expire.
+// session sends the requests for one repository. It follows redirects and resumes blobs on behalf of the registry library.
+// Each attempt starts over at the registry, because the registry's token and an object store's signed URL can both expire.
 type session struct {
 	*puller
 	registry string
@@ -30,7 +30,6 @@ type session struct {
 	scheme   string            // the registry's scheme; empty if signedIn sets it
 }
 
-// signIn returns the transport for a repository.
 func (p *puller) signIn(ctx context.Context, repository name.Repository, auth authn.Authenticator) (http.RoundTripper, error) {
 	s := &session{puller: p, registry: repository.RegistryStr()}
 	bare := newWire(p, s.registry)
@@ -52,7 +51,7 @@ func (p *puller) signIn(ctx context.Context, repository name.Repository, auth au
 	return s.forLibrary(repository.Registry)
 }
 
-// forLibrary wraps the session in the type that keeps the library from adding its own sign-in and retries.
+// forLibrary wraps the session so that the registry library doesn't add its own sign-in and retries.
 func (s *session) forLibrary(registry name.Registry) (http.RoundTripper, error) {
 	return transport.FromToken(registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
@@ -111,7 +110,7 @@ func (t *tokens) AuthorizationContext(ctx context.Context) (*authn.AuthConfig, e
 	return &authn.AuthConfig{RegistryToken: cmp.Or(token.AccessToken, token.Token)}, nil
 }
 
-// RoundTrip implements http.RoundTripper. Manifests aren't resumed, because a tag can move between attempts: findAt starts over instead.
+// RoundTrip implements http.RoundTripper. It retries only blobs. Manifests are retried by findAt, because a tag can move in between.
 func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	if path.Base(path.Dir(r.URL.Path)) != "blobs" {
 		return s.send(r, 0)
@@ -162,7 +161,7 @@ func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
 	return g.wire.RoundTrip(r)
 }
 
-// withoutURL removes the URL that a client adds to its errors. It can be long, and have a signature or a password.
+// withoutURL strips the URL that http.Client adds to its errors. The URL can be long, and may contain a signature or a password.
 func withoutURL(err error) error {
 	if outer, ok := errors.AsType[*url.Error](err); ok {
 		return outer.Err

@@ -62,7 +62,6 @@ func (w *wire) transport(ctx context.Context, host string) (http.RoundTripper, e
 	return t, err
 }
 
-// reason returns why a request was canceled, or err if it wasn't.
 func reason(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause

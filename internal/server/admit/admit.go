@@ -21,7 +21,7 @@ type Class int
 
 // The classes.
 const (
-	// Agents are the messages of agents and executors, and acknowledgements.
+	// Agents is the class for messages from agents and executors, and for acknowledgements.
 	Agents Class = iota
 	// Changes are all other calls that change something.
 	Changes
@@ -29,8 +29,8 @@ const (
 	Reads
 	// Streams stay open. They need seats only until they have started.
 	Streams
-	// Strangers are requests from clients that haven't signed in, so the client's address serves as the principal.
-	// Addresses are easy to get, so unlike other classes, this class never exceeds its seats.
+	// Strangers are requests from clients that haven't signed in. The client's address serves as the principal. An
+	// attacker can easily get many addresses, so this is the only class that never exceeds its seat limit.
 	Strangers
 
 	classes = iota
@@ -43,9 +43,9 @@ func (c Class) String() string {
 const (
 	// MaxWait is how long a request waits to be admitted.
 	MaxWait = 10 * time.Second
-	// Overhead is about how many bytes an open request takes besides its cost: its connection's buffers, and its goroutines' stacks.
+	// Overhead estimates the bytes that an open request needs for connection buffers and goroutine stacks, on top of its cost.
 	Overhead = 32 << 10
-	// seatBytes is how many bytes of cost take one additional seat, because the time to decode a request grows with its length.
+	// A request takes one extra seat for every seatBytes of its cost, because large requests take longer to decode.
 	seatBytes = 16 << 10
 )
 
@@ -53,17 +53,17 @@ const (
 type Config struct {
 	// Seats is how many small requests of each class run at a time.
 	Seats [classes]int
-	// Memory is the size of the ledger in bytes. It shrinks to as little as an eighth while the heap is near GOMEMLIMIT.
+	// Memory is the ledger's limit in bytes. While the heap is near GOMEMLIMIT, the limit can drop to an eighth of this value.
 	Memory int64
-	// Open limits the number of open requests; 0 means no limit. At the limit, the principal with the most open requests
-	// has one shed. Keep Open below the limit on connections, so that a principal with few requests can still connect.
+	// Open limits the number of open requests; 0 means no limit. Above the limit, the principal with the most open
+	// requests loses one. Keep Open below the connection limit, so that a principal with few requests can still connect.
 	Open int
 }
 
-// Defaults returns the limits for this machine.
+// Defaults returns the limits for this machine. With them, a full ledger adds less than 512 MB to a daemon, garbage included.
 //
-// Calls mostly wait for the state machine or a plugin, so they get many seats. Reads are CPU-bound and get only half of the CPUs, because
-// Go polls the network only every 10 ms when all CPUs are busy. A full ledger adds less than 512 MB to a daemon, garbage included.
+// Most classes get many seats, because their calls mostly wait for the state machine or a plugin. Reads are CPU-bound,
+// so they get only half of the CPUs. If all CPUs were busy, Go would poll the network only every 10 ms.
 func Defaults() Config {
 	cpus := runtime.GOMAXPROCS(0)
 	return Config{Memory: 192 << 20, Seats: [classes]int{Agents: 256, Changes: 128, Reads: max(1, cpus/2), Streams: 128, Strangers: 64}}

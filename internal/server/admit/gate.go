@@ -19,7 +19,6 @@ type Gate struct {
 	stats stats
 }
 
-// class has the seats of a Class.
 type class struct {
 	// taken is the number of seats in use. It can briefly exceed the limit, because a new principal gets its share without waiting.
 	taken int
@@ -35,7 +34,7 @@ type accountKey struct {
 	stranger bool
 }
 
-// account is what a principal has in flight.
+// account tracks the requests that one principal has in flight.
 type account struct {
 	key     accountKey
 	bytes   int64
@@ -57,15 +56,15 @@ type flow struct {
 // New returns a Gate.
 func New(c Config) *Gate { return &Gate{config: c, accounts: map[accountKey]*account{}} }
 
-// Admit waits until a request may run. The cost is how many bytes the request will hold, usually its body's length. An error
-// is a *Refusal or the cause of ctx. On success, the caller must use the ticket's Context from then on, and call Done.
+// Admit waits until a request may run. The cost is how many bytes the request will hold, usually its body's length. It fails
+// with a *Refusal or context.Cause(ctx). On success, the caller must switch to the ticket's Context, and call Done at the end.
 func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, true)
 }
 
-// Await is like Admit, but for a message on an open connection. Refusing such a message would mean closing the
-// connection, so Await has no time limit. The message doesn't count as an open request. Once the class is using twice
-// its number of seats, the message waits even if its principal has less than a fair share.
+// Await is like Admit, but for a message on an open connection. It has no time limit, because refusing the message
+// would mean closing the connection. The message doesn't count as an open request. Await also doesn't guarantee a fair
+// share: once a class uses twice its seat limit, every new message waits.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }
@@ -136,7 +135,7 @@ func (g *Gate) wait(t *Ticket, impatient bool) error {
 	return context.Cause(t.ctx)
 }
 
-// await returns when a queued ticket has started, has timed out or has ended.
+// await blocks until a queued ticket starts, times out or is canceled.
 func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
@@ -160,7 +159,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 	}
 }
 
-// start grants a ticket its seats and its cost, and reports whether it could. The ticket's flow must be active.
+// start tries to give a ticket its seats and charge its cost to the ledger. It reports success. The ticket's flow must be active.
 func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
 	free := c.taken+t.width <= seats || c.taken == 0
@@ -237,8 +236,8 @@ func (c *class) setActive(f *flow, active bool) {
 	f.active = active
 }
 
-// next returns the request that starts next, usually the oldest. While a large request runs, which may be a slow
-// upload, small requests go ahead of other large ones.
+// next returns the request that should start next, usually the oldest. A large request may be a slow upload, so while
+// one is running, the flow's small requests go ahead of its large ones.
 //
 //nolint:forcetypeassert // the queue has nothing else
 func (f *flow) next() *Ticket {

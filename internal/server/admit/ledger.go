@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ledger has the sums of all accounts. A shed ticket's bytes no longer count, because they're about to be freed.
+// ledger holds the totals of all accounts. It doesn't count a shed ticket's bytes, because they're about to be freed.
 type ledger struct {
 	bytes int64
 	open  int
@@ -16,7 +16,7 @@ type ledger struct {
 	measured time.Time
 }
 
-// enter adds a new ticket to its account. If that exceeds a limit, it sheds this ticket or another one.
+// enter adds a new ticket to its account. If a limit is then exceeded, enter sheds either the new ticket or another one.
 func (g *Gate) enter(t *Ticket, cost int64) {
 	a := t.account
 	a.users++
@@ -42,7 +42,7 @@ func (g *Gate) book(t *Ticket, bytes int64) {
 	}
 }
 
-// hold charges bytes that are already allocated. While the ledger is over its limit, it sheds the largest account's largest request.
+// hold charges t for memory that's already allocated. While the ledger is over its limit, it sheds the largest account's largest request.
 func (g *Gate) hold(t *Ticket, bytes int64) {
 	g.book(t, bytes)
 	for bytes > 0 && t.listed != nil && !g.fits(0) {
@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom reports whether a ticket's cost fits in the ledger. To make room, it sheds requests from the largest account,
-// as long as that account holds more bytes than both the least argument and the ticket's account plus the cost.
+// makeRoom sheds requests from the largest account until t's cost fits in the ledger, and reports whether it fits. It
+// only sheds from an account that exceeds both the given minimum and the size that t's own account would reach.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)
@@ -94,7 +94,7 @@ func requestsOf(t *Ticket) int64 {
 
 func bytesOf(a *account) int64 { return a.bytes }
 
-// largest returns the account with the greatest amount. In a tie, it prefers the own argument.
+// largest returns the account for which the amount function is highest. In a tie, it prefers the given account.
 func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	for _, a := range g.accounts {
 		if amount(a) > amount(own) {
@@ -104,7 +104,7 @@ func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	return own
 }
 
-// newest returns the account's ticket with the greatest amount. The newest wins a tie.
+// newest returns the account's newest ticket among those for which the amount function is highest.
 func (a *account) newest(amount func(*Ticket) int64) (most *Ticket) {
 	for e := a.tickets.Back(); e != nil; e = e.Prev() {
 		if t := e.Value.(*Ticket); most == nil || amount(t) > amount(most) { //nolint:forcetypeassert // it has nothing else

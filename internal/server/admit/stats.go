@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Others is the metrics label for strangers, and for all principals beyond the first maxNamed. It limits the metrics' cardinality.
+// Others is the metrics label shared by strangers and by all principals after the first maxNamed. It bounds the number of label values.
 const Others = "(others)"
 
 const maxNamed = 500
@@ -31,7 +31,7 @@ type Count struct {
 type Stats struct {
 	// Seats and Taken are indexed by class.
 	Seats, Taken [classes]int
-	// Bytes is what the ledger holds, and Open the number of open requests.
+	// Bytes is the total in the ledger. Open is the number of open requests.
 	Bytes int64
 	Open  int
 	// Counts has only the principals that have waited or were refused.

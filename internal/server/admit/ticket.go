@@ -26,13 +26,13 @@ type Ticket struct {
 
 type ticketKey struct{}
 
-// From returns the ticket whose Context is ctx or one of its parents, or nil.
+// From returns the ticket that ctx carries, or nil if there is none.
 func From(ctx context.Context) *Ticket {
 	t, _ := ctx.Value(ticketKey{}).(*Ticket)
 	return t
 }
 
-// Context returns the request's context. It ends when the ticket is done, or when the request is shed, with a *Refusal as the cause.
+// Context returns the request's context. It's canceled by Done, or when the request is shed. After shedding, its cause is a *Refusal.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
 // Hold charges the ledger for bytes that the request has allocated, such as a decoded call or unread events. A negative
@@ -53,7 +53,7 @@ func (t *Ticket) Hold(bytes int64) error {
 	return nil
 }
 
-// Seated returns the request's class, and whether it has seats there.
+// Seated returns the request's class, and reports whether the request currently holds seats.
 func (t *Ticket) Seated() (Class, bool) {
 	if t == nil || t.gate == nil {
 		return 0, false
@@ -63,7 +63,7 @@ func (t *Ticket) Seated() (Class, bool) {
 	return t.class, t.seated
 }
 
-// Spare reports whether the ledger would be at most half full after adding bytes. Check it before holding optional memory.
+// Spare reports whether the ledger would be at most half full with the given bytes added. Check it before an optional allocation.
 func (t *Ticket) Spare(bytes int64) bool {
 	if t == nil || t.gate == nil {
 		return true

@@ -1,7 +1,7 @@
-// Package audit writes the audit trail of a master, an agent or a job scheduler: one record for each change and each refusal. Every daemon
-// logs its records. Masters and schedulers also keep them in files, which they can search.
+// Package audit writes the audit trail of a master, an agent or a job scheduler: one record for each change and each
+// refusal. Every daemon logs its records. Masters and schedulers also keep them in files, which they can search.
 //
-// It imports internal/server for principals, and its gate.
+// The package imports internal/server for principals, and internal/server/admit to account for memory.
 package audit
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// The maximum lengths of a command and of other texts in a record, in bytes. Clients can send texts of any length.
+// Clients can send strings of any length, so a record limits its command and its other fields to these sizes in bytes.
 const (
 	maxCommand = 4096
 	maxText    = 1024
@@ -28,7 +28,7 @@ type Entry struct {
 	Address   string
 	// Action is the call, such as KILL.
 	Action string
-	// Object is what the call was about. Format the IDs in it with ID.
+	// Object is the target of the call. Pass any IDs in it through the ID function.
 	Object string
 	// Command is what the call runs in a container, if anything. It never includes the environment.
 	Command string
@@ -40,7 +40,7 @@ type Entry struct {
 	Revision string
 }
 
-// Auditor logs changes and refusals, and remembers recent denials. It never skips a call. A daemon has only one
+// Auditor logs every change and refusal, without exception, and remembers recent denials. A daemon has only one
 // Auditor. It is safe for concurrent use.
 type Auditor struct {
 	log *slog.Logger
@@ -71,7 +71,7 @@ func (a *Auditor) Record(ctx context.Context, e Entry) {
 	}
 }
 
-// Keep adds another daemon's entry to the files. It doesn't log the entry, because that daemon already did. It's a no-op if a is nil.
+// Keep stores another daemon's entry in the files, without logging it a second time. Calling it on a nil Auditor does nothing.
 func (a *Auditor) Keep(from Daemon, e Entry) {
 	if a != nil && a.trail != nil {
 		r := e.record()
@@ -85,7 +85,7 @@ func short(text string) string { return display.Excerpt(text, maxText) }
 // ID formats an ID for a record. Tenants choose their IDs, so an ID that could be read as several words is quoted.
 func ID(id string) string { return word(id, maxText) }
 
-// Words returns a program and its arguments for Entry.Command.
+// Words formats a program and its arguments for Entry.Command.
 func Words(words []string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {

@@ -21,9 +21,9 @@ const (
 	MaxLimit     = 10_000
 )
 
-// Query selects records. Empty fields select all.
+// Query selects records. An empty field matches every record.
 type Query struct {
-	// Principal must match exactly, Object matches any substring, and Action is case-insensitive.
+	// Principal must match exactly, Object can match a substring, and Action ignores case.
 	Principal, Object, Action string
 	// Denied selects only refusals.
 	Denied bool

@@ -28,7 +28,7 @@ type Daemon struct {
 	Name string `json:"daemon_name"`
 }
 
-// Record is the stored form of an Entry: a line of JSON with the same keys as the log line. Other releases read it, so only add fields.
+// Record is an Entry as it's stored: one line of JSON with the log line's keys. Other releases read it, so fields may only be added.
 type Record struct {
 	Time time.Time `json:"time"`
 
@@ -58,7 +58,7 @@ func (e Entry) record() Record {
 	return r
 }
 
-// attrs returns the keys of the log line. Programs parse release 0.1.0's keys, so new keys go last.
+// attrs returns the log line's attributes. Add new ones at the end, because programs parse the format of release 0.1.0.
 func (r Record) attrs() []slog.Attr {
 	attrs := []slog.Attr{
 		slog.String("principal", r.Principal), slog.String("address", r.Address), slog.String("action", r.Action), slog.String("object", r.Object),

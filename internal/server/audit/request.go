@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// Request tracks a request, so that a refusal gets exactly one record, whether or not the handler writes one.
+// Request tracks an HTTP request so that a refusal gets exactly one audit record. If the handler doesn't write it, Conclude does.
 type Request struct {
 	settled atomic.Bool
 	// Only the handler's goroutine uses these.
@@ -18,12 +18,12 @@ type Request struct {
 
 type requestKey struct{}
 
-// Follow returns the context for a request's handler. Call Conclude when the handler has returned.
+// Follow starts tracking a request, and returns the context for its handler. Call Conclude after the handler returns.
 func Follow(ctx context.Context) context.Context {
 	return context.WithValue(ctx, requestKey{}, &Request{})
 }
 
-// followed returns the Request of a context. Without Follow, it returns a throwaway Request.
+// followed returns the Request that Follow put in ctx, or a throwaway Request if there is none.
 func followed(ctx context.Context) *Request {
 	if r, ok := ctx.Value(requestKey{}).(*Request); ok {
 		return r
@@ -31,19 +31,19 @@ func followed(ctx context.Context) *Request {
 	return &Request{}
 }
 
-// NameAction says which call a request is, in case it's refused.
+// NameAction sets the Action of the record that Conclude writes if the request is refused.
 func NameAction(ctx context.Context, action string) { followed(ctx).action = action }
 
-// NameObject says what a request is about, in case it's refused.
+// NameObject sets the Object of the record that Conclude writes if the request is refused.
 func NameObject(ctx context.Context, object string) { followed(ctx).object = object }
 
-// Refuse marks a request as refused although its status isn't 403. A handler may use another status to hide that an object exists.
+// Refuse marks a request as refused. Call it when responding with a status other than 403, for example to hide that an object exists.
 func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason }
 
 // Dismiss marks a request as needing no further audit record, whatever its response is.
 func Dismiss(ctx context.Context) { followed(ctx).settled.Store(true) }
 
-// Conclude records a request that was refused and has no record yet. Pass the response's text as forbidden if the status is 403.
+// Conclude records a refused request, unless it already has a record. For a 403 response, pass its text as the last argument.
 func (a *Auditor) Conclude(ctx context.Context, r *http.Request, who server.Principal, forbidden string) {
 	known := followed(ctx)
 	if reason := cmp.Or(forbidden, known.refusal); reason != "" && !known.settled.Load() {
@@ -63,7 +63,7 @@ type Reporter func(context.Context, Record)
 
 type reporterKey struct{}
 
-// WithReporter returns a context in which Record also calls report.
+// WithReporter returns a context that makes Auditor.Record also pass each record to the report function.
 func WithReporter(ctx context.Context, report Reporter) context.Context {
 	return context.WithValue(ctx, reporterKey{}, report)
 }

@@ -25,7 +25,7 @@ const maxLine = 128 << 10
 type Result struct {
 	Daemon
 
-	// Records are the latest matches, the oldest first. More is set if there are earlier ones.
+	// Records are the latest matches, oldest first. More is set if earlier matches were left out.
 	Records []Record `json:"records"`
 	More    bool     `json:"more,omitempty"`
 	// Oldest is the time of the oldest record in the regular files. It's zero if there is none.
@@ -73,7 +73,7 @@ func Latest(records []Record, limit int) (latest []Record, more bool) {
 	return records[max(0, len(records)-limit):], len(records) > limit
 }
 
-// open opens the files in the order of their names, which is oldest first. The caller must close them, even after an error.
+// open opens the series' files, oldest first. The caller must close them, even after an error.
 func (s *series) open() (files []*os.File, _ error) {
 	folder, name := filepath.Split(s.out.Filename)
 	entries, err := os.ReadDir(folder)
@@ -127,7 +127,7 @@ type search struct {
 	lost int
 }
 
-// latest returns the latest matches in a series, up to one more than the limit.
+// latest returns the latest matches in a series. It returns up to Limit+1, so that the caller can tell whether there are more.
 func (s *search) latest(ctx context.Context, files []*os.File) (found []Record, _ error) {
 	for _, f := range slices.Backward(files) {
 		info, err := f.Stat()

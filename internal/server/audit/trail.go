@@ -16,27 +16,27 @@ import (
 )
 
 const (
-	// Folder is the folder in data_dir that has the files.
+	// Folder is the subfolder of data_dir that holds the audit files.
 	Folder = "audit"
 	// DefaultSize and MinSize are the default and the minimum total size of the files, in bytes.
 	DefaultSize, MinSize = 256 << 20, 2 * filesEach << 20
-	// filesEach is how many files a series has at most.
+	// filesEach is the maximum number of files in a series.
 	filesEach = 8
-	// sharesInSize sets a principal's daily share of bytes, which is the files' total size divided by this number.
+	// Each day, a principal may write 1/sharesInSize of the total size to the regular files.
 	sharesInSize = 64
-	// maxShares is how many principals' shares are tracked.
+	// maxShares limits how many principals have a token bucket at a time.
 	maxShares = 4096
 	extension = ".jsonl"
 )
 
-// trail stores a daemon's records on disk, in two series of rotated files: regular and overflow. Each principal has a token bucket of
-// bytes for the regular series, and its excess goes to overflow. So a flood of records is still written, but can't evict regular records.
+// trail stores a daemon's records in two series of rotated files: regular and overflow. A token bucket limits how many bytes each
+// principal writes to the regular series. The excess goes to overflow, so a flood is still recorded but can't evict regular records.
 //
-// Each record is one write, without fsync. Records survive a crash of the daemon, but a crash of the machine may lose the last few seconds.
+// Each record is one write, without fsync. Records survive a daemon crash, but a machine crash may lose the last few seconds.
 type trail struct {
 	daemon Daemon
 	log    *slog.Logger
-	// share is a bucket's capacity, and also its daily refill.
+	// share is the capacity of each principal's token bucket, and also its daily refill, in bytes.
 	share int
 
 	mu                sync.Mutex
@@ -50,12 +50,12 @@ type trail struct {
 // series is a current file and its rotated predecessors.
 type series struct {
 	out *lumberjack.Logger
-	// lineEnded is false if the file may end in part of a line, after a restart or a failed write.
+	// lineEnded is false after a restart or a failed write, when the file may end with a partial line.
 	lineEnded bool
 }
 
-// Open returns an Auditor that also stores its records in files under dataDir, up to size bytes in total. Call it only
-// while the daemon has locked dataDir. Records that can't be written are counted and logged, but never stop the daemon.
+// Open returns an Auditor that also stores its records in files under dataDir. The files total at most size bytes. The
+// daemon must hold the lock on dataDir. Records that can't be written are counted and logged, but never stop the daemon.
 func Open(dataDir string, size int64, daemon Daemon, log *slog.Logger) *Auditor {
 	size = max(size, MinSize)
 	newSeries := func(name string) series {

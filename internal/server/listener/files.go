@@ -25,7 +25,7 @@ func WarnOfFewFiles(log *slog.Logger) {
 // HTTPConnections returns the default limit of a daemon's HTTP connections.
 func HTTPConnections() int { return min(OpenFiles()*3/8, mostHTTP) }
 
-// MasterHTTPConnections returns a master's limit on HTTP connections, which leaves some file descriptors for agents.
+// MasterHTTPConnections returns a master's limit on HTTP connections. It caps the configured value to leave file descriptors for agents.
 func MasterHTTPConnections(configured int) int {
 	return min(cmp.Or(configured, HTTPConnections()), OpenFiles()*3/4)
 }
@@ -33,8 +33,8 @@ func MasterHTTPConnections(configured int) int {
 // RaftConnections returns how many file descriptors a master reserves for raft_listen. Most are headroom for unauthenticated peers.
 func RaftConnections(files int) int { return min(files/16, mostRaft) }
 
-// AgentConnections returns a master's limit on agent connections: the file descriptors left after HTTP clients, other
-// masters, and a reserve for the registry, plugins and the log.
+// AgentConnections returns a master's limit on agent connections. Agents get the file descriptors that aren't set aside
+// for HTTP clients, other masters, the registry, plugins and the log.
 func AgentConnections(configuredHTTP int, raft bool) int {
 	left := OpenFiles() - MasterHTTPConnections(configuredHTTP) - min(OpenFiles(), fewFiles)/8
 	if raft {

@@ -17,7 +17,7 @@ import (
 const (
 	// acceptPause is how long a listener waits after an error such as too many open files.
 	acceptPause = 100 * time.Millisecond
-	// warnAgain is how long a repeated warning is held back.
+	// warnAgain is the minimum time between a listener's warnings.
 	warnAgain = 10 * time.Second
 )
 
@@ -78,7 +78,7 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 }
 
-// add counts a new connection, and reports whether it fits. If it evicts an idle connection, the caller must close replaced.
+// add counts a new connection, and reports whether it fits. If add evicts an idle connection, it returns it for the caller to close.
 func (l *limited) add(c *conn) (replaced *conn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,8 +129,8 @@ func (l *limited) warn(msg string, args ...any) {
 	}
 }
 
-// ConnState is for http.Server.ConnState. It tells Limit which connections are idle: those that wait for a request's header. Any wrapper
-// around the connections must have a NetConn method, as tls.Conn has.
+// ConnState is a hook for http.Server.ConnState. It tells Limit which connections are idle, meaning that they're
+// waiting for a request's header. Any wrapper around the connections must have a NetConn method, as tls.Conn does.
 func ConnState(c net.Conn, state http.ConnState) {
 	for {
 		switch layer := c.(type) {

@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// Ports is a no-op on Windows, where tasks in the machine's network have the agent's own rights anyway.
+// Ports is a no-op on Windows, because tasks on the host network have the same privileges as the agent there anyway.
 type Ports struct{ Out *os.File }
 
 // NewPorts returns an empty set.

@@ -22,7 +22,7 @@ const (
 	// per period, so that a port scanner can't fill the disk.
 	logPeriod = time.Minute
 	maxLogged = 20
-	// maxReason is the maximum length of texts from clients, such as the name in a certificate.
+	// maxReason limits the logged length of strings from clients, such as the name in a certificate.
 	maxReason = 300
 )
 
@@ -30,7 +30,7 @@ const (
 type TLS struct {
 	Config *tls.Config
 	Log    *slog.Logger
-	// Chains supplies http.Request.TLS.VerifiedChains when Config verifies clients itself, in VerifyConnection. It may be nil.
+	// Chains provides http.Request.TLS.VerifiedChains if Config uses VerifyConnection to verify clients. It may be nil.
 	Chains func(shown []*x509.Certificate) ([][]*x509.Certificate, error)
 
 	mu      sync.Mutex
@@ -39,7 +39,7 @@ type TLS struct {
 	skipped int
 }
 
-// FollowTLS returns a TLS that takes Config and Chains from load, and calls load again when the files change.
+// FollowTLS returns a TLS whose Config and Chains come from the load function. They're reloaded when the files change.
 func FollowTLS(log *slog.Logger, load func() (*TLS, error), files ...string) (*TLS, error) {
 	current, err := reread.New(log, load, files...)
 	if err != nil {
@@ -98,7 +98,6 @@ func (t *TLS) failed(address, name, reason string) {
 	t.Log.Warn("TLS handshake failed", "client", address, "certificate", name, "reason", reason)
 }
 
-// nameShown returns the name in the certificate that caused a handshake error, or "".
 func nameShown(err error) string {
 	if unverified, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(unverified.UnverifiedCertificates) > 0 {
 		return unverified.UnverifiedCertificates[0].Subject.CommonName
@@ -106,8 +105,7 @@ func nameShown(err error) string {
 	return ""
 }
 
-// Listener is like tls.NewListener, for an http.Server that speaks HTTP/1. Any wrapper around its connections must pass on their
-// ConnectionState method.
+// Listener is like tls.NewListener, for an HTTP/1 server. Any wrapper around its connections must forward ConnectionState.
 func (t *TLS) Listener(l net.Listener) net.Listener { return secureListener{l, t} }
 
 type secureListener struct {
@@ -146,8 +144,8 @@ func (c secureConn) ConnectionState() tls.ConnectionState {
 	return state
 }
 
-// Write implements net.Conn. After an error, it closes the socket. Otherwise, Close would wait five seconds for a
-// client that doesn't read, and a shed request would keep memory that the gate already counts as free.
+// Write implements net.Conn. After an error it closes the raw socket, because tls.Conn.Close would wait five seconds for
+// a client that doesn't read. During that wait, a shed request would keep memory that the gate already counts as free.
 func (c secureConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
@@ -156,9 +154,9 @@ func (c secureConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// SmallChain is for tls.Config.VerifyPeerCertificate. It rejects certificate chains that would hold megabytes for the
-// life of the connection: once parsed, a 2-byte URI takes almost 200 bytes, and a 65-byte certificate takes 1,500.
-// VerifyConnection would run too late, because TLS 1.2 first waits for the client's next message.
+// SmallChain is a hook for tls.Config.VerifyPeerCertificate. It rejects chains that would tie up megabytes for the life
+// of the connection. Parsing inflates a chain: a 2-byte URI grows to almost 200 bytes, and a 65-byte certificate to
+// 1,500. Checking in VerifyConnection would be too late, because TLS 1.2 first waits for the client's next message.
 func SmallChain(shown [][]byte, _ [][]*x509.Certificate) error {
 	const longest, mostURIs, mostBytes = 8, 32, 32 << 10
 	if len(shown) > longest {

@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostUnsent is how many bytes can wait in the kernel for a client that doesn't read. Data in flight doesn't count, so fast clients stay fast.
+// mostUnsent limits the bytes that the kernel queues for a client. Data in flight doesn't count, so fast clients aren't slowed down.
 const mostUnsent = 32 << 10
 
-// limitUnsent keeps an unread response from using 4 MB of kernel memory, which the gate can't count. It's best effort.
+// limitUnsent tries to limit a socket's unsent data. Otherwise, an unread response could use 4 MB of kernel memory that the gate can't see.
 func limitUnsent(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

@@ -24,11 +24,11 @@ func gateDesc(name, help string, labels ...string) *prometheus.Desc {
 // Gate passes the state of an admission gate to Prometheus.
 type Gate struct {
 	Stats admit.Stats
-	// Named reports whether the reader may see a principal's name. Other principals are counted under admit.Others.
+	// Named reports whether the scraper may see a principal's name. Hidden principals are counted under admit.Others.
 	Named func(principal string) bool
 }
 
-// Whole returns a collector that reads a gate at each scrape, for readers who may learn all principals' names.
+// Whole returns a collector that reads the gate on each scrape. Use it only for scrapers that may see all principals' names.
 func Whole(g *admit.Gate) prometheus.Collector { return whole{g} }
 
 type whole struct{ gate *admit.Gate }
@@ -68,8 +68,8 @@ func (g Gate) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// counts returns the counts as the reader may see them. Each class has a count for admit.Others, so that all metrics
-// exist from the start.
+// counts merges the counts of hidden principals into admit.Others. Every class gets an entry for admit.Others, so that
+// all metrics exist from the start.
 func (g Gate) counts() map[admit.Who]*admit.Count {
 	all := map[admit.Who]*admit.Count{}
 	for c := range g.Stats.Seats {

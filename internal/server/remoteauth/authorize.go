@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// AuthorizePath is the masters' endpoint at which callers ask what the policies allow them.
+	// AuthorizePath is the master's endpoint for authorization decisions about the caller.
 	AuthorizePath = "/authorize"
-	// MaxObjects and MaxQuestion limit a Question: its objects or tasks, and its size in bytes.
+	// MaxObjects limits the number of objects or tasks in a Question. MaxQuestion limits its size in bytes.
 	MaxObjects  = 1000
 	MaxQuestion = 4 << 20
 
@@ -31,10 +31,10 @@ const (
 // ErrNotSupported means that the master runs 0.1.0, which has no AuthorizePath.
 var ErrNotSupported = errors.New("the master is too old to decide about jobs")
 
-// Question asks whether the caller may perform an action. Without Objects and Tasks, it asks for a filter.
+// Question asks whether the caller may perform an action. If Objects and Tasks are both empty, it asks for Answer.Filter instead.
 type Question struct {
 	Action authorizer.Action
-	// Objects have the fields of the action's kind.
+	// Objects are the action's targets. Their fields depend on the kind of action.
 	Objects []map[string]any
 	// For run_task, set Tasks and Framework instead of Objects. If Executor is set too, the tasks form a task group.
 	// For issue_identity, set Objects, and optionally one task in Tasks. That task becomes each object's "task" field.
@@ -45,7 +45,7 @@ type Question struct {
 	Subject *server.Principal
 }
 
-// EncodedQuestion is the body of a request to AuthorizePath. Its messages are in Mesos's JSON.
+// EncodedQuestion is the body of a request to AuthorizePath. The protobuf messages in it use Mesos's JSON format.
 type EncodedQuestion struct {
 	Action    authorizer.Action `json:"action"`
 	Objects   []map[string]any  `json:"objects,omitempty"`
@@ -55,7 +55,7 @@ type EncodedQuestion struct {
 	Subject   *server.Principal `json:"subject,omitempty"`
 }
 
-// MarshalJSON returns the JSON of an EncodedQuestion.
+// MarshalJSON encodes q as an EncodedQuestion.
 func (q Question) MarshalJSON() ([]byte, error) {
 	var failed error
 	encode := func(m proto.Message) json.RawMessage {
@@ -81,8 +81,8 @@ func (q Question) MarshalJSON() ([]byte, error) {
 
 // Answer is what the policies say to a Question.
 type Answer struct {
-	// GovernsJobs is set if the policies alone decide about the job scheduler's actions. Otherwise, "allowed" only means that no rule
-	// denies such an action, and the caller must also belong to the team.
+	// GovernsJobs is set if only the policies decide on the job scheduler's actions. If it's false, "allowed" just
+	// means that no rule denies the action, and the caller must also be a member of the team.
 	GovernsJobs bool `json:"governs_jobs"`
 	// Decisions has one decision for each object or task.
 	Decisions []Decision `json:"decisions,omitempty"`
@@ -91,20 +91,20 @@ type Answer struct {
 	Filter *authorizer.Predicate `json:"filter,omitempty"`
 	// Revision is the revision of the policies. It's empty if the master has no authorizer.
 	Revision string `json:"revision,omitempty"`
-	// User is the current entry for the question's Subject in the shared logins, if there is one.
+	// User describes the question's Subject as it's currently stored in the shared logins, if it's there.
 	User *server.Principal `json:"user,omitempty"`
 	// CacheSeconds is how long the answer may be used again for the same credentials and question.
 	CacheSeconds float64 `json:"cache_seconds"`
 }
 
-// Decision is the Answer about one object.
+// Decision is the authorization decision for one object.
 type Decision struct {
 	Allowed bool   `json:"allowed"`
 	Reason  string `json:"reason,omitempty"`
 }
 
-// Authorize asks the master what the policies allow for some credentials (the value of an Authorization header). It caches nothing.
-// It returns ErrNotSupported, an error with the status of the master's refusal, or an error that wraps Config.Unavailable.
+// Authorize asks the master what the policies allow for the given Authorization header. It caches nothing. If the master refuses the
+// request, the error has the master's HTTP status. It can also return ErrNotSupported, or an error that wraps Config.Unavailable.
 func (c *Checker) Authorize(ctx context.Context, credentials string, q Question) (Answer, error) {
 	body, err := json.Marshal(q)
 	if err != nil {

@@ -12,25 +12,27 @@ import (
 )
 
 const (
-	// LoginsPath is the leading master's endpoint for the revision of the shared logins. It's a long poll: while the
-	// revision equals the `known` parameter, the master waits for up to LoginsWait.
+	// LoginsPath is the leader's endpoint for the revision of the shared logins. It's a long poll: the leader waits up
+	// to LoginsWait for the revision to differ from the "known" parameter.
 	LoginsPath = "/auth/logins"
 	// LoginsWait is how long the master waits for the logins to change.
 	LoginsWait = 20 * time.Second
-	// LeaderParameter makes SessionPath use the leader's answer if logins are shared, because a follower may have missed a change.
+	// LeaderParameter is a query parameter of SessionPath. It asks for the leader's answer, because a follower may have
+	// missed a change to the shared logins. It has no effect unless logins are shared.
 	LeaderParameter = "leader"
 
 	leaderSessionPath = SessionPath + "?" + LeaderParameter
 )
 
-// loginsWatch tracks the revision of the masters' shared logins, so that identities cached under an older revision can be
-// ignored. Otherwise, a removed user who hasn't sent a request since the removal would still be accepted during the next outage.
+// loginsWatch tracks the revision of the masters' shared logins, so that identities cached under an older revision can be ignored.
+// Without it, a removed user could stay in the cache by sending no requests, and then be accepted during the next outage.
 type loginsWatch struct {
 	masters *leader.Client
 
 	mu       sync.Mutex
 	revision string
-	// until is when the last cached identity expires. It's zero while no watch runs, so idle agents don't hold a request open.
+	// until is when the last cached identity expires. The watch stops at that time, so that an idle agent doesn't hold
+	// a request open. The field is zero while no watch is running.
 	until time.Time
 }
 
@@ -41,7 +43,7 @@ func (w *loginsWatch) covers(who Identity) bool {
 	return who.Logins == "" || who.Logins == w.revision
 }
 
-// follow keeps the watch running until an identity expires.
+// follow starts the watch if necessary, and keeps it running for as long as the given identity can stay cached.
 func (w *loginsWatch) follow(who Identity) {
 	if who.Logins == "" {
 		return

@@ -29,13 +29,13 @@ import (
 )
 
 const (
-	// identityTime is how long the master's answer about credentials is cached. outageTime applies instead while no master answers.
+	// The master's answer about credentials is cached for identityTime. While no master responds, it's used for up to outageTime.
 	identityTime = 10 * time.Second
 	outageTime   = time.Hour
 	// maxIdentities is the size of the cache of accepted credentials.
 	maxIdentities = 1000
-	// MaxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
-	// refuse an oversized header, which would delay other clients' sign-ins.
+	// MaxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master
+	// would take half a second to refuse a larger header, and that would delay other clients' sign-ins.
 	MaxCredentials = 16 << 10
 	// SessionPath is the endpoint that identifies a caller. Every master serves it, not only the leader.
 	SessionPath = "/auth/session"
@@ -45,15 +45,15 @@ const (
 type Config struct {
 	// Masters is the client for the masters. It must have no credentials of its own.
 	Masters *leader.Client
-	// Transport passes browsers' sign-ins on to the leading master.
+	// Transport forwards browser sign-in requests to the leading master.
 	Transport http.RoundTripper
-	// Gate admits the checks of unknown credentials. If it's nil, there are no limits.
+	// Gate limits concurrent checks of credentials that aren't cached. If it's nil, there is no limit.
 	Gate *admit.Gate
 	// Insecure admits anonymous clients from other machines.
 	Insecure bool
-	// Remember reports whether to cache a caller's identity. Other callers are checked with the masters on each request.
+	// Remember reports whether to cache a caller's identity. Uncached callers are checked with the masters on each request.
 	Remember func(Identity) bool
-	// Unavailable is the error that is wrapped when no master answers.
+	// Unavailable is the error to wrap and return when no master answers.
 	Unavailable error
 }
 
@@ -69,7 +69,7 @@ type Checker struct {
 	outages     atomic.Int64 // how many rechecks have found that no master answers
 }
 
-// New returns a Checker that knows nobody yet.
+// New returns a Checker with an empty cache.
 func New(config Config) *Checker {
 	identities, _ := lru.New[[sha256.Size]byte, Identity](maxIdentities) // the size is valid
 	return &Checker{Config: config, identities: identities, passwords: password.NewGuard(maxIdentities), logins: loginsWatch{masters: config.Masters}}
@@ -77,7 +77,7 @@ func New(config Config) *Checker {
 
 // Identity is what the master says about a request's credentials.
 type Identity struct {
-	// Required is false if the master is open to everybody.
+	// Required is false if the master doesn't require authentication.
 	Required  *bool             `json:"required"`
 	Principal string            `json:"principal"`
 	Groups    []string          `json:"groups"`
@@ -97,7 +97,7 @@ func (i Identity) valid() bool {
 	return time.Since(i.confirmed) < outageTime && (i.Expires.IsZero() || time.Now().Before(i.Expires))
 }
 
-// In reports whether a list has the principal, or one of its groups as "group:NAME".
+// In reports whether the list names the principal or one of its groups. A group is written as "group:NAME".
 func (i Identity) In(list []string) bool {
 	return slices.ContainsFunc(list, func(entry string) bool {
 		if group, ok := strings.CutPrefix(entry, "group:"); ok {
@@ -124,7 +124,7 @@ func IsLoopback(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// Identify returns the owner of some credentials (the value of an Authorization header). remote is the sender's address.
+// Identify returns the identity behind the given Authorization header. The remote argument is the sender's address.
 func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Identity, error) {
 	if len(credentials) > MaxCredentials {
 		return Identity{}, server.NewError(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", MaxCredentials>>10))
@@ -155,9 +155,9 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 // errForgotten means that the credentials are no longer cached, and must be checked from scratch.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about cached credentials. It runs only one check per principal at a time, because each check
-// needs a new connection, and a tenant can encode one token in many ways. Hundreds of concurrent checks would make the
-// master seem down, which would let removed users keep their access.
+// recheck asks the master about cached credentials. It runs only one check per principal at a time, because a tenant
+// could encode one token in many ways and start hundreds of checks, each with its own connection. The master would then
+// seem to be down, so removed users would keep their access.
 func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
 	outages := c.outages.Load()
 	done, err := c.rechecking.Take(ctx, principal, 1)
@@ -185,8 +185,8 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 	return Identity{}, errForgotten
 }
 
-// outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
-// authenticator busy.
+// outage reports whether all masters are unavailable. It sends no credentials, so that nobody can fake an outage by
+// keeping an authenticator busy.
 func (c *Checker) outage(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // see askMaster
 	defer cancel()
@@ -232,8 +232,8 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 
 func (c *Checker) forget(credentials string) { c.identities.Remove(sha256.Sum256([]byte(credentials))) }
 
-// makeRoom evicts the least recently used credentials of the principal with the most entries. With a plain LRU, one tenant could
-// encode its credentials in many ways to evict the other tenants' entries, and lock those tenants out during the next outage.
+// makeRoom finds the principal with the most cache entries, and evicts its least recently used one. With a plain LRU, a tenant could
+// fill the cache with many encodings of its own credentials. The evicted tenants would then be locked out during the next outage.
 func (c *Checker) makeRoom() {
 	counts, most := map[string]int{}, 0
 	var oldest [sha256.Size]byte

@@ -15,15 +15,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Browsers sign in with the leading master, through the scheduler. The master keeps the session, so all schedulers know it, and none
-// stores a password. The scheduler only renames the cookies, whose names depend on the address.
+// Browsers sign in with the leading master, through the scheduler. The master keeps the session, so the session works on every scheduler,
+// and no scheduler stores a password. The scheduler only renames the cookies, because their names depend on the server's address.
 
 const (
-	// sessionScheme comes before a session's ID in credentials.
+	// sessionScheme is the prefix of a session ID in an Authorization header.
 	sessionScheme = "Mezzo-Session "
-	// signInTime is how long the master may take, including its calls to an identity provider.
+	// signInTime is the timeout for a sign-in request to the master, including the master's calls to an identity provider.
 	signInTime = 30 * time.Second
-	// maxSignInBody limits the master's response, in bytes. It can list all of a caller's groups.
+	// maxSignInBody limits the master's response, in bytes. It's large because the response can list all of a caller's groups.
 	maxSignInBody = 1 << 20
 )
 
@@ -47,7 +47,7 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// mastersCookie returns the name of a master's session cookie. It returns "" unless browsers send that cookie to this host, too.
+// mastersCookie returns the name of a master's session cookie, or "" if browsers don't send that cookie to this server.
 func mastersCookie(r *http.Request, master *url.URL) string {
 	sameHost := IsLoopback(master.Host) || master.Hostname() == (&url.URL{Host: r.Host}).Hostname()
 	if !sameHost || origin.Secure(r) != (master.Scheme == "https") {
@@ -56,7 +56,8 @@ func mastersCookie(r *http.Request, master *url.URL) string {
 	return origin.CookieName(origin.SessionCookie, master.Host, origin.Secure(r))
 }
 
-// sessionOf returns a browser's session ID. It prefers the master's cookie, which is never older, because signing in here sets both.
+// sessionOf returns a browser's session ID. It prefers the master's cookie to this server's cookie. Signing in here
+// sets both, so the master's cookie is always at least as recent.
 func sessionOf(r *http.Request, master *url.URL) string {
 	if c, err := r.Cookie(mastersCookie(r, master)); err == nil {
 		return c.Value
@@ -64,8 +65,8 @@ func sessionOf(r *http.Request, master *url.URL) string {
 	return cookieOf(r, origin.SessionCookie)
 }
 
-// UseSession turns a page's session cookie into the request's credentials. It does nothing if the request already has
-// credentials, or is for SessionPath, where the master reads the cookie itself. A master passes nil for masters.
+// UseSession copies a web page's session cookie into the Authorization header, unless that header is already set. It skips
+// requests for SessionPath, because the master reads the cookie itself there. When calling it on a master, pass a nil client.
 func UseSession(r *http.Request, masters *leader.Client) {
 	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return
@@ -79,7 +80,7 @@ func UseSession(r *http.Request, masters *leader.Client) {
 	}
 }
 
-// LeadingMaster returns the master that has the sessions. The other masters redirect their front page to it.
+// LeadingMaster returns the URL of the leader, which holds the sessions. It requests "/", because followers redirect that to the leader.
 func (c *Checker) LeadingMaster(ctx context.Context) (*url.URL, error) {
 	answer, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
 	if err != nil {
@@ -92,7 +93,6 @@ func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http
 	return c.sendAs(ctx, credentials, leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}})
 }
 
-// sendAs sends a request to a master with a caller's credentials.
 func (c *Checker) sendAs(ctx context.Context, credentials string, request leader.Request) (*http.Response, error) {
 	id, isSession := strings.CutPrefix(credentials, sessionScheme)
 	if !isSession {
@@ -158,7 +158,8 @@ func signInRequest(ctx context.Context, r *http.Request, master *url.URL) (_ *ht
 	if r.URL.Path == SessionPath {
 		copyFields(out.Header, r.Header, "Authorization")
 	} else {
-		// The provider must send the browser back here. The master checks where a single sign-on begins.
+		// Keep our own Host, because the identity provider must send the browser back here. Pass on the origin headers,
+		// because the master checks which site started the single sign-on.
 		out.Host = r.Host
 		copyFields(out.Header, r.Header, "Origin", "Sec-Fetch-Site")
 	}

@@ -16,17 +16,16 @@ import (
 )
 
 const (
-	// maxBody limits a body, in bytes.
 	maxBody = 4 << 20
-	// maxValues limits the number of commas in a body, and the number of objects and lists. Three bytes of JSON can
-	// become hundreds in memory.
+	// maxValues limits how many commas a body can have, and also how many objects and lists. The size limit isn't
+	// enough, because three bytes of JSON can take hundreds of bytes once decoded.
 	maxValues = 30_000
 	// decodedFactor is the approximate ratio of a decoded body's memory to the body's length.
 	decodedFactor = 4
 )
 
-// Cost returns a request's cost at the gate: its body's length (maxBody if unknown), plus a multiple of its URL, which
-// is kept in several forms.
+// Cost returns a request's cost at the gate. The body costs its length, or maxBody if the length is unknown. The URL
+// costs several times its length, because the server keeps it in several forms.
 func Cost(r *http.Request) int64 {
 	body := r.ContentLength
 	if body < 0 || body > maxBody {
@@ -35,8 +34,8 @@ func Cost(r *http.Request) int64 {
 	return body + decodedFactor*int64(len(r.RequestURI))
 }
 
-// ReadBody reads a body, checks its size and shape, and charges the request for decoding it. The request keeps its
-// seats while it reads, so a principal's uploads queue up instead of all using memory at once.
+// ReadBody reads a body, checks it against maxBody and maxValues, and charges the ticket for the memory needed to decode
+// it. The request keeps its seats while it reads, so a principal's uploads queue up instead of all using memory at once.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -68,8 +67,8 @@ func escapedSize(body []byte) int {
 	return size
 }
 
-// OnOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a
-// connection's goroutine would keep that stack after the request.
+// OnOwnStack calls f in a new goroutine, waits for it, and propagates any panic. Use it to decode JSON, because deep
+// nesting can grow a stack to megabytes, and the connection's goroutine would keep that stack after the request.
 func OnOwnStack(f func()) {
 	ended := make(chan any)
 	go func() {

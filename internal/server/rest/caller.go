@@ -12,7 +12,7 @@ import (
 type Caller struct {
 	Principal server.Principal
 	Address   string
-	// Scope comes before the object in each audit record, such as "team web". It can be empty.
+	// Scope is a prefix, such as "team web", for the object in each audit record. It can be empty.
 	Scope string
 	// Auditor gets the records. If it's nil, nothing is recorded.
 	Auditor *audit.Auditor
@@ -25,7 +25,7 @@ func WithCaller(r *http.Request, c Caller) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
 }
 
-// Record writes an audit record in the name of a request's caller. Call it before the change, and format the names in the object with audit.ID.
+// Record writes an audit record for the caller in ctx. Call it before making the change. Format any names in e.Object with audit.ID.
 func Record(ctx context.Context, e audit.Entry) {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	if c.Auditor == nil {

@@ -14,7 +14,7 @@ const forwardedHeader = "Mezzo-Forwarded"
 // IsForwarded reports whether another server has passed a request on with Forward.
 func IsForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
 
-// Forward passes a request on to the leader. The request's context must end when the leader changes.
+// Forward proxies a request to the leader. The caller must cancel the request's context if the leader changes.
 func Forward(w http.ResponseWriter, r *http.Request, target *url.URL, peers http.RoundTripper) (err error) {
 	(&httputil.ReverseProxy{
 		Transport: peers,

@@ -14,8 +14,7 @@ type LongList struct {
 	Item          func(int) any
 }
 
-// Reply writes value as JSON. If err isn't nil, Reply returns err instead. It ignores write errors, which only mean
-// that the client is gone.
+// Reply writes the value as JSON, or just returns err if it isn't nil. Write errors are ignored, because they only mean the client left.
 func Reply(w http.ResponseWriter, value any, err error) error {
 	if err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Write replaces a file, and returns once its content and its name are on disk. The file gets exactly the given mode,
-// regardless of the umask. Write overwrites PATH.new, its temporary file, so use a folder that other users can't write to.
+// Write replaces a file, and returns once the data and the rename are on disk. The file gets exactly the given mode, regardless
+// of the umask. The temporary file has a predictable name, PATH.new, so use a folder that other users can't write to.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	if err := replace(path, path+".new", mode, data); err != nil {
 		return err
@@ -20,8 +20,8 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// WriteUnsynced is like Write for a private file, but doesn't wait for the disk. The file survives the end of the process, but may be
-// empty after a power loss. It's for hot paths whose files don't matter after a reboot.
+// WriteUnsynced is like Write with mode 0600, but doesn't wait for the disk. The file survives a process crash, but may
+// be empty after a power loss. It's for hot paths whose files don't matter after a reboot.
 func WriteUnsynced(path string, data []byte) error {
 	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
 		return err
@@ -29,7 +29,7 @@ func WriteUnsynced(path string, data []byte) error {
 	return os.Rename(path+".new", path)
 }
 
-// Replace is like Write for a private file, with the temporary file temp. The new name is on disk only after SyncDir.
+// Replace is like Write with mode 0600, but the caller names the temporary file. The rename is on disk only after SyncDir.
 func Replace(path, temp string, data []byte) error { return replace(path, temp, 0o600, data) }
 
 func replace(path, temp string, mode fs.FileMode, data []byte) error {
@@ -40,11 +40,11 @@ func replace(path, temp string, mode fs.FileMode, data []byte) error {
 	return finish(f, path, mode, writerOf(data))
 }
 
-// SaveBackup is like Stream for a private file whose content is in memory.
+// SaveBackup is like Stream with mode 0600, for data that is already in memory.
 func SaveBackup(path string, data []byte) error { return Stream(path, 0o600, writerOf(data)) }
 
-// Stream replaces a file with the output of write, unless write fails. The temporary file has a unique name, so others
-// may use the folder too. The rename is on disk only after SyncDir.
+// Stream replaces a file with the write function's output. If that function fails, the file is unchanged. The temporary
+// file has a unique name, so the folder can be shared. The rename is on disk only after SyncDir.
 func Stream(path string, mode fs.FileMode, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".partial-")
 	if err != nil {
@@ -53,7 +53,7 @@ func Stream(path string, mode fs.FileMode, write func(io.Writer) error) error {
 	return finish(f, path, mode, write)
 }
 
-// StreamThrough is like Stream for a private file. The caller creates the temporary file in the same folder, and StreamThrough closes it.
+// StreamThrough is like Stream with mode 0600, but the caller creates the temporary file, next to path. StreamThrough closes that file.
 func StreamThrough(temp *os.File, path string, write func(io.Writer) error) error {
 	return finish(temp, path, 0o600, write)
 }
@@ -65,7 +65,7 @@ func writerOf(data []byte) func(io.Writer) error {
 	}
 }
 
-// finish fills a private temporary file, and renames it to path. After an error, it removes the file.
+// finish writes the temporary file f, which must have mode 0600, and renames it to path. After an error, it removes f.
 func finish(f *os.File, path string, mode fs.FileMode, write func(io.Writer) error) error {
 	err := write(f)
 	if err == nil && mode != 0o600 { // a backup may go to a file system that has no modes

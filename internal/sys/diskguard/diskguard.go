@@ -1,5 +1,5 @@
-// Package diskguard stops a download before it fills a disk. The usual remedy, killing the task, doesn't apply, because
-// the task isn't running yet. The package imports nothing of ours.
+// Package diskguard stops a download before it fills a disk. A full disk is usually handled by killing the task, but
+// during a download the task isn't running yet. The package imports nothing of ours.
 package diskguard
 
 import (
@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// How many bytes and files are written between two checks of the disk.
+// The disk is checked each time this many bytes or files have been written.
 const bytesPerLook, filesPerLook = 1 << 20, 64
 
 // enough is how many bytes must stay free on a large disk. A small disk needs 9% free, and every disk needs 7% of its inodes
@@ -27,11 +27,11 @@ type Guard struct {
 	taken, looked amount
 }
 
-// New returns a guard for the disk of a folder, which must stay open.
+// New returns a guard for the disk that holds the folder. The caller must keep the folder open.
 func New(folder *os.File) *Guard { return &Guard{folder: folder} }
 
-// Take counts written bytes and files. It returns an error if the disk is nearly full and this download has used more
-// space than remains free. The second condition lets a small download work on a disk that something else has filled.
+// Take counts written bytes and files. It fails if the disk is nearly full and this download has used more space than
+// remains free. So a small download still works on a disk that something else has filled.
 func (g *Guard) Take(bytes, files int) error {
 	if g == nil {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// measure returns the size of a folder's disk, and how much is free. Both are zero if they're unknown.
+// measure returns the total and the free space on a folder's disk. Both are zero if they're unknown.
 func measure(folder *os.File) (all, free amount) {
 	var fs syscall.Statfs_t
 	_ = syscall.Fstatfs(int(folder.Fd()), &fs) //nolint:gosec // a descriptor

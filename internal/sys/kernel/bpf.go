@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BPF runs a bpf(2) command. T holds the leading fields of the command's struct in union bpf_attr. The remaining fields are zero.
+// BPF runs a bpf(2) command. T only needs the leading fields of the command's struct in union bpf_attr; the rest are passed as zero.
 //
-// BPF passes a buffer as large as the whole union, because the kernel can write results beyond the given size: Linux
-// 6.17 to 7.1 do so for BPF_PROG_QUERY. Kernels with a smaller union accept the extra bytes as long as they're zero.
+// The kernel can write results beyond the size that it's given, as Linux 6.17 to 7.1 do for BPF_PROG_QUERY. So BPF passes
+// a buffer as large as the whole union. Kernels with a smaller union accept the extra bytes as long as they're zero.
 func BPF[T any](command int, attributes *T) (uintptr, error) {
 	union := struct {
 		known T
@@ -24,7 +24,7 @@ func BPF[T any](command int, attributes *T) (uintptr, error) {
 			*attributes = union.known
 			return result, nil
 		}
-		// The kernel stops verifying a program when a signal arrives, and Go's runtime sends signals to its own threads.
+		// Retry on EAGAIN. The kernel aborts verifying a program when a signal arrives, and Go's runtime signals its own threads.
 		if errno != unix.EAGAIN || try == tries {
 			return 0, errno
 		}

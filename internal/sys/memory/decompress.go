@@ -14,8 +14,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Decompress returns a reader that decompresses gzip, bzip2, xz or zstd within the limit. It recognizes the format by its first bytes,
-// because names and media types are often wrong. For other data, it returns r itself.
+// Decompress returns a reader that decompresses gzip, bzip2, xz or zstd within the memory limit. It detects the format from the
+// first bytes, because file names and media types are often wrong. If the data has none of these formats, it returns r itself.
 func (l Limit) Decompress(r *bufio.Reader) (io.Reader, error) {
 	magic, err := r.Peek(4)
 	switch {

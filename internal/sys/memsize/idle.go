@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ReturnWhenIdle returns unused memory to the system whenever the program becomes idle, until stop is called. It's for programs
-// that share a machine with tasks. On its own, Go would take minutes to do that, and would still keep room for the heap to double.
+// ReturnWhenIdle returns unused memory to the system whenever the program becomes idle, until stop is called. Go alone would
+// take minutes to do so, and would still keep room for the heap to double. Use it in programs that share a machine with tasks.
 func ReturnWhenIdle() (stop func()) {
 	stopped := make(chan struct{})
 	go func() {
@@ -25,11 +25,10 @@ func ReturnWhenIdle() (stop func()) {
 	return func() { close(stopped) }
 }
 
-// watcher holds the program's total of allocated bytes as of the last check, and as of the last time that memory was returned.
 type watcher struct{ atLook, atReturn uint64 }
 
-// look returns garbage to the system if the program has allocated little since the last check. A collection takes time in
-// proportion to the live heap, so look also waits until half the live heap's size has been allocated since the last return.
+// look returns unused memory to the system if the program has allocated little since the last call. Collecting a large
+// heap is slow, so the program must allocate half the size of the live heap between two collections.
 func (w *watcher) look() {
 	const little, worthwhile = 128 << 10, 1 << 20
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}

@@ -1,4 +1,4 @@
-// Package memsize says how much memory the machine has and this process may use, and sizes the heap. It imports nothing of ours.
+// Package memsize reports the machine's memory and this process's memory limit, and tunes the heap size. It imports nothing of ours.
 package memsize
 
 import (
@@ -21,7 +21,7 @@ func lower(a, b int64) int64 {
 	return min(a, b)
 }
 
-// cgroupLimit returns the lowest memory limit of this process's cgroup and its ancestors, or 0 without one.
+// cgroupLimit returns the lowest memory limit of this process's cgroup and its ancestors, or 0 if none of them has a limit.
 func cgroupLimit(root fs.FS) (limit int64) {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // only Linux has it
 	for line := range strings.Lines(string(groups)) {
@@ -33,7 +33,8 @@ func cgroupLimit(root fs.FS) (limit int64) {
 		} else if controllers != "" {
 			continue
 		}
-		// A container without a cgroup namespace has its own group at the top of the mount, so missing folders are skipped.
+		// Skip missing folders. In a container without a cgroup namespace, the group's full path doesn't exist, because
+		// the container's own group is at the top of the mount.
 		for group = path.Clean("/" + group); ; group = path.Dir(group) {
 			text, _ := fs.ReadFile(root, path.Join(mount, group, file))
 			// Without a limit, v2 says "max", and v1 has a number near 2^63.

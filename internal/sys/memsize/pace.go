@@ -14,26 +14,26 @@ type Pacing int
 const (
 	// Thrifty never takes extra memory.
 	Thrifty Pacing = iota
-	// Bursty takes extra memory while the heap is small. It's for programs that share a machine with tasks, and use ReturnWhenIdle.
+	// Bursty takes extra memory while the heap is small. It's for programs that run next to tasks and call ReturnWhenIdle.
 	Bursty
-	// Generous takes extra memory while there is plenty. It takes none while the heap is small, so that an idle daemon stays small.
+	// Generous takes extra memory while plenty is available. A small heap gets none, so that an idle daemon stays small.
 	Generous
 )
 
 const (
 	// usualPercent is Go's default for GOGC, and mostPercent is the highest value that Pace sets.
 	usualPercent, mostPercent = 100, 400
-	// smallHeap is the largest heap that counts as small. It's also the most garbage that Bursty allows such a heap.
+	// A heap of up to smallHeap bytes counts as small. Bursty also allows a small heap at most this much garbage.
 	smallHeap = 16 << 20
-	// plenty is the heap size up to which Pace allows extra garbage. It leaves room below the threat model's 512 MB.
+	// Pace allows extra garbage until the heap reaches plenty bytes. That's safely below the threat model's limit of 512 MB.
 	plenty = 400 << 20
 )
 
-// Pace adjusts GOGC after each garbage collection, until ctx ends. It does nothing if the GOGC variable is set. A
-// process can have only one Pace at a time.
+// Pace adjusts GOGC after each garbage collection, until ctx ends. It does nothing if the GOGC environment variable is
+// set. Only one Pace may run at a time. The inFlight function returns how many bytes requests currently hold.
 //
-// Go's default lets the heap double. Pace doesn't apply that to the bytes held by requests, which inFlight returns, unless
-// the Pacing allows more garbage. Otherwise, a flood of requests would take twice as much memory as the gate allows.
+// By default, Go lets the heap double, so a flood of requests would take twice as much memory as the admission gate
+// allows. Pace therefore lowers GOGC when requests hold much of the heap, unless there is memory to spare.
 func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -49,7 +49,7 @@ func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	})
 }
 
-// percent returns the value of GOGC for a live heap. limit is GOMEMLIMIT.
+// percent computes GOGC from the size of the live heap, the bytes that requests hold, and GOMEMLIMIT.
 func (p Pacing) percent(live, inFlight, limit int64) int64 {
 	most := int64(usualPercent)
 	switch small := live <= smallHeap; {
@@ -65,7 +65,6 @@ func (p Pacing) percent(live, inFlight, limit int64) int64 {
 	return 100 * max(usual, spare) / live
 }
 
-// afterEachCollection calls do on another goroutine after each garbage collection, until ctx ends.
 func afterEachCollection(ctx context.Context, do func()) {
 	garbage := new(*byte) // a pointer-free object could share a tiny allocation with a live one
 	runtime.AddCleanup(garbage, func(struct{}) {

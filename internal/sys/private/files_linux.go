@@ -10,27 +10,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownFolders lists the folders that each container gets a private version of, if they exist on the machine.
+// ownFolders lists the folders that are private to each container. Those that don't exist on the machine are skipped.
 var ownFolders = [...]string{
 	// Programs expect to write here.
 	"/tmp", "/var/tmp", "/run/lock", "/var/lib/php/sessions",
-	// The machine keeps core dumps here, and lets the user of the crashed program read them.
+	// These hold core dumps, which the crashed program's user is allowed to read.
 	"/var/crash", "/var/lib/apport/coredump", "/var/lib/systemd/coredump", "/var/spool/abrt",
 }
 
 // OwnFolders returns the folders of the machine that Files hides.
 func OwnFolders() []string { return slices.Clone(ownFolders[:]) }
 
-// Files hides what a container writes from other containers that see the machine's files. All paths except Folder are
-// container paths.
+// Files keeps a container's writes private when containers share the machine's file system. All paths except Folder are
+// as the container sees them.
 type Files struct {
 	// Folder is an empty folder on the machine that only root can reach. The container's private /tmp and similar folders go there.
 	Folder string
 	// Kept lists paths that stay visible, along with the mounts below them, even if they're in /tmp.
 	Kept []string
-	// MountPoints are paths at which something is mounted later. Those in /tmp become empty files or folders.
+	// MountPoints are paths that will be mounted over later. If one is in /tmp, an empty file or folder is created for it.
 	MountPoints []string
-	// ReadOnly makes all other mounts read-only, except for those at the paths in Writable. It has no effect before Linux 5.12.
+	// ReadOnly makes every mount read-only, except for the private folders and those in Writable. It has no effect before Linux 5.12.
 	ReadOnly bool
 	Writable []string
 }
@@ -54,7 +54,6 @@ func (f Files) Mount(open Opener) error {
 	return nil
 }
 
-// view is the files as a container sees them.
 type view struct {
 	opener Opener
 	opened []int
@@ -62,10 +61,10 @@ type view struct {
 	covers []bind // the container's own folders
 }
 
-// bind is a mount to make. source is a path for this process, and target is one in the container.
+// bind is a mount to make. The source is a path as this process sees it, and the target is a path in the container.
 type bind struct{ source, target string }
 
-// open returns a path that leads to a file of the container even after a mount covers it. The path is valid until close is called.
+// open opens a file in the container, and returns a /proc path that keeps working if the file is mounted over. It's valid until v.close.
 func (v *view) open(path string) (string, error) { return v.hold(v.opener(path)) }
 
 func (v *view) hold(fd int, err error) (string, error) {
@@ -82,7 +81,7 @@ func (v *view) close() {
 	}
 }
 
-// resolve takes a path from open, and returns where the container sees that file, with links resolved.
+// resolve converts a path returned by v.open to the file's path in the container, with symlinks resolved.
 func (v *view) resolve(opened string) string {
 	path, _ := os.Readlink(opened) // it's open
 	return strings.TrimPrefix(path, v.top)
@@ -122,7 +121,6 @@ func (v *view) replaceFolders(f Files) error {
 	return nil
 }
 
-// makeCovers makes the container's own folders in a folder of the machine.
 func (v *view) makeCovers(folder string) error {
 	in, err := v.hold(unix.Open(folder, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0))
 	if err != nil {
@@ -151,8 +149,8 @@ func (v *view) makeCovers(folder string) error {
 	return nil
 }
 
-// findKept returns the mounts that make covered paths visible again, and creates their mount points. A symlink can lead
-// into or out of /tmp, so each path is mounted both as written and as resolved.
+// findKept returns the bind mounts that keep the given paths visible under the private folders, and creates their mount
+// points. A symlink can lead into or out of /tmp, so each path is mounted both as written and as resolved.
 func (v *view) findKept(paths []string) (kept []bind, _ error) {
 	for _, path := range paths {
 		source, err := v.open(path)
@@ -172,8 +170,8 @@ func (v *view) findKept(paths []string) (kept []bind, _ error) {
 	return kept, nil
 }
 
-// makeMountPoint reports whether a mount's target is in one of the container's own folders, and if so, creates the
-// target. It needn't watch for symlinks, because only this process has written to those folders so far.
+// makeMountPoint reports whether a mount's target is inside a private folder, and if so, creates the target. There's no
+// need to check for symlinks, because only this process has written to those folders so far.
 func (v *view) makeMountPoint(b bind) (bool, error) {
 	for _, cover := range v.covers {
 		below, inside := strings.CutPrefix(b.target, cover.target+"/")

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/spawn"
 )
 
-// SocketPair returns two connected sockets. Reading from ours doesn't block a thread.
+// SocketPair returns two connected sockets. The first is non-blocking, so reading from it doesn't tie up a thread.
 func SocketPair() (ours, theirs *os.File, err error) {
 	syscall.ForkLock.RLock()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|spawn.CloseOnExec, 0)
@@ -30,7 +30,7 @@ func SocketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "start socket"), os.NewFile(uintptr(pair[1]), "start socket"), nil
 }
 
-// OpenUnpolled is os.OpenFile for files whose reads never block. It skips the five system calls that Go uses to try to poll a file.
+// OpenUnpolled is like os.OpenFile, but skips the five system calls that set up polling. Use it for files whose reads never block.
 func OpenUnpolled(path string, flags int, mode uint32) (*os.File, error) {
 	for {
 		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, mode)
@@ -78,8 +78,8 @@ func withSocket(path string, use func(int, syscall.Sockaddr) error) (*os.File, e
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// SocketPath returns a path for a socket in a folder. If the plain path is too long, it returns a shorter one where the
-// system allows that. This process and others of the same user can use the path until done is called.
+// SocketPath returns a path for a socket in a folder. If the full path is too long for a socket, it returns a shorter
+// alias on systems that support one. The path works for all processes of this user until the done function is called.
 func SocketPath(folder, name string) (path string, done func(), err error) {
 	const longest = 100
 	if path := filepath.Join(folder, name); len(path) <= longest {
@@ -92,7 +92,7 @@ func SocketPath(folder, name string) (path string, done func(), err error) {
 	return filepath.Join(PathOf(opened), name), func() { _ = opened.Close() }, nil
 }
 
-// Accept returns a connection that is waiting at a socket from Listen, or an error if there is none. Reading from it doesn't block a thread.
+// Accept takes a pending connection from a socket that Listen returned, and fails if there is none. The connection is non-blocking.
 func Accept(socket *os.File) (*os.File, error) {
 	if err := syscall.SetNonblock(int(socket.Fd()), true); err != nil {
 		return nil, err

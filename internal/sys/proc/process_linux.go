@@ -51,7 +51,7 @@ func Fork(path string, args, env []string, files []uintptr, flags uintptr, cgrou
 	return p, nil
 }
 
-// Find returns a process that somebody else has started, or nil if it has ended.
+// Find returns the process with the given PID and start time, or nil if it has ended. It doesn't have to be a child.
 func Find(pid int, start uint64, _ string) (*Process, error) {
 	p, err := Open(pid)
 	if errors.Is(err, os.ErrProcessDone) {
@@ -102,7 +102,6 @@ func IsGone(err error) bool {
 	return errors.Is(err, os.ErrProcessDone) || errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }
 
-// pollable returns a pidfd as a file, so that waiting for it doesn't block a thread.
 func pollable(pidfd int) (*os.File, error) {
 	if pidfd < 0 {
 		return nil, errors.New("this kernel has no pidfds: Linux 5.4 or newer is needed")
@@ -160,7 +159,7 @@ func (p *Process) Ended() bool {
 	return ended
 }
 
-// Runs reports whether the process with this start time is still running.
+// Runs reports whether the process with the given PID and start time is still running.
 func Runs(pid int, start uint64) bool {
 	p, err := Find(pid, start, "")
 	if p == nil {
@@ -178,7 +177,7 @@ func pidfdReadable(fd uintptr) bool {
 
 // StartTime returns when a process started, in ticks since boot.
 func StartTime(pid int) (uint64, error) {
-	// Every launch reads this several times, and the library procfs takes five times as long.
+	// Parse the file by hand, because every launch reads it several times, and the procfs library takes five times as long.
 	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
@@ -197,7 +196,7 @@ func StartTime(pid int) (uint64, error) {
 	return strconv.ParseUint(string(fields[startField]), 10, 64)
 }
 
-// FindNamed finds this user's processes that have this argument vector.
+// FindNamed returns the current user's processes whose command line is exactly args.
 func FindNamed(args ...string) ([]*Process, error) {
 	all, err := procfs.AllProcs()
 	if err != nil {
@@ -208,7 +207,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 		if !runsAsSelf(p.PID) { // a task's process could block these reads, or pose as a mezzo-init
 			continue
 		}
-		// Read the start time first: if another process gets the ID meanwhile, Find notices.
+		// Read the start time before the command line, so that Find notices if the PID is reused in between.
 		stat, err := p.Stat()
 		if err != nil {
 			continue
@@ -237,8 +236,8 @@ func BootID() (string, error) {
 }
 
 // CloseInheritedOnExec keeps this process's inherited file descriptors out of its children. Otherwise, mezzo-fetch
-// could inherit an open folder of the machine. A file URI could then lead through that folder to the machine's /proc,
-// and from there into the sandboxes of the user's other tasks.
+// could inherit a descriptor for one of the machine's folders. A file URI could use that descriptor to reach the
+// machine's /proc, and from there the sandboxes of the user's other tasks.
 func CloseInheritedOnExec() error {
 	all, err := os.ReadDir("/proc/self/fd")
 	for _, e := range all {

@@ -22,7 +22,7 @@ type Process struct {
 // Close does nothing here.
 func (p *Process) Close() {}
 
-// FindNamed finds nothing, because there is no portable way.
+// FindNamed finds nothing, because there is no portable way to list processes.
 func FindNamed(...string) ([]*Process, error) { return nil, nil }
 
 // BootID returns an empty id: this system doesn't need one to recognize processes from before a reboot.
@@ -54,7 +54,7 @@ func Fork(path string, args, env []string, files []uintptr, _ uintptr, _ string)
 	return p, nil
 }
 
-// Find returns a process that somebody else has started, or nil if it has ended.
+// Find returns a running process, or nil if it has ended. The process counts as running while it holds a lock on the given file.
 func Find(pid int, _ uint64, file string) (*Process, error) {
 	status, err := os.Open(file)
 	if errors.Is(err, os.ErrNotExist) {
@@ -113,7 +113,7 @@ func (p *Process) Ended() bool {
 	}
 }
 
-// accept returns a connection that is non-blocking like its socket.
+// accept accepts a connection, which inherits the listening socket's non-blocking mode.
 func accept(socket int) (int, error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// CheckRlimit returns an error if this process can't give a child the hard limit. Without this check, the child would
-// fail just before it runs its command, and the reason would appear only in the task's output.
+// CheckRlimit returns an error if this process can't give a child the requested hard limit. Without this check, the
+// child would fail just before it runs its command, and the reason would appear only in the task's output.
 func CheckRlimit(resource int, hard uint64) error {
 	name, value := kernel.RlimitName(resource), strconv.FormatUint(hard, 10)
 	if hard == unix.RLIM_INFINITY {
@@ -35,7 +35,7 @@ func CheckRlimit(resource int, hard uint64) error {
 	return nil
 }
 
-// raisesRlimits reports whether this process has CAP_SYS_RESOURCE in the machine's first user namespace.
+// raisesRlimits reports whether this process may raise hard limits. That takes CAP_SYS_RESOURCE in the initial user namespace.
 func raisesRlimits() bool {
 	const firstNamespace = 0xEFFFFFFD // the kernel's PROC_USER_INIT_INO
 	var users unix.Stat_t

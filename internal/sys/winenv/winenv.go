@@ -1,5 +1,5 @@
-// Package winenv knows the environment variables that describe a Windows machine. Few programs start without them. It imports only the
-// standard library.
+// Package winenv lists the standard environment variables of Windows, which most programs need in order to start. It
+// imports only the standard library.
 package winenv
 
 import (
@@ -14,7 +14,7 @@ func Names() []string {
 		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`)
 }
 
-// System returns the variables that are set in this process, as name=value.
+// System returns those variables from Names that are set in this process, as name=value.
 func System() (all []string) {
 	for _, name := range Names() {
 		if value, ok := os.LookupEnv(name); ok {

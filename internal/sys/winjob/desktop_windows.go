@@ -17,8 +17,8 @@ var (
 	describeObject = user32.NewProc("GetUserObjectInformationW")
 )
 
-// desktopHeap is the size in KB that Windows gives the heap of a user's desktop. A service's desktop gets only 768 KB,
-// and each console takes about 7 KB. When the heap is full, new processes exit with 0xC0000142.
+// desktopHeap is the heap size, in KB, of an interactive user's desktop. A service's desktop gets only 768 KB, and each
+// console takes about 7 KB of that. When the heap is full, new processes exit with 0xC0000142.
 const desktopHeap = 20480
 
 // Desktop is a desktop to start processes on. It exists while any process has its handle. The zero value is the caller's desktop.
@@ -27,7 +27,7 @@ type Desktop struct {
 	Handle windows.Handle
 }
 
-// OpenDesktop opens a desktop with a large heap, and creates it if necessary. It returns the caller's desktop if that is large enough.
+// OpenDesktop opens or creates a desktop with a large heap. If the caller's desktop has enough heap, it returns the zero Desktop instead.
 func OpenDesktop(name string) (Desktop, error) {
 	if err := cmp.Or(createDesktop.Find(), closeDesktop.Find(), ownDesktop.Find(), ownStation.Find(), describeObject.Find()); err != nil {
 		return Desktop{}, err

@@ -27,7 +27,7 @@ var (
 	_ document.Author      = (*Allocator)(nil)
 )
 
-// accounting shares the recorder among the allocator's methods, the documents' updates, and the goroutine that writes.
+// accounting guards the recorder, which is shared by the allocator's methods, document updates, and the writing goroutine.
 type accounting struct {
 	// writer is nil in a simulation, which calls UsageChanges instead.
 	writer document.Writer
@@ -45,7 +45,7 @@ func newRecorder(c Config, owner string) *usage.Recorder {
 	return usage.NewRecorder(usage.Options{Owner: cmp.Or(owner, "drf"), PolicyInterval: c.UsagePolicyInterval, Prices: c.Prices, Currency: c.Currency})
 }
 
-// record calls use with the recorder, if usage is recorded.
+// record calls the given function with the recorder locked. It does nothing if usage isn't recorded.
 func (a *Allocator) record(use func(*usage.Recorder)) {
 	if a.accounting.recorder != nil {
 		a.accounting.mu.Lock()
@@ -61,9 +61,9 @@ func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err erro
 	return u, err
 }
 
-// UsageChanges returns the changes to the shared documents that are due, or nil. The changes must be written
-// atomically, and then passed to UpdateDocuments. An allocator from New does that by itself. A simulator should call
-// UsageChanges about once a second. In a simulation, the documents' owner is "drf".
+// UsageChanges returns the changes that are due to be written to the shared documents, or nil. The changes must be
+// written atomically, and then passed to UpdateDocuments. An allocator created by New does this itself, but a simulator
+// has to do it about once a second. In a simulation, the documents' owner is "drf".
 func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
 	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // or a spent budget would never be renewed
 		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil
@@ -89,7 +89,7 @@ func (a *Allocator) UpdateRights(r document.Rights) {
 	}
 }
 
-// keepWriting writes what is due until ctx ends.
+// keepWriting stores the recorded usage periodically, until ctx is done.
 func (a *Allocator) keepWriting(ctx context.Context) {
 	pause, logged := backoff.Backoff{First: writeTick, Last: writeRetry}, ""
 	for pause.Wait(ctx) == nil {
@@ -118,7 +118,8 @@ func (a *Allocator) writeUsage(ctx context.Context) error {
 // pastInterval is how often past use is computed again.
 const pastInterval = time.Minute
 
-// followUsage is called before each allocation. By then, the whole snapshot has arrived.
+// followUsage tells the recorder that the snapshot is complete, and updates the roles' past use. It's called before
+// each allocation, and by then the whole snapshot has arrived.
 func (a *Allocator) followUsage(now time.Time) {
 	var byRole map[string]map[string]float64
 	a.record(func(r *usage.Recorder) {

@@ -57,7 +57,7 @@ func foldGroup(role string, rows []row, limit int) []row {
 	return keepLargest(role, groupBy(rows, func(k key) string { return k.Framework }), limit, func(one []row) []row { return one })
 }
 
-// toward returns the child of role that leads to target, or role if that is the target.
+// toward returns the child of role on the path to target. If target is role itself, it returns role.
 func toward(role, target string) string {
 	if role == target {
 		return role
@@ -68,7 +68,7 @@ func toward(role, target string) string {
 	return target
 }
 
-// keepLargest returns limit rows: one for each of the first limit-1 groups, and one that sums up the remaining groups under role.
+// keepLargest reduces the groups to limit rows. The first limit-1 groups get a row each, and the rest share one row in the given role.
 func keepLargest(role string, groups [][]row, limit int, toOne func([]row) []row) (out []row) {
 	for _, group := range groups[:limit-1] {
 		out = append(out, toOne(group)...)

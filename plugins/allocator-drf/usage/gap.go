@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxGaps limits the failovers whose agents are still being waited for. Beyond that, the gap with the least usage is closed.
+	// maxGaps limits the gaps that stay open to wait for agents to return. If there are more, the gap with the least usage is closed.
 	maxGaps = 8
 	// maxGuess limits how long a task is charged after it was last seen, since its machine may have failed together with the master.
 	maxGuess = time.Minute
@@ -25,8 +25,8 @@ type gap struct {
 }
 
 // fill matches the agents' reports against the gaps. It returns the resulting uses and the gaps that are still open,
-// without modifying its arguments. A report covers the time from the leader's start until the agent's return. If a gap
-// was missing some of the reported resources, their use is backdated to the start of that gap.
+// without modifying its arguments. A report covers the time from the leader's start until the agent's return. If some
+// of the reported resources are in a gap's Missing list, their use is backdated to the start of that gap.
 func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	left = slices.Clone(gaps)
 	for i := range left {
@@ -49,9 +49,9 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	return filled, slices.DeleteFunc(left, func(g gap) bool { return len(g.Missing) == 0 })
 }
 
-// likeliestFirst sorts gaps by how likely a report belongs to them, since gaps don't name agents. Newer gaps come
-// first, but gaps that match less than half of the report come last. The reason is that each failover during an agent's
-// absence leaves a small gap for tasks that have ended, and the returning agent's report shouldn't fill those gaps.
+// likeliestFirst sorts the gaps so that the report's most likely gap comes first. This is a guess, because gaps don't name
+// agents. Newer gaps come first, but gaps that match less than half of the report come last. That's because each failover
+// while an agent is away leaves a small gap for tasks that have ended, and the agent's report shouldn't fill those gaps.
 func likeliestFirst(gaps []gap, report use) []gap {
 	var likely, unlikely []gap
 	for _, g := range slices.Backward(gaps) {
@@ -64,7 +64,7 @@ func likeliestFirst(gaps []gap, report use) []gap {
 	return append(likely, unlikely...)
 }
 
-// missingFor returns the amounts of the Missing rows that k may have been merged into, the most specific row first.
+// missingFor returns the amounts of each Missing row that k may have been merged into. The most specific row comes first.
 func (g gap) missingFor(k key) (rows []amounts) {
 	for ok := true; ok; k, ok = k.wider() {
 		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })
@@ -75,7 +75,7 @@ func (g gap) missingFor(k key) (rows []amounts) {
 	return rows
 }
 
-// match returns the amounts in report that the gap is missing.
+// match returns the part of the report's amounts that is also in the gap's Missing rows.
 func (g gap) match(report use) amounts {
 	found := amounts{}
 	for _, missing := range g.missingFor(report.Key) {
@@ -86,7 +86,7 @@ func (g gap) match(report use) amounts {
 	return found
 }
 
-// take returns the amounts in report that the gap is missing, and subtracts them from both the report and the gap.
+// take is like match, but also subtracts the result from both the report and the gap.
 func (g gap) take(report use) amounts {
 	found := amounts{}
 	for _, row := range g.missingFor(report.Key) {
@@ -133,14 +133,14 @@ type recovery struct {
 	complete bool
 	expected int       // agents that aren't back yet
 	latest   time.Time // when the last agent with tasks came back
-	// unreported holds the frameworks on returned agents for which no InUse update has arrived yet.
+	// unreported holds the frameworks on returned agents whose InUse update hasn't arrived yet.
 	unreported map[placement]bool
 }
 
 // placement is a framework on an agent.
 type placement struct{ agent, framework string }
 
-// reportTime is how long an agent's InUse may arrive after its AgentAdded.
+// reportTime is how long to wait for an agent's InUse updates after its AgentAdded.
 const reportTime = time.Second
 
 // over reports whether all expected agents have returned and reported their tasks. It returns true if r is nil.

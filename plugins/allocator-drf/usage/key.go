@@ -43,7 +43,8 @@ func (k key) Compare(o key) int {
 	return cmp.Or(cmp.Compare(k.Role, o.Role), cmp.Compare(k.Principal, o.Principal), cmp.Compare(k.Framework, o.Framework))
 }
 
-// Overflow implements ledger.Key. It returns k unchanged, because the fit function already limits the rows, without favoring older keys.
+// Overflow implements ledger.Key. It returns k unchanged, so that the ledger doesn't merge any rows. The fit function
+// limits the rows instead, because it doesn't favor older keys as the ledger does.
 func (k key) Overflow() key { return k }
 
 // wider returns the next more general key that fold may have merged k into. It returns false if there is none.
@@ -68,10 +69,9 @@ func shortRole(role string) string {
 	return role
 }
 
-// cut truncates s to at most n bytes of valid UTF-8, so that JSON encoding doesn't alter it.
+// cut truncates s to at most n bytes. It also removes invalid UTF-8, which JSON encoding would alter.
 func cut(s string, n int) string { return strings.Clone(strings.ToValidUTF8(s[:min(len(s), n)], "")) }
 
-// add multiplies the amounts in more by factor and adds them to sum.
 func add(sum, more amounts, factor float64) {
 	for name, amount := range more {
 		sum[name] += amount * factor

@@ -25,7 +25,7 @@ type occupation struct {
 	resources resource.Resources
 }
 
-// account is the sum of a key's occupations, with the time at which the sum last changed.
+// account holds the total resources that a key occupies, and the time when that total last changed.
 type account struct {
 	since time.Time
 	held  map[string]resource.Scalar
@@ -39,7 +39,7 @@ func (m *meter) name(f allocator.Framework) {
 	m.frameworks[f.ID] = key{Principal: cut(f.Principal, maxPath), Framework: cut(cmp.Or(f.Name, f.ID), maxName)}
 }
 
-// occupy replaces what a framework has on an agent.
+// occupy records the resources that a framework now uses on an agent, and returns the new occupation.
 func (m *meter) occupy(now time.Time, u allocator.InUse) occupation {
 	before := m.occupied[u.Agent][u.Framework]
 	// Fall back to the previous name, because a removed framework's tasks are still charged until they end.
@@ -64,7 +64,6 @@ func (m *meter) removeAgent(now time.Time, id string) {
 	delete(m.occupied, id)
 }
 
-// each calls visit for the scalar resources of an occupation.
 func (o occupation) each(visit func(k key, name string, amount resource.Scalar)) {
 	for r := range o.resources.All() {
 		if r.Kind == resource.KindScalar && r.Scalar > 0 {

@@ -18,14 +18,14 @@ type monthTotals struct {
 	Roles map[string]amounts `json:"roles"`
 }
 
-// mayPublish reports whether the month's totals may have changed and PolicyInterval has passed. It's always true when a new month starts.
+// mayPublish reports whether the month's totals are due: a new month has begun, or they may have changed and PolicyInterval has passed.
 func (r *Recorder) mayPublish(now time.Time) bool {
 	t := &r.term
 	newMonth := !ledger.MonthOf(now).Equal(ledger.MonthOf(t.published))
 	return newMonth || (t.unpublished || len(r.meter.accounts) > 0) && now.Sub(t.published).Abs() >= r.options.PolicyInterval
 }
 
-// publication returns the month's totals if it's time to replace their document, or else nil.
+// publication returns the encoded month's totals if their document needs an update now. Otherwise, it returns nil.
 func (r *Recorder) publication(now time.Time, all periods) []byte {
 	if !r.mayPublish(now) {
 		return nil

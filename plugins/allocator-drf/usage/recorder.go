@@ -10,7 +10,7 @@ import (
 
 // Options are a Recorder's settings.
 type Options struct {
-	// Owner is the plugin's name, which owns the documents.
+	// Owner is the name of the plugin that owns the documents.
 	Owner string
 	// PolicyInterval is the minimum time between two updates of the month's totals.
 	PolicyInterval time.Duration
@@ -30,9 +30,9 @@ type Recorder struct {
 	latest time.Time
 }
 
-// term holds the recorder's state since it last took over from another writer's checkpoint.
+// term holds the state that is reset whenever the recorder takes over from another writer.
 type term struct {
-	// start is zero until a method is called with the current time.
+	// start is when the term began. It's zero until advance is first called in the term.
 	start time.Time
 	// version is the version of the last checkpoint that was written in this term, or 0.
 	version uint64
@@ -54,10 +54,10 @@ type entries struct {
 	reports []use
 }
 
-// maxMeasured is how many single measurements are kept before they are added up.
+// maxMeasured is how many measurements the meter may hold before addUp merges them into periods.
 const maxMeasured = 1024
 
-// NewRecorder returns a recorder that knows no documents yet.
+// NewRecorder returns a recorder that hasn't received any documents yet.
 func NewRecorder(o Options) *Recorder {
 	r := &Recorder{options: o}
 	r.Reset()
@@ -69,7 +69,7 @@ func (r *Recorder) Reset() {
 	r.meter, r.term, r.recovery = newMeter(), term{}, &recovery{unreported: map[placement]bool{}}
 }
 
-// SnapshotComplete says that all updates that describe the cluster after a Reset have arrived.
+// SnapshotComplete tells the recorder that it has received the cluster's full state after a Reset.
 func (r *Recorder) SnapshotComplete() {
 	if r.recovery != nil {
 		r.recovery.complete = true
@@ -85,7 +85,7 @@ func (r *Recorder) TakeOver() {
 	r.recovery.complete = false
 }
 
-// advance returns now, adjusted so that time goes backward only if the clock was set back. It starts a term if there is none.
+// advance returns the current time, adjusted to ignore backward clock steps of less than a second. It starts a term if there is none.
 func (r *Recorder) advance(now time.Time) time.Time {
 	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // callers in two goroutines read the clock at different times
 		now = r.latest
@@ -151,7 +151,7 @@ func (r *Recorder) occupy(now time.Time, u allocator.InUse) {
 	})
 }
 
-// addUp moves the meter's measurements to the unsaved periods, along with the uses in more.
+// addUp moves the meter's measurements into the unsaved periods. It also adds the given uses.
 func (r *Recorder) addUp(now time.Time, more []use) {
 	all := r.term.unsaved.periods.Add(now, append(r.meter.measured, more...)...)
 	for i := range all {
@@ -160,7 +160,7 @@ func (r *Recorder) addUp(now time.Time, more []use) {
 	r.term.unsaved.periods, r.meter.measured = all, nil
 }
 
-// uses returns the periods as uses that another ledger can add.
+// uses converts the periods back to uses, so that they can be added to another ledger.
 func (e entries) uses() (uses []use) {
 	for _, p := range e.periods {
 		for _, one := range p.Rows {

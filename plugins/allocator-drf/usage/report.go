@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// maxRecords limits the records of an answer, so that one tenant's names can't make it too large to send.
+// maxRecords limits the records in a Usage response, so that a tenant with many names can't make the response too large to send.
 const maxRecords = 10_000
 
-// Usage answers a request. The answer includes what hasn't been written yet.
+// Usage returns the usage that q asks for, including measurements that haven't been written yet.
 func (r *Recorder) Usage(q allocator.UsageRequest) (allocator.Usage, error) {
 	if err := r.store.problem(); err != nil {
 		return allocator.Usage{}, err

@@ -94,7 +94,7 @@ func (s *store) problem() error {
 	return s.invalid[slices.Min(slices.Collect(maps.Keys(s.invalid)))]
 }
 
-// nameOf returns the name of a period's document. A day or a month has the same name as its first hour, and replaces that document.
+// nameOf returns the name of a period's document. The name is the period's first hour, so a day or month overwrites that hour's document.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
 // put returns the change that writes data to a document.
@@ -102,7 +102,8 @@ func (s *store) put(owner, name string, data []byte) document.Change {
 	return document.Change{Key: document.Key{Owner: owner, Name: name}, Replaces: s.documents[name].Version, Audience: document.Masters, Data: data}
 }
 
-// replacePeriods returns the changes that replace the stored periods with next, which must be derived from them.
+// replacePeriods returns the changes that replace the stored periods with the given ones. The new periods must be
+// derived from s.periods, because unchanged rows are recognized by their address.
 func (s *store) replacePeriods(owner string, next periods) (changes []document.Change) {
 	kept := map[string]bool{}
 	for _, p := range next {

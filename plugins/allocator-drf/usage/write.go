@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A change in usage is written as soon as minInterval allows, because a new leader could only guess when an
-	// unwritten change happened. If nothing changes, the checkpoint is written every maxInterval.
+	// A change in usage is written as soon as minInterval allows, because a new leader would have to guess the time of
+	// any unwritten change. If nothing changes, the checkpoint is written every maxInterval.
 	minInterval, maxInterval = time.Second, 10 * time.Second
 	// bytesPerSecond throttles large writes, so that they don't bloat the masters' log.
 	bytesPerSecond = 16 << 10
@@ -22,9 +22,9 @@ type write struct {
 	entries entries
 }
 
-// Changes returns what has to be written now, all at once, or nil. Call it a few times a second while the plugin may write.
-//
-// The recorder learns the outcome from UpdateDocuments. Until then, it returns the same changes again. Writing them twice is harmless.
+// Changes returns the changes that are due, or nil. The caller must write them atomically. Call Changes a few times a
+// second while the plugin has the right to write. It keeps returning the same changes until UpdateDocuments shows the
+// write's outcome. Writing them twice is harmless.
 func (r *Recorder) Changes(now time.Time) ([]document.Change, error) {
 	now = r.advance(now)
 	if err := r.store.problem(); err != nil {
@@ -39,7 +39,6 @@ func (r *Recorder) Changes(now time.Time) ([]document.Change, error) {
 	return r.term.pending.changes, nil
 }
 
-// due reports whether it's time for a write.
 func (r *Recorder) due(now time.Time) bool {
 	t, saved := &r.term, r.store.checkpoint
 	if r.recovery != nil && !r.recovery.complete {
@@ -60,7 +59,6 @@ func (r *Recorder) due(now time.Time) bool {
 	return r.publication(now, r.store.periods) != nil // the cluster is idle
 }
 
-// prepare returns the next write.
 func (r *Recorder) prepare(now time.Time) *write {
 	running := r.meter.running(now)
 	r.addUp(now, running)

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Entry is a decision about one object, or a filter.
+// Entry is a record in the decision log. It holds either a decision about one object, or a list filter.
 type Entry struct {
 	Timestamp time.Time
 	Revision  string
@@ -27,13 +27,13 @@ type Entry struct {
 	Erased []string
 }
 
-// Result has either Allowed or Filter.
+// Result is the outcome in an Entry. Either Allowed or Filter is set.
 type Result struct {
 	Allowed *bool
 	Reason  string
 	// Filter says which objects pass: all, some or none.
 	Filter string
-	// Digest is equal for equal filters. Logs with a mask don't have it.
+	// Digest is a hash of the filter. It's left out if the log masks any values.
 	Digest string
 }
 
@@ -75,7 +75,7 @@ func ResultOf(p authorizer.Predicate) Result {
 	return Result{Filter: "some", Digest: digest(p)}
 }
 
-// digest ignores the order of a predicate's parts, which changes when rules are moved.
+// digest hashes a predicate. It ignores the order of the predicate's parts, because that order changes when rules are moved.
 func digest(p authorizer.Predicate) string {
 	parts := make([]string, len(p.Of))
 	for i, part := range p.Of {

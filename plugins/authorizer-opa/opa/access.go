@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// accessTerm returns input.access. object is nil if it's unknown.
+// accessTerm returns the value of input.access. The object argument is nil if the object is unknown.
 func accessTerm(action authorizer.Action, object *ast.Term) *ast.Term {
 	var method ast.String
 	if object != nil && action == authorizer.GetEndpointWithPath {
@@ -33,8 +33,8 @@ func readsAccess(c *ast.Compiler) (found bool) {
 	return found
 }
 
-// partialEndpoint is like partial, for endpoints, whose input.access depends on the unknown object. It evaluates the
-// policy once for reads and once for writes.
+// partialEndpoint is like policy.partial, but for endpoints. An endpoint's input.access depends on the object, which is
+// unknown here. So the policy is evaluated twice, once for reads and once for writes.
 func (p *policy) partialEndpoint(ctx context.Context, subject *ast.Term) (*rego.PartialQueries, error) {
 	both := &rego.PartialQueries{}
 	for _, c := range []struct {

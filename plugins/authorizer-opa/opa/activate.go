@@ -23,7 +23,7 @@ func (c *candidate) offer(p *policy, err error) {
 	}
 }
 
-// reload activates the newest version of the folder or the bundle if it compiles, unless pushed policies have replaced them.
+// reload loads the newest local policies from the folder or the bundle. It activates them if they compile and no policies were pushed.
 func (a *Authorizer) reload(ctx context.Context) {
 	p, err := a.newest(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -37,7 +37,8 @@ func (a *Authorizer) reload(ctx context.Context) {
 	}
 }
 
-// activate activates the pushed policies, or else the local ones, merged with the shared teams. The caller holds a.switching.
+// activate switches to the pushed policies, or to the local ones if none were pushed, and merges in the shared teams.
+// The caller holds a.switching.
 func (a *Authorizer) activate(ctx context.Context) {
 	c := cmp.Or(a.pushed, &a.local)
 	next, err := a.complete(ctx, c.policy)
@@ -82,7 +83,7 @@ func (a *Authorizer) complete(ctx context.Context, p *policy) (*policy, error) {
 	return next, nil
 }
 
-// publish sets the active policy and the problem, and reports whether one of them has changed.
+// publish sets the active policy and the current error message, and reports whether either has changed.
 func (a *Authorizer) publish(p *policy, problem string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -17,10 +17,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// worthPredicate is roughly the cost of building a predicate, counted in evaluations.
+// worthPredicate is the number of evaluations after which building a predicate pays off.
 const worthPredicate = 16
 
-// comparer compares what a policy would decide with the logged decisions of another policy. It is safe for concurrent use.
+// comparer compares a policy's decisions with those that another policy logged. It is safe for concurrent use.
 type comparer struct {
 	*policy
 	needs map[authorizer.Action]func() needs
@@ -29,7 +29,7 @@ type comparer struct {
 	askers    *lru.Cache[[sha256.Size]byte, *asker]
 }
 
-// asker caches the filter for one pair of a subject and an action.
+// asker caches the filter for one subject and action.
 type asker struct {
 	evaluations atomic.Int64
 	filter      atomic.Pointer[authorizer.FilterAnswer]
@@ -66,7 +66,7 @@ func (c *comparer) compare(ctx context.Context, e *decisionlog.Entry) authorizer
 	return difference(e, change, reason)
 }
 
-// doubt returns the reason why an entry can't be replayed faithfully, or "".
+// doubt returns why replaying an entry may give the wrong result, or "" if the replay is reliable.
 func doubt(e *decisionlog.Entry, n needs) string {
 	unknown := e.Unknown()
 	if e.Result.Allowed != nil {
@@ -132,7 +132,7 @@ func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n need
 	return d, err
 }
 
-// agrees reports whether the asker's predicate or residual gives the logged result. Either is faster than evaluating the whole policy.
+// agrees reports whether the cached predicate or residual policy gives the logged result. Both are faster than the whole policy.
 func (c *comparer) agrees(ctx context.Context, who [sha256.Size]byte, a *asker, e *decisionlog.Entry) bool {
 	if f := a.filter.Load(); f != nil && !f.NeedsBatch {
 		return f.Predicate.Eval(authorizer.FieldsOf(e.Input.Object)) == *e.Result.Allowed
@@ -160,7 +160,8 @@ func (c *comparer) agrees(ctx context.Context, who [sha256.Size]byte, a *asker, 
 	return d.Allowed == *e.Result.Allowed
 }
 
-// compareFilter compares list filters. It has no objects to test, so it can only see a change if a filter passes all objects or none.
+// compareFilter compares the logged list filter with the new one. It has no objects to test, so it can only be sure of
+// a change if one of the filters passes all objects or none.
 func (c *comparer) compareFilter(ctx context.Context, e *decisionlog.Entry, n needs) (change, reason string) {
 	switch {
 	case n.clock:

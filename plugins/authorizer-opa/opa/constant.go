@@ -8,10 +8,10 @@ import (
 	"github.com/open-policy-agent/opa/v1/rego"
 )
 
-// mostConstants limits the constants of each field in an answer.
+// mostConstants limits how many constants a FilterAnswer lists for each field.
 const mostConstants = 1000
 
-// constants returns the strings that a partially evaluated policy compares the object's fields with, as FIELD=VALUE.
+// constants returns a FIELD=VALUE entry for each string that a partially evaluated policy compares with a field of the object.
 func constants(left *rego.PartialQueries) (all []string) {
 	found := map[string]map[string]bool{}
 	visit := func(b ast.Body) bool {
@@ -47,7 +47,7 @@ func constants(left *rego.PartialQueries) (all []string) {
 	return all
 }
 
-// partsOf returns the object's fields that an expression reads, its strings, and its other variables.
+// partsOf returns the object fields that an expression reads, its string literals, and its variables that aren't aliases of fields.
 func partsOf(e *ast.Expr, aliases map[ast.Var][]string) (fields, texts []string, vars []ast.Var) {
 	object := ast.InputRootRef.Append(ast.StringTerm("object"))
 	ast.WalkTerms(e, func(t *ast.Term) bool {

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// launchFields returns the fields of a task that the rules for run_task can read, or nil if they can read any field. The policies
-// must not use `with`. Partial evaluation can't find these fields, because it drops the rules that can only cause a conflict.
+// launchFields returns the task fields that the rules for run_task can read, or nil if they can read any field. The policies
+// must not use `with`. Partial evaluation isn't used here, because it drops rules whose only possible effect is a conflict.
 func launchFields(c *ast.Compiler, entry string) []string {
 	fields := map[string]bool{"role": true} // an empty list would forbid caching
 	for _, r := range reachable(c, entryRules(c, entry), func(r *ast.Rule) bool { return excludes(r, authorizer.RunTask) }) {

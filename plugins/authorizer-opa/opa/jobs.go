@@ -12,15 +12,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Policies that predate the job scheduler's actions allow none of them, so policies opt in with a marker rule. Without
-// the marker, the object's membership field is used instead of `allow`.
+// Policies written before the job scheduler existed allow none of its actions. So a policy has to opt in to governing
+// jobs, with a marker rule. Without the marker, the object's membership field is used instead of `allow`.
 
 const (
 	marker     = "governs_jobs"
 	markerRule = "`" + marker + " := true`"
 )
 
-// jobRules returns how far the policies govern jobs. The marker must be a constant, because it applies to the whole revision.
+// jobRules returns whether the policies fully govern jobs or can only deny them. The marker rule must be a constant,
+// because it applies to the whole revision.
 func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
 	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
 		return authorizer.JobsGoverned
@@ -34,12 +35,12 @@ func always(r *ast.Rule, value bool) bool {
 		r.Body.Equal(ast.NewBody(ast.NewExpr(ast.BooleanTerm(true))))
 }
 
-// byMembership reports whether membership stands in for `allow` in decisions about a kind.
+// byMembership reports whether decisions about this kind use the object's membership field instead of `allow`.
 func (p *policy) byMembership(kind authorizer.Kind) bool {
 	return p.jobs != authorizer.JobsGoverned && kind.OfScheduler()
 }
 
-// memberDecision decides about a job scheduler's object for policies without the marker. denied holds the deny rules' reasons.
+// memberDecision decides about a job scheduler object if the policies lack the marker. Its last argument lists the deny rules' reasons.
 func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, denied []string) authorizer.Decision {
 	if len(denied) > 0 {
 		excused := p.excused(ctx, subject, action)
@@ -54,9 +55,9 @@ func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action a
 	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
 }
 
-// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". If
-// these rules counted, an upgrade would lock teams out of their jobs. A rule is excused if it denies a made-up action,
-// but lets the subject launch or see the subject's own task.
+// excused returns the denial reasons to ignore, because their rules weren't meant for jobs. If a catch-all rule like
+// "teams may only launch tasks" counted, an upgrade would lock teams out of their jobs. To find such rules, excused
+// evaluates a made-up action. A rule is excused if it denies that action but lets the subject launch or view its own task.
 func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
 	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
 	if action.Access("") == authorizer.Read {
@@ -87,7 +88,7 @@ func (p *policy) excused(ctx context.Context, subject *ast.Term, action authoriz
 // errExcused means that no filter can be built, because partial evaluation can't skip the excused deny rules.
 var errExcused = errors.New("without " + markerRule + ", some of the deny rules don't count for jobs")
 
-// verdictRules returns the rules for `permitted` in the module of the verdict.
+// verdictRules returns the Rego source of the `permitted` rules, which combine allow and deny into a verdict.
 func (p *policy) verdictRules() string {
 	if p.jobs == authorizer.JobsGoverned {
 		return fmt.Sprintf("permitted if {\n\tdata.%s.allow == true\n\tnot denied\n}\n", p.entry)
@@ -106,7 +107,7 @@ permitted if {
 `, kinds, p.entry)
 }
 
-// markerFindings reports a marker that has no effect, and allow rules about jobs in policies without the marker.
+// markerFindings warns about a marker that has no effect. If the policies lack the marker, it also warns about allow rules for jobs.
 func (p *policy) markerFindings(c *ast.Compiler) (out []authorizer.Finding) {
 	if p.jobs == authorizer.JobsGoverned {
 		return nil
@@ -132,7 +133,6 @@ func (p *policy) markerFindings(c *ast.Compiler) (out []authorizer.Finding) {
 	return out
 }
 
-// jobActionIn returns the first action of the job scheduler that a rule names, or "".
 func jobActionIn(r *ast.Rule) (found string) {
 	ast.WalkTerms(r, func(t *ast.Term) bool {
 		if name, ok := t.Value.(ast.String); ok && found == "" && kindOf(authorizer.Action(name)).OfScheduler() {

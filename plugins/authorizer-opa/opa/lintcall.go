@@ -21,7 +21,7 @@ var typeNames = map[string]string{
 	policyschema.Array: "a list", policyschema.Object: "an object", setType: "a set", "null": "null",
 }
 
-// builtin checks a call of one of OPA's functions, and returns its result.
+// builtin checks a call to one of OPA's built-in functions, and returns what is known about the result.
 func (s *scope) builtin(b *ast.Builtin, args []value) value {
 	for i, arg := range args {
 		if want := b.Decl.FuncArgs().Arg(i); arg.schema != nil && want != nil && !accepts(want, arg.schema.Type) {
@@ -59,7 +59,6 @@ func (s *scope) builtin(b *ast.Builtin, args []value) value {
 	return value{}
 }
 
-// accepts reports whether a parameter takes values of a type.
 func accepts(parameter types.Type, typ string) bool {
 	switch p := parameter.(type) {
 	case types.Any:
@@ -76,7 +75,7 @@ func accepts(parameter types.Type, typ string) bool {
 	return true
 }
 
-// get checks a call of object.get, ignoring the default. The key can be a path.
+// get checks a call to object.get, ignoring the call's default argument. The key can be a path.
 func (s *scope) get(v, key value) value {
 	if key.schema != nil || len(key.constants) != 1 || !slices.Equal(key.types(), []string{policyschema.Array}) {
 		return s.lookUp(v, key)
@@ -87,7 +86,6 @@ func (s *scope) get(v, key value) value {
 	return v
 }
 
-// isBlank reports whether a value is null or the empty string.
 func (v value) isBlank() bool {
 	return v.schema == nil && len(v.constants) == 1 && (v.constants[0].Equal(ast.NullTerm()) || v.constants[0].Equal(ast.StringTerm("")))
 }
@@ -99,7 +97,7 @@ func (v value) advice() string {
 	return v.hint
 }
 
-// compare checks a comparison. For an equality test, the constants must also be values that the other side can have.
+// compare checks a comparison. In an equality test, it also reports string constants that the other side can never equal.
 func (s *scope) compare(a, b value, equality bool) {
 	if a.schema == nil {
 		a, b = b, a
@@ -121,7 +119,7 @@ func (s *scope) compare(a, b value, equality bool) {
 	}
 }
 
-// constant checks a string that v is compared with.
+// constant warns if v is compared with a string that v can never equal, or that looks misspelled.
 func (s *scope) constant(v value, text string, t *ast.Term) {
 	enum := v.schema.Enum
 	switch near := nearMiss(text, v.schema.Examples); {
@@ -136,7 +134,7 @@ func (s *scope) constant(v value, text string, t *ast.Term) {
 	}
 }
 
-// part checks a call such as startswith(v, part).
+// part checks a call to startswith, endswith or contains. It warns if none of v's possible values can match.
 func (s *scope) part(v, part value, has func(s, part string) bool) {
 	if v.schema == nil || v.schema.Enum == nil || v.constants != nil || part.schema != nil {
 		return

@@ -94,7 +94,7 @@ func (d *dataChecker) report(code string, path ast.Ref, format string, args ...a
 	d.findings = append(d.findings, warning(code, at, "%s %s", ast.DefaultRootRef.Concat(path), fmt.Sprintf(format, args...)))
 }
 
-// dataFile is a parsed data file. Its content is rooted at the top of the data tree. If it's JSON, its terms have line numbers.
+// dataFile is a parsed data file. Its content is nested under the file's path in the data tree. Only JSON files have line numbers.
 type dataFile struct {
 	name    string
 	content *ast.Term
@@ -145,7 +145,7 @@ func parseData(path string) *ast.Term {
 	return ast.NewTerm(v)
 }
 
-// locate returns where the file has the value at path, or nil.
+// locate returns the file position of the value at the given path, or nil if the file has no such value.
 func (f dataFile) locate(path ast.Ref) *ast.Location {
 	t := f.content
 	for _, step := range path {

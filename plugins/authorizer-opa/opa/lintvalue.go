@@ -11,7 +11,7 @@ import (
 // setType is the type of Rego's sets, which JSON lacks.
 const setType = "set"
 
-// value is what the linter knows about a term: it fits the schema, or it's one of the constants. The zero value is unknown.
+// value is what the linter knows about a term: the term fits a schema, or equals one of some constants. The zero value means unknown.
 type value struct {
 	schema *policyschema.Schema
 	// name is the value's name in messages, and hint suggests a field that the author may have meant.
@@ -68,7 +68,7 @@ func (v value) elements() (out value) {
 	return out
 }
 
-// keys returns what a collection is indexed with.
+// keys returns what is known about a collection's keys or indexes.
 func (v value) keys() value {
 	types := v.types()
 	switch {
@@ -90,7 +90,7 @@ func (v value) keys() value {
 	return out
 }
 
-// types returns the types that a value can have, starting with the schema's. It's empty if they aren't known.
+// types returns the types that a value can have, with the schema's type first. The result is empty if the types aren't known.
 func (v value) types() (all []string) {
 	if v.schema != nil {
 		all = append(all, v.schema.Type)
@@ -211,7 +211,7 @@ var related = map[string]string{
 	"image": "images", "images": "image", "resources": "amounts", "amounts": "resources", "limits": "limit_amounts", "limit_amounts": "limits",
 }
 
-// field returns a fixed field of an object. t is where the policy names it.
+// field returns the named field of an object whose schema lists its fields. Findings are reported at the position of t.
 func (s *scope) field(v value, name string, t *ast.Term) value {
 	if schema := v.schema.Properties[name]; schema != nil {
 		out := value{schema: schema, name: v.name + "." + name}

@@ -17,7 +17,7 @@ type needs struct {
 	// clock is set if the rules read the time. outside names any other nondeterministic function that they call.
 	clock   bool
 	outside string
-	// conflicts is set if an object might give a rule two values. That would fail a decision, but a predicate wouldn't detect it.
+	// conflicts is set if a rule might produce two values for some object. The policy would fail on that object, but a predicate wouldn't.
 	conflicts bool
 }
 
@@ -50,7 +50,7 @@ func (p *policy) needsOf(action authorizer.Action) (n needs) {
 	return n
 }
 
-// hasValue reports whether a rule has a single value that may be something other than true.
+// hasValue reports whether r is a single-value rule whose value may be something other than true.
 func hasValue(r *ast.Rule) bool {
 	return !r.Default && r.Head.Value != nil && (r.Else != nil || !r.Head.Value.Equal(ast.BooleanTerm(true)))
 }
@@ -97,8 +97,8 @@ func inputPaths(rules []*ast.Rule) []string {
 	return slices.Sorted(maps.Keys(paths))
 }
 
-// keysGot maps each term that a rule only passes to object.get to the key in that call. The compiler turns such a call
-// into `x = TERM; object.get(x, KEY, …)`.
+// keysGot finds the terms that a rule uses only as the first argument of object.get, and maps each term to the key
+// that's looked up. The compiler turns such a call into `x = TERM; object.get(x, KEY, …)`.
 func keysGot(r *ast.Rule) map[*ast.Term]ast.Ref {
 	uses, values, keys := map[string]int{}, map[string]*ast.Term{}, map[*ast.Term]ast.Ref{}
 	ast.WalkVars(r, func(v ast.Var) bool { uses[v.String()]++; return false })
@@ -125,7 +125,7 @@ func within(path, outer string) bool {
 	return ok && (outer == "" || rest == "" || rest[0] == '.')
 }
 
-// overlaps reports whether reading any of the paths also reads a part of other.
+// overlaps reports whether any of the paths equals the other path, contains it, or lies within it.
 func overlaps(paths []string, other string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return within(path, other) || within(other, path) })
 }

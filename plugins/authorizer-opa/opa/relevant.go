@@ -11,7 +11,7 @@ import (
 // actionFields are the fields of the input that say what kind of request it is.
 var actionFields = []string{`"action"`, `"kind"`, `"access"`}
 
-// forThisAction removes the attempts of rules for other actions, at all levels.
+// forThisAction removes the attempts, including nested ones, whose rules are meant for other actions.
 func (t *trace) forThisAction(ctx context.Context, all []*attempt, excluded map[*ast.Rule]bool) []*attempt {
 	return slices.DeleteFunc(all, func(a *attempt) bool {
 		if _, known := excluded[a.rule]; !known {
@@ -42,7 +42,7 @@ func (t *trace) excludes(ctx context.Context, m *ast.Module, condition string) b
 	return err == nil && len(results) == 0
 }
 
-// readsOfInput reports whether a node, or a rule that it uses, reads the action, and whether it reads more of the input.
+// readsOfInput reports whether a node reads the action, and whether it reads any other input. It follows the rules that the node uses.
 func readsOfInput(c *ast.Compiler, node any, seen map[*ast.Rule]bool) (action, more bool) {
 	ast.WalkRefs(node, func(ref ast.Ref) bool {
 		switch {

@@ -15,7 +15,7 @@ import (
 
 var _ authorizer.Replayer = (*Authorizer)(nil)
 
-// replayedSubjects is how many pairs of a subject and an action a replay remembers.
+// replayedSubjects is how many subject-action pairs a replay caches.
 const replayedSubjects = 1 << 14
 
 // Replay implements authorizer.Replayer. A log arrives over many calls, so the policies stay compiled until they change.
@@ -54,7 +54,7 @@ func (a *Authorizer) Replay(ctx context.Context, r authorizer.ReplayRequest) (au
 	return report, ctx.Err()
 }
 
-// addedLater returns the fields that an entry lacks because the daemon that asked was too old to send them.
+// addedLater returns the fields that are missing from an entry because the requesting daemon was too old to send them.
 func addedLater(e *decisionlog.Entry) []string {
 	has := func(field string) bool { return e.Input.Object[field] != nil }
 	switch {
@@ -66,7 +66,7 @@ func addedLater(e *decisionlog.Entry) []string {
 	return nil
 }
 
-// addScope completes an entry from a daemon that was too old to send user_scope. Such a daemon only asked about the machine's users.
+// addScope fills in user_scope if the requesting daemon was too old to send it. Such daemons only asked about the machine's users.
 func addScope(e *decisionlog.Entry) {
 	hasScope := e.Input.Action == authorizer.RunTask || e.Input.Kind == authorizer.ContainerKind
 	if o := e.Input.Object; hasScope && o["user"] != nil && o["user_scope"] == nil {

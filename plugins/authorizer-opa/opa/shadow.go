@@ -101,7 +101,8 @@ func (s *shadow) close() {
 	}
 }
 
-// load tells the shadow process to read the files, starting it if necessary. The watcher polls, so a dead process is soon replaced.
+// load tells the shadow process to read the policy files, and starts the process if necessary. The file watcher also
+// triggers load periodically, so a dead process is soon replaced.
 func (s *shadow) load(ctx context.Context) {
 	if s.process == nil {
 		var err error
@@ -124,7 +125,7 @@ func (s *shadow) load(ctx context.Context) {
 	}
 }
 
-// do runs a job, and reports whether that worked.
+// do runs a job in the shadow process, and reports whether it succeeded.
 func (s *shadow) do(ctx context.Context, job shadowJob) (shadowResult, bool) {
 	text, err := json.Marshal(job)
 	if err != nil || s.process == nil {
@@ -156,7 +157,7 @@ func (s *shadow) beginAgain() {
 	s.differences.Purge()
 }
 
-// follow queues a request if there is room. It never waits.
+// follow queues a request for comparison with the shadow policies. It never blocks: if the queue is full, it skips the request.
 func (s *shadow) follow(x shadowed) {
 	if s == nil {
 		return
@@ -243,7 +244,7 @@ func (s *shadow) compare(ctx context.Context, x shadowed) {
 	s.skipped.Add(int64(max(1, len(x.decisions)) - len(r.Differences)))
 }
 
-// record counts a comparison, and logs a difference. Lists are long and frequent, so a difference in a list is logged only once.
+// record counts a comparison and logs any difference. List requests are large and frequent, so each of their differences is logged once.
 func (s *shadow) record(x shadowed, d authorizer.Difference) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,13 +26,13 @@ const (
 	shadowFlag = "--serve-shadow-policies"
 	// shadowTimeout limits the time for one request, so that a slow rule doesn't hold up the others.
 	shadowTimeout = 5 * time.Second
-	// shadowKillTime is when the process is killed, in case a built-in function ignores shadowTimeout.
+	// shadowKillTime is how long a job may run before the process is killed, in case a built-in function ignores shadowTimeout.
 	shadowKillTime = time.Minute
 	// shadowMemory is the heap size at which a shadow process exits.
 	shadowMemory = 512 << 20
 )
 
-// shadowJob asks a shadow process to load the policies at Path, or else to compare a request.
+// shadowJob asks a shadow process to load the policies at Path. If Path is empty, it asks for a comparison of Request.
 type shadowJob struct {
 	Path, Package string
 	Teams         teams
@@ -47,7 +47,6 @@ type shadowJob struct {
 	Fields []string
 }
 
-// shadowResult answers a shadowJob.
 type shadowResult struct {
 	// Revision is the revision of the last policies that compiled.
 	Revision, Problem string
@@ -56,8 +55,8 @@ type shadowResult struct {
 	Differences []authorizer.Difference
 }
 
-// shadowProcess evaluates shadow policies. It's a separate process because OPA can't limit what a rule allocates, and a
-// mistake in an untried rule must not take down the plugin that decides.
+// shadowProcess evaluates shadow policies. It's a separate process because OPA can't limit a rule's memory use, and a
+// mistake in an untested rule must not take down the plugin that makes the real decisions.
 type shadowProcess struct {
 	cmd     *exec.Cmd
 	jobs    io.WriteCloser
@@ -86,7 +85,7 @@ func startShadowProcess(ctx context.Context) (_ *shadowProcess, err error) {
 	return p, nil
 }
 
-// do runs a job. After an error, the process has ended.
+// do runs a job. If it returns an error, the process is no longer running.
 func (p *shadowProcess) do(job []byte) (r shadowResult, err error) {
 	defer time.AfterFunc(shadowKillTime, func() { _ = p.cmd.Process.Kill() }).Stop()
 	if _, err = p.jobs.Write(job); err == nil {
@@ -106,7 +105,8 @@ func (p *shadowProcess) end() string {
 	return cmp.Or(first, p.cmd.ProcessState.String())
 }
 
-// ServeShadow runs the shadow process if an Authorizer started this program as one, and otherwise returns at once. Call it first in main.
+// ServeShadow must be called first in main. If an Authorizer started this program as its shadow process, ServeShadow
+// evaluates shadow policies until the process exits. Otherwise, it returns at once.
 func ServeShadow() {
 	if len(os.Args) != 2 || os.Args[1] != shadowFlag {
 		return
@@ -196,7 +196,7 @@ func (s *shadowEvaluator) differences(ctx context.Context, job shadowJob) (found
 	return found
 }
 
-// objectFields returns the fields of a request's objects that the policies read.
+// objectFields returns the object fields that the shadow policies read for a request.
 func (s *shadowEvaluator) objectFields(ctx context.Context, r authorizer.Request) (fields []string) {
 	info, _ := action(r.Action) // valid, since the request was already decided
 	if rest := s.residualFor(ctx, r.Subject, info); rest != nil {

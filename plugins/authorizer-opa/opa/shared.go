@@ -17,7 +17,7 @@ import (
 
 var _ document.Reader = (*Authorizer)(nil)
 
-// errNotPushed is the problem of an authorizer that waits for its first shared policies.
+// errNotPushed is reported while an authorizer is waiting for its first shared policies.
 var errNotPushed = errors.New("no shared policies have arrived from the masters yet; they arrive once this machine has joined its cluster. " +
 	"Only if that cluster has never had any, run `mezzo policy push --recover /etc/mezzo/master.hcl FOLDER` on a master's machine")
 
@@ -48,7 +48,7 @@ func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) err
 	return ctx.Err() // an update that was cut short must be repeated
 }
 
-// unpack writes pushed policies to a folder, because the tools work on files. The tools then use it instead of the configured folder.
+// unpack writes pushed policies to a folder, because the policy tools need files. The tools then use that folder, not the configured one.
 func (a *Authorizer) unpack(data []byte) error {
 	set, err := policyset.Decode(data)
 	if err != nil {

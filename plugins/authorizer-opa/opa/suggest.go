@@ -26,7 +26,7 @@ func suggest(names ...string) string {
 	return "; did you mean " + strings.Join(quoted, " or ") + "?"
 }
 
-// meant returns `; did you mean "x"?` with the known name that is most similar to wrong, or "" if none is.
+// meant returns `; did you mean "x"?`, where x is the known name closest to the wrong one. It returns "" if no name is close.
 func meant(wrong string, known []string) string {
 	best, distance := "", 4
 	wrong = strings.ToLower(wrong)
@@ -45,8 +45,8 @@ func meant(wrong string, known []string) string {
 	return suggest(best)
 }
 
-// nearMiss returns the known name that the given name probably misspells, or "". It's stricter than the meant function,
-// because it's used where other names are valid too: tpus isn't a typo for cpus.
+// nearMiss returns the known name that the given name is probably a typo for, or "". It's stricter than the meant
+// function, because it's used where unknown names are valid too. For example, tpus isn't a typo for cpus.
 func nearMiss(name string, known []string) string {
 	if name == "" || slices.Contains(known, name) {
 		return ""

@@ -15,7 +15,6 @@ import (
 // teams is JSON with the shared administrators and teams, plus the month's usage if the policies read it. It's empty if there's no data.
 type teams []byte
 
-// decode returns the teams as data for policies.
 func (t teams) decode() (data map[string]any, _ error) {
 	if len(t) == 0 {
 		return nil, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// usageKey is the key in the policies' data for each role's resource-hours in the current month.
+// usageKey is the data key under which policies find each role's resource-hours for the current month.
 const usageKey = "monthly_usage"
 
 func readsUsage(c *ast.Compiler) (found bool) {
@@ -23,8 +23,8 @@ func readsUsage(c *ast.Compiler) (found bool) {
 	return found
 }
 
-// sharedData returns the data to merge into a policy's own: the shared teams, and the month's usage. The usage changes every
-// minute, and each change empties the host's caches, so only policies that read the usage get it. The caller holds switching.
+// sharedData returns the shared teams and the month's usage, to be merged into a policy's data. Only policies that read the
+// usage get it, because it changes every minute and each change empties the host's caches. The caller holds a.switching.
 func (a *Authorizer) sharedData(p *policy) (teams, error) {
 	var t teams
 	if a.config.Shared {

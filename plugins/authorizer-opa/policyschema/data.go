@@ -1,6 +1,6 @@
 package policyschema
 
-// Data returns the schema of the shipped policies' data.json, and of the shared teams. A site can add keys, at the top and in teams.
+// Data returns the schema of the shipped policies' data.json and of the shared teams. Sites can add top-level and per-team keys.
 func Data() *Schema {
 	profiles := list("the seccomp profiles that it may ask for, or unconfined")
 	profiles.Items.Examples = []string{"unconfined"}

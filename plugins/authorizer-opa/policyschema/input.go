@@ -49,7 +49,7 @@ func subject() *Schema {
 	}}
 }
 
-// ObjectOf returns the schema of an object that has one of the kinds. Fields of the same name have the same type in all kinds.
+// ObjectOf returns the schema of an object of any of the given kinds. A field that appears in several kinds has the same type in each.
 func ObjectOf(kinds ...authorizer.Kind) *Schema {
 	s := &Schema{Type: Object, Properties: map[string]*Schema{}, Additional: false}
 	for _, k := range kinds {
@@ -94,7 +94,7 @@ var (
 	limitNames    = []string{"cpus", "mem"}
 )
 
-// values returns a field's possible strings in enum. If the field accepts any string, it returns the well-known values in examples.
+// values returns an enum if a field has a fixed set of strings, or well-known examples if the field accepts any string.
 func values(field string) (enum, examples []string) {
 	switch field {
 	case "user_scope":

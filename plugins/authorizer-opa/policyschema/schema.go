@@ -26,7 +26,7 @@ type Schema struct {
 	Title       string `json:"title,omitempty"`
 	Description string `json:"description,omitempty"`
 	Type        string `json:"type,omitempty"`
-	// Enum has all values of a string. Examples has the well-known ones if others are valid, too.
+	// Enum lists a string's only valid values. If other values are valid too, Examples lists the well-known values instead.
 	Enum     []string `json:"enum,omitempty"`
 	Examples []string `json:"examples,omitempty"`
 	Items    *Schema  `json:"items,omitempty"`

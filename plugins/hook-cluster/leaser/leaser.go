@@ -1,7 +1,7 @@
 // Package leaser answers the agents' requests with leases, while its master is the leader.
 //
-// It keeps nothing but the shared documents, so any master can take over. Each write also replaces the document "cursor". A leader that
-// hasn't seen an earlier write yet therefore gets a conflict, and can't give a block away twice.
+// All its state is in the shared documents, so any master can take over. Every write also replaces the "cursor" document.
+// So if a leader has missed an earlier write, its own write fails with a conflict, and no block is given away twice.
 //
 // The package imports the SDK, and the packages lease and clusternet.
 package leaser
@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// writeInterval lets requests pile up between two writes, because each write reaches all agents.
+	// writeInterval is the pause between two writes. It batches requests, because each write is sent to all agents.
 	writeInterval = 50 * time.Millisecond
 	writeTimeout  = 30 * time.Second
 )
 
-// Leaser is the hook.
+// Leaser is the hook that leases address blocks to agents.
 type Leaser struct {
 	settings settings
 	owner    string
@@ -40,7 +40,7 @@ type Leaser struct {
 
 var _ document.Author = (*Leaser)(nil)
 
-// New returns a leaser that waits until its master leads.
+// New returns a leaser, which stays idle until its master becomes the leader.
 func New(_ context.Context, h sdk.Host, c Config) (*Leaser, error) {
 	s, err := c.parse()
 	if err != nil {

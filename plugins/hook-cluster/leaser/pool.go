@@ -16,7 +16,7 @@ type pool struct {
 	next      int
 }
 
-// newPool returns a pool whose blocks are all free. Its search starts at the address cursor, if that is in the range.
+// newPool returns a pool whose blocks are all free. If cursor is in the range, the search for a free block starts there.
 func newPool(addresses netip.Prefix, blockBits int, cursor netip.Addr) *pool {
 	p := &pool{addresses: addresses, blockBits: max(blockBits, addresses.Bits())}
 	p.free = 1 << (p.blockBits - addresses.Bits())
@@ -42,7 +42,6 @@ func (p *pool) reserve(used netip.Prefix) {
 	}
 }
 
-// take returns a free block, or false if there is none.
 func (p *pool) take() (netip.Prefix, bool) {
 	if p.free == 0 {
 		return netip.Prefix{}, false

@@ -18,10 +18,10 @@ import (
 // cursorName is the name of the document that stores where the next search for a free block starts.
 const cursorName = "cursor"
 
-// batchBytes is the size at which a round defers further leases to the next round, so that its write fits into one message.
+// batchBytes limits a round's write so that it fits into one message. Further leases wait for the next round.
 const batchBytes = 1 << 20
 
-// entry is what an agent has written.
+// entry is the document in which an agent has written its lease.Request.
 type entry struct {
 	lease.Request
 
@@ -80,13 +80,14 @@ func (r *round) readEntries() {
 			r.entries = append(r.entries, e)
 		}
 	}
-	// Sort oldest first. An agent can only copy a key that's already published, so the older entry belongs to the key's real owner.
+	// Sort oldest first. If two entries have the same public key, the older is the real owner's, because only a
+	// published key can be copied.
 	slices.SortFunc(r.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.version, b.version), strings.Compare(a.agentID, b.agentID))
 	})
 }
 
-// readLeases reads the leases of the agents that have an entry, and deletes the others.
+// readLeases reads the lease of each agent that has an entry, and deletes all other leases.
 func (r *round) readLeases() {
 	for key, d := range r.documents {
 		id, ok := lease.AgentOf(key.Name)
@@ -144,7 +145,8 @@ func (r *round) fillPool(network lease.Network) {
 	}
 }
 
-// answer updates an agent's lease. Which of its existing blocks the agent may use depends on its tasks, not on its request.
+// answer updates an agent's lease. A group's blocks are withdrawn some time after the group's last task on the agent
+// ends, even if the agent still asks for them.
 func (r *round) answer(e entry) {
 	l, launched := r.leases[e.agentID], r.launched(e.agentID)
 	followTasks(&l, launched)
@@ -190,8 +192,8 @@ func followTasks(l *lease.Lease, launched lease.Launched) {
 	}
 }
 
-// launched returns the principals that have tasks on an agent. Without this check, a compromised agent could get any
-// team's block, and so join that team's network.
+// launched returns the principals that have tasks on an agent. Only those principals get blocks there. Otherwise, a
+// compromised agent could ask for any team's block, and so join that team's network.
 func (r *round) launched(agentID string) (l lease.Launched) {
 	_ = json.Unmarshal(r.get(lease.LaunchedName(agentID)).Data, &l) // no document means no tasks
 	return l
@@ -221,7 +223,6 @@ func (r *round) get(name string) document.Document {
 	return r.documents[document.Key{Owner: r.owner, Name: name}]
 }
 
-// put adds a change, unless the document already has the value.
 func (r *round) put(name string, audience document.Audience, value any) {
 	if c := r.change(name, audience, value); !bytes.Equal(c.Data, r.get(name).Data) {
 		r.changes = append(r.changes, c)

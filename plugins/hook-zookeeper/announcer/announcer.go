@@ -33,7 +33,7 @@ type Config struct {
 
 var errFenced = errors.New("a later leader has been announced, or another cluster uses this path")
 
-// record is the data of the parent node: the leader that was announced last.
+// record identifies the leader that was announced last. It's stored in the parent node.
 type record struct {
 	Epoch uint64 `json:"epoch"`
 	ID    string `json:"id"`
@@ -45,7 +45,7 @@ type call struct {
 	arrived time.Time
 }
 
-// Announcer is the hook. It has a session only while its master leads.
+// Announcer is the hook that announces the leader. It has a ZooKeeper session only while its master is the leader.
 type Announcer struct {
 	url     zookeeper.URL
 	timeout time.Duration
@@ -55,7 +55,7 @@ type Announcer struct {
 	done    chan struct{}
 }
 
-// New returns an announcer without connecting, so that a master starts while ZooKeeper is down.
+// New returns an announcer. It doesn't connect yet, so that a master can start while ZooKeeper is down.
 func New(log *slog.Logger, c Config) (*Announcer, error) {
 	if c.SessionTimeout < 2*time.Second {
 		return nil, sdk.ConfigError(errors.New("it must be at least 2s"), "session_timeout")
@@ -144,7 +144,7 @@ type session struct {
 	seen     time.Time // when later was first read
 }
 
-// announce ensures that the calling master has a node, and that it's Mezzo's only node.
+// announce ensures that the calling master has a node in ZooKeeper, and that no other Mezzo master has one.
 func (s *session) announce(c call) error {
 	if s.node != "" && s.id == c.ID {
 		if exists, stat, err := s.conn.Exists(s.node); err != nil || exists && stat.EphemeralOwner == s.conn.SessionID() {
@@ -191,8 +191,8 @@ func (s *session) announce(c call) error {
 	return nil
 }
 
-// outlasts reports whether the master is still the leader long after it read a record with a higher epoch. A deposed
-// leader would have stepped down by then, so the record must come from an earlier cluster.
+// outlasts reports whether this master is still the leader a full session timeout after it first saw r, which has a higher
+// epoch. If this master had been deposed, it would have stepped down by then. So r must come from an earlier cluster.
 func (s *session) outlasts(r record, c call) bool {
 	if r != s.later {
 		s.later, s.seen = r, time.Now()

@@ -10,8 +10,8 @@ import (
 // ForbidSetID prevents this thread, and the processes that it starts, from setting the setuid or setgid bit on any
 // file. As a side effect, they can't run 32-bit programs.
 func ForbidSetID() error {
-	// The system calls that take a mode, and the index of that argument. In calls that open a file, the flags come just
-	// before the mode.
+	// These maps list the system calls that take a file mode, each with the index of its mode argument. In calls that
+	// open a file, the flags come just before the mode.
 	modes := map[uint32]uint32{unix.SYS_FCHMOD: 1, unix.SYS_FCHMODAT: 2, unix.SYS_FCHMODAT2: 2, unix.SYS_MKNODAT: 2}
 	opens := map[uint32]uint32{unix.SYS_OPENAT: 3}
 	var arch uint32

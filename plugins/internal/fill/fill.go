@@ -26,13 +26,13 @@ type User struct {
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
-// draft is the staging folder in a volume. If a launch is killed while it copies into the draft, the volume still counts as empty.
+// draft is the staging folder in a volume. A volume with only a draft counts as empty, in case a launch is killed while copying.
 const draft = ".mezzo-draft"
 
-// copied exists once the draft is complete. If a launch is killed while it moves the draft into place, the next launch moves the rest.
+// copied marks the draft as complete. If a launch is killed while it moves the draft into place, the next launch moves the rest.
 const copied = draft + "/" + draft
 
-// filler copies files from an image to a volume. Other containers may add symlinks to the volume meanwhile, so it uses os.Root.
+// filler copies files from an image to a volume. It uses os.Root, because other containers may add symlinks to the volume meanwhile.
 type filler struct {
 	uid, gid int  // of the command's user
 	isRoot   bool // in the container
@@ -85,7 +85,7 @@ func open(folder int) (*os.Root, error) {
 	return os.OpenRoot("/proc/thread-self/fd/" + strconv.Itoa(folder) + "/.")
 }
 
-// unlessRefused ignores the errors from a volume that root can't change, as on NFS with root_squash. The task gets the volume unchanged.
+// unlessRefused returns nil if err means that root can't change the volume, as on NFS with root_squash. The task then gets it unchanged.
 func unlessRefused(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
@@ -93,7 +93,7 @@ func unlessRefused(err error) error {
 	return err
 }
 
-// lockIfUnfilled returns a volume's folder, locked against other launches, or nil if the volume is already filled.
+// lockIfUnfilled opens a volume's top folder and locks it against other launches. It returns nil if the volume is already filled.
 func lockIfUnfilled(volume *os.Root) (*os.File, error) {
 	folder, err := volume.Open(".")
 	if err != nil {
@@ -130,7 +130,7 @@ func (f *filler) mayWrite(uid, gid, mode uint32) bool {
 	return int(uid) == f.uid || int(gid) == f.gid && mode&0o020 != 0 || mode&0o002 != 0
 }
 
-// copyAll copies a folder to a volume. top is a file descriptor for the volume.
+// copyAll copies a folder to a volume. The top argument is a file descriptor for the volume's top folder.
 func (f *filler) copyAll(from, to *os.Root, top int) error {
 	info, err := from.Stat(".")
 	if err != nil {

@@ -23,7 +23,7 @@ type Notice string
 
 func (n Notice) Error() string { return string(n) }
 
-// The notices of Seed and SeedFile.
+// Seed and SeedFile return these notices.
 const (
 	ErrChanged  Notice = "the volume keeps its files instead of the uploaded ones, because a task may have changed something in it"
 	ErrEmpty    Notice = "the volume keeps its files, because the upload is empty"
@@ -31,16 +31,18 @@ const (
 	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
 )
 
-// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied, and not
-// whenever the files match a seed. A task may have written matching files, which a user then downloaded and uploaded as a seed.
+// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied, never
+// just because the files match the seed. Matching files may be a task's own output, which a user then uploaded as the seed.
 const (
 	seedAttribute  = "user.mezzo.seed"  // the last seed
 	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
 )
 
-// Seed copies a sandbox folder (the seed) to an empty volume. The first two arguments are file descriptors. If u.Syncs is
-// set, Seed also updates a volume that contains only unchanged files from earlier seeds. The first seed's files belong to
-// the user, and later files to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
+// Seed copies a sandbox folder (the seed) to an empty volume. The first two arguments are file descriptors. The copied
+// files belong to the user.
+//
+// If u.Syncs is set, Seed also updates a volume whose files all came from earlier seeds and haven't changed. The
+// updated files belong to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
 func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
 
 // SeedFile is like Seed, but for a folder with a single file that is bind-mounted on its own. It rewrites the file in
@@ -122,7 +124,7 @@ func mark(top int, seed, all listing) {
 	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)
 }
 
-// replaceUnchanged replaces the volume's files if they still match old. It copies to a draft folder first, so a full disk does no damage.
+// replaceUnchanged replaces the volume's files if they still match the old listing. It copies to a draft first, in case the disk fills up.
 func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replacer) error {
 	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return err
@@ -189,7 +191,7 @@ func (s summary) String() string {
 	return strconv.FormatInt(s.size, 10) + " " + strconv.FormatUint(s.checksum, 16)
 }
 
-// listing has the summary of each of a folder's files, by name.
+// listing maps the name of each file in a folder to the file's summary.
 type listing map[string]summary
 
 func (l listing) sum() (all summary) {
@@ -208,7 +210,6 @@ func (l listing) bytes() (size int64) {
 	return size
 }
 
-// hasConflict reports whether the listing uses the same path for both a file and a folder.
 func (l listing) hasConflict() bool {
 	for name := range l {
 		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package flow deletes the conntrack entries (flows) that a forwarded port has redirected. The kernel consults the firewall only for
-// a flow's first packet, so clients of the port's next owner would otherwise still be sent to the old address.
+// Package flow deletes the conntrack entries (flows) that a forwarded port has redirected. The kernel consults the firewall only
+// for a flow's first packet. So when a port gets a new owner, leftover flows would keep sending clients to the old owner's address.
 //
 // It imports only the SDK, internal/turn and golang.org/x/sys/unix.
 package flow
@@ -36,7 +36,7 @@ const (
 type Flow struct {
 	// Client started the flow. Server is the address that answers, which can differ from the address that the client used.
 	Client, Server netip.Addr
-	// Destination is the address that the client has used. It's set only for IPv4.
+	// Destination is the address that the client connected to. It's set only for IPv4.
 	Destination netip.Addr
 	Protocol    uint8
 	// Port is the port that the client connected to, or 0 if the protocol has no ports.
@@ -52,8 +52,8 @@ func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 	return deleteListed(onlyRedirected(), func(f Flow) bool { return f.Redirected && f.Port != 0 && match(uint64(f.Port), f.Server) })
 }
 
-// deleteListed lists flows with request, and deletes the matching ones. A task can fill the kernel's table with
-// hundreds of thousands of flows, so deleteListed keeps only a few in memory at a time.
+// deleteListed sends a request that lists flows, and deletes the matching flows. A task can fill the kernel's table
+// with hundreds of thousands of flows, so deleteListed keeps only a few in memory at a time.
 func deleteListed(request []byte, match func(Flow) bool) error {
 	var sockets [2]int // a socket that is receiving a list can't take other answers
 	for n := range sockets {
@@ -115,7 +115,7 @@ func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func
 	}
 }
 
-// parse returns false for a flow that lacks the status or the addresses.
+// parse decodes a conntrack message. It returns false if the flow's status or addresses are missing.
 func parse(message []byte) (Flow, bool) {
 	all := message[familyHeader:]
 	status, protocol := attribute(all, flowStatus), attribute(all, flowOriginal, tupleProtocol, protocolNumber)

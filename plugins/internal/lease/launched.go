@@ -5,13 +5,13 @@ import "slices"
 // LaunchedName returns the name of the document that holds an agent's [Launched] value.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
-// Launched lists the principals that have unfinished tasks on one agent's part of the network. The leading master, not
-// its plugin, writes this document along with each Request, and after each periodic check.
+// Launched lists the principals that have unfinished tasks on one agent's part of the network. The leading master writes this document
+// itself, not through its plugin. It does so whenever the agent writes a Request, and after each periodic check of the tasks.
 type Launched struct {
 	Containers []string `json:"containers"`
 	FrontDoors []string `json:"front_doors"`
-	// Misses maps KIND/PRINCIPAL to the number of consecutive checks that found no task of that group. After a few, the
-	// leader drops the group. It's nil if an older master, which makes no such checks, wrote the document.
+	// Misses maps KIND/PRINCIPAL to the number of checks in a row that found no task of that group. After a few misses, the
+	// leader drops the group. Misses is nil if an older master wrote the document, because older masters make no such checks.
 	Misses map[string]int `json:"misses"`
 }
 
@@ -31,7 +31,7 @@ const (
 // between short tasks. Withdrawal takes a few more checks, which gives the leader time to notice a task that has just started.
 const closingMisses = 2
 
-// StandingOf returns the standing of a group's blocks. It returns false if the document doesn't say.
+// StandingOf returns the state of a group's blocks. It returns false if the state is unknown, because an older master wrote the document.
 func (l Launched) StandingOf(g Group) (Standing, bool) {
 	switch misses, known := l.Misses[string(g.Kind)+"/"+g.Principal]; {
 	case l.Has(g), known && misses < closingMisses:

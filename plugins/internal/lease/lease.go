@@ -18,13 +18,13 @@ func Name(agentID string) string { return "leases/" + agentID }
 // AgentOf returns the agent whose Lease is in the document with that name. It returns false for other documents.
 func AgentOf(name string) (agentID string, ok bool) { return strings.CutPrefix(name, Name("")) }
 
-// Network is what all agents must agree on.
+// Network holds the settings that all agents must agree on.
 type Network struct {
 	// Range is the address range that contains all blocks.
 	Range netip.Prefix `json:"range"`
 }
 
-// Group is a set of containers that reach each other.
+// Group is a set of containers that can reach each other.
 type Group struct {
 	// Principal is the principal of the containers' framework, or empty if it has none.
 	Principal string `json:"principal,omitempty"`
@@ -32,13 +32,13 @@ type Group struct {
 	Kind Kind `json:"kind,omitempty"`
 }
 
-// Kind says what a group's containers reach, besides each other.
+// Kind determines what else a group's containers can reach, besides each other.
 type Kind string
 
-// FrontDoor containers reach the routed ports of all others.
+// FrontDoor containers can reach the routed ports of all other containers.
 const FrontDoor Kind = "front_door"
 
-// Block is a part of the range that belongs to one group on one agent, until that agent has left or is gone.
+// Block is a part of the network's address range. It belongs to one group on one agent, until the agent leaves or is marked gone.
 type Block struct {
 	Group
 
@@ -49,16 +49,17 @@ type Block struct {
 type Lease struct {
 	// Hostname is what the agent calls its machine. It's only for messages.
 	Hostname string `json:"hostname,omitempty"`
-	// PublicKey is the agent's key for WireGuard, in base64, and Endpoint is where it listens.
+	// PublicKey is the agent's WireGuard key, in base64. Endpoint is the address at which WireGuard listens.
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
-	// Addresses is copied from the Request. Other agents use it only to mark their tasks' packets, so lying about it gains nothing.
+	// Addresses is copied from the Request. Other agents use it only to mark their own tasks' packets, so an agent gains nothing by lying.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Blocks    []Block      `json:"blocks,omitempty"`
-	// ReadsTags is copied from the Request. An agent that doesn't read tags would treat a tagged packet as coming from
-	// outside the cluster.
+	// ReadsTags is copied from the Request. Other agents send tagged packets only if it's set, because an agent that
+	// can't read tags would treat those packets as coming from outside the cluster.
 	ReadsTags bool `json:"reads_tags,omitempty"`
-	// Closing has the groups whose blocks are about to be withdrawn. The agent asks before it starts another container in these groups.
+	// Closing lists the groups whose blocks are about to be withdrawn. A new container in such a group waits until the
+	// leader reopens the group's blocks.
 	Closing []Group `json:"closing,omitempty"`
 	// Withdrawn holds the blocks of groups with no task on the agent. They're kept for the next task, but no machine accepts their traffic.
 	Withdrawn []Block `json:"withdrawn,omitempty"`
@@ -66,7 +67,7 @@ type Lease struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Refused has the groups that got fewer addresses than the agent asked for.
 	Refused []Group `json:"refused,omitempty"`
-	// Unproven lists the groups that got no block, because the leader knew of none of their tasks on the agent.
+	// Unproven lists the groups that got no block because, as far as the leader knew, they had no task on the agent.
 	Unproven []Group `json:"unproven,omitempty"`
 }
 
@@ -84,7 +85,7 @@ func (l Lease) BlocksOf(g Group) (blocks []netip.Prefix, addresses int) {
 // Size returns the number of addresses in an IPv4 prefix.
 func Size(p netip.Prefix) int { return 1 << (32 - p.Bits()) }
 
-// View is what an agent knows of the network. Nobody may modify it.
+// View is what an agent knows about the network. It must not be modified.
 type View struct {
 	Network Network
 	// Own is this agent's lease. It's empty until the masters have answered.

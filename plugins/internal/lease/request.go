@@ -8,27 +8,27 @@ import (
 	"slices"
 )
 
-// Request is an agent's entry. The masters delete it when the agent has left or is gone, and that ends the agent's Lease.
+// Request is what an agent asks of the masters. When the agent leaves or is marked gone, they delete the Request, which ends its Lease.
 type Request struct {
 	Hostname  string         `json:"hostname"`
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
-	// Addresses are up to MaxAddresses of the machine's IPv4 addresses. Its forwarded ports work at all of them.
+	// Addresses lists the machine's IPv4 addresses, up to MaxAddresses. The machine's forwarded ports work at all of them.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// ReadsTags is set if the agent can identify the team of a remote container by the tag on its packets.
 	ReadsTags bool `json:"reads_tags,omitempty"`
 	// MTU is the MTU of the agent's containers.
 	MTU int `json:"mtu,omitempty"`
-	// Wants needn't repeat the blocks that the agent already has, because a group keeps its blocks while it has a task.
+	// Wants lists the groups that need addresses. It can omit existing blocks, because a group keeps its blocks while it has a task.
 	Wants []Want `json:"wants,omitempty"`
-	// Attempt is incremented to repeat a request, because any write to the entry makes the leader check the agent's tasks right away.
+	// Attempt is incremented to repeat a request. Any write to the Request makes the leader check the agent's tasks right away.
 	Attempt int `json:"attempt,omitempty"`
 	// Problems and Warnings are for the operator. The masters collect them from all agents.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Want asks for blocks.
+// Want asks for address blocks for one group.
 type Want struct {
 	Group
 

@@ -21,7 +21,7 @@ import (
 // validHostname matches the names that hosts can have. Docker also allows underscores.
 var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$`)
 
-// Hostname returns the container's host name: the one that the task asks for, or its ID.
+// Hostname returns the host name that the task asks for. The default is the container's ID.
 func Hostname(s isolator.Spec) (string, error) {
 	const longest = 64
 	switch {
@@ -47,7 +47,7 @@ type Files struct {
 	DNS       DNS
 }
 
-// DNS is the content of resolv.conf(5). Without servers, the container gets the machine's file.
+// DNS is the content of resolv.conf(5). If Nameservers is empty, the container gets the machine's resolv.conf instead.
 type DNS struct {
 	Nameservers []string
 	Domain      string
@@ -93,8 +93,8 @@ func (f Files) Write(folder string) error {
 	return nil
 }
 
-// FileMounts returns the mounts for the files in folder. The mounts are read-only, because nothing would limit how much a task
-// writes to them. For a container without its own root filesystem, FileMounts skips the files that don't exist on the machine.
+// FileMounts returns the mounts for the files that Files.Write put in a folder. They're read-only, because otherwise a task could
+// write to them without limit. For a container without its own root filesystem, files that don't exist on the machine are skipped.
 func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
 	var out []isolator.Mount
 	for _, name := range containerFiles {
@@ -160,7 +160,7 @@ func machineResolver(usual, systemd string) ([]byte, error) {
 	return b, nil
 }
 
-// onlyLoopback reports whether a resolv.conf lists servers, and all of them are loopback addresses, which containers can't reach.
+// onlyLoopback reports whether a resolv.conf lists at least one server, and only loopback servers.
 func onlyLoopback(b []byte) bool {
 	found := false
 	for lines := bufio.NewScanner(bytes.NewReader(b)); lines.Scan(); {

@@ -83,8 +83,8 @@ func (c *Changes) mount(s Sandbox, tree int, path string) error {
 	})
 }
 
-// unmount unmounts a volume, and fails while the container has files open in it. It never crosses a mount point,
-// because the container could have moved a mount into the path to trick unmount into exposing the agent's folders.
+// unmount unmounts a volume. It fails while the container has files open there. The path may not cross a mount point,
+// because the container could otherwise trick unmount into removing a mount that hides the agent's folders.
 func (c *Changes) unmount(s Sandbox, path string) error {
 	return s.enter(filepath.Dir(path), unix.RESOLVE_NO_XDEV, func(parent int) error {
 		if err := unix.Fchdir(parent); err != nil {
@@ -100,8 +100,8 @@ func (c *Changes) unmount(s Sandbox, path string) error {
 	})
 }
 
-// enter calls do in the container's mount namespace, with a file descriptor for a folder of the sandbox. It follows no
-// symlinks in the sandbox. The resolve argument holds extra RESOLVE flags for openat2(2).
+// enter opens a folder in the sandbox, without following symlinks there, and passes its file descriptor to the callback.
+// The callback runs in the container's mount namespace. The resolve argument holds extra RESOLVE flags for openat2(2).
 func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) error {
 	var own, found unix.Stat_t
 	if err := unix.Stat(s.Path, &own); err != nil {
@@ -116,7 +116,8 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 			return err
 		}
 		defer unix.Close(sandbox) //nolint:errcheck // it only names the folder
-		// In an image, a task can replace a parent of the sandbox with a symlink, for example to the mounts that hide the agent's folders.
+		// Check that this is the real sandbox. In an image, a task can replace a parent folder with a symlink, which
+		// could lead to the mounts that hide the agent's folders.
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
 			return cmp.Or(err, errors.New("the container has replaced its sandbox"))
 		}

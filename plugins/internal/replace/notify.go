@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// notifier sends a signal to the topmost processes in a container that have a handler for the signal. Signaling the
-// whole process group would kill a shell that only waits for a server, and also the server's workers.
+// notifier sends a signal to the topmost processes in a container that handle it. It doesn't signal the whole process
+// group, because that would kill a server's workers, and any shell that is only waiting for the server.
 type notifier struct {
 	proc   int // see Container
 	signal unix.Signal
@@ -31,7 +31,7 @@ func (c Container) Notify(signals []string) (unhandled string, err error) {
 		if n.signal == 0 {
 			return "", errors.New("there is no signal " + name)
 		}
-		// Try the oldest child first, which is the command. The other children are daemonized servers and checks.
+		// Try the oldest child first, because it's the command. The other children are checks, or servers that have daemonized.
 		if !slices.ContainsFunc(n.childrenOf(c.First), func(child string) bool { return n.send(child, c.First) }) {
 			return name, nil
 		}
@@ -52,7 +52,8 @@ func (n notifier) send(pid, parent string) (sent bool) {
 		return false
 	}
 	caught, shell := fieldOf(status, "SigCgt"), stopping.IsShell(readIn(process, "cmdline"))
-	// Blocking the signal counts as handling it, since the process reads it later. Shells don't count: they block signals while forking.
+	// A process that blocks the signal will read it later, so blocking counts as handling. That doesn't apply to
+	// shells, which block signals while they fork.
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
 	// With a trap on EXIT, bash catches every fatal signal, even SIGSEGV, but still exits. So try such a shell's children first.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {

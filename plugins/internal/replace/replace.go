@@ -111,8 +111,8 @@ func (c Container) apart(f func() error) (err error) {
 	return f()
 }
 
-// openSecret opens a secret file that a runtime created for owner. It returns the same error for every other path, so
-// that it reveals nothing about folders that the user can't read.
+// openSecret opens a secret file that a runtime created for the given owner. Every other path yields the same error, so
+// the error reveals nothing about folders that the user can't read.
 func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	top, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -132,9 +132,9 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	return -1, nil, errors.New("it isn't one of the task's files")
 }
 
-// newSecret returns a detached mount of a new read-only file, with the owner and mode given in like. Before Linux 6.15,
-// a file can only be bind-mounted from a mount in the caller's namespace. The container must not see that source mount,
-// so the thread leaves the container's namespace for a moment.
+// newSecret returns a detached mount of a new read-only file that has the same owner and mode as the file it replaces.
+// Before Linux 6.15, the source of a bind mount must be mounted in the caller's namespace. The container must not see
+// that source, so the thread leaves the container's namespace for a moment.
 func (c Container) newSecret(content string, like *unix.Statx_t) (tree int, err error) {
 	folder, err := newRamfs()
 	if err != nil {
@@ -190,7 +190,6 @@ func readOnlyMount(folder int, name string, executable bool) (int, error) {
 	return tree, nil
 }
 
-// closeFD closes a file descriptor that wasn't written to, and so ignores errors.
 func closeFD(fd int) { _ = unix.Close(fd) }
 
 func readIn(folder int, path string) string {

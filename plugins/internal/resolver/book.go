@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// A book holds up to maxGiven addresses from up to maxServices jobs. It evicts the addresses that were given out least recently.
+	// An addressBook holds up to maxGiven addresses from up to maxServices jobs. It evicts those that were given out least recently.
 	maxGiven, maxServices = 1024, 128
 	// bookPause is the minimum time between two background updates of a book. retryPause applies after a failure.
 	bookPause, retryPause = 50 * time.Millisecond, time.Second
@@ -31,16 +31,17 @@ const (
 	bookName = "addresses.json"
 )
 
-// savedBook is a book as it's stored in each of its containers' folders. Other releases read it, so only add fields.
+// savedBook is the form in which an addressBook is stored in each container's folder. Other releases read it, so only add fields.
 type savedBook struct {
 	Table string   `json:"table"`
 	Given []*given `json:"given"`
 }
 
-// addressBook tracks the addresses that DNS has given out in one network namespace. When an instance ends, the book redirects its
-// address to another instance. A pod's containers share one book, which also answers their queries at Docker's resolver address.
+// addressBook tracks the addresses that DNS has given out in one network namespace. When a job's instance ends, the
+// book redirects that instance's address to another instance. A pod's containers share one book. The book also answers
+// their DNS queries at Docker's resolver address.
 type addressBook struct {
-	// table is the name of its nftables table. Two forwarders can serve the containers of one pod, each with a book of its own.
+	// table names the book's nftables table. Each book needs its own, because two forwarders can serve the containers of one pod.
 	table   string
 	network os.FileInfo
 	watches *watches
@@ -52,7 +53,7 @@ type addressBook struct {
 	containers []*container
 	given      map[netip.Addr]*given
 	watched    map[taskdns.Service]*watch
-	// installed holds the routes that have been written to the kernel, or nil if they're unknown. It omits zero routes.
+	// installed holds the nonzero routes that have been written to the kernel. It's nil if the kernel's routes are unknown.
 	installed map[netip.Addr]route
 	// mayHaveTable is false only if it's certain that the nftables table doesn't exist.
 	mayHaveTable bool
@@ -63,7 +64,8 @@ type addressBook struct {
 	reported time.Time // when it last reported a problem
 }
 
-// openBook adds a container with its own network to that network's book, and restores the book if it was saved. The caller holds f.mu.
+// openBook adds a container to the book for its network, which may be restored from a saved copy. A container on the
+// machine's network gets no book. The caller holds f.mu.
 func (f *forwarder) openBook(c *container) {
 	network, err := c.network.Stat()
 	if err != nil {
@@ -105,7 +107,7 @@ func (b *addressBook) add(c *container) {
 	b.wake()
 }
 
-// remove removes a container that has ended. Removing the last container shuts the book down.
+// remove takes an ended container out of the book. Removing the last container shuts the book down.
 func (b *addressBook) remove(c *container) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,7 +164,7 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records an address, and reports whether its entry changed. If several names lead to one instance, it keeps the narrowest scope.
+// give records an address, and reports whether its entry changed. If several names lead to one instance, the narrowest scope wins.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {
@@ -180,7 +182,6 @@ func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	return true
 }
 
-// trim keeps the book within its limits.
 func (b *addressBook) trim() {
 	newestFirst := slices.SortedFunc(maps.Values(b.given), func(x, y *given) int { return y.At.Compare(x.At) })
 	kept, services := 0, map[taskdns.Service]bool{}
@@ -194,7 +195,6 @@ func (b *addressBook) trim() {
 	}
 }
 
-// watchServices watches the jobs that have addresses in the book, and no others.
 func (b *addressBook) watchServices() {
 	needed := map[taskdns.Service]bool{}
 	for _, g := range b.given {
@@ -223,7 +223,6 @@ func (b *addressBook) wake() {
 	}
 }
 
-// run updates the book each time it's woken, until the book's last container has ended.
 func (b *addressBook) run() {
 	for range b.woken {
 		switch err := b.update(); {
@@ -240,7 +239,7 @@ func (b *addressBook) run() {
 
 var errBookEnded = errors.New("the book's last container has ended")
 
-// update brings the routes, the kernel and the files in line with the rosters.
+// update recomputes the routes from the jobs' rosters. It then saves the routes to the containers' folders and writes them to nftables.
 func (b *addressBook) update() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -262,7 +261,7 @@ func (b *addressBook) update() error {
 	return err
 }
 
-// checkLimits returns an error if the principal's limits keep the book from following one of its jobs.
+// checkLimits returns an error if the book can't watch one of its jobs because the principal has reached a limit.
 func (b *addressBook) checkLimits() error {
 	for _, g := range b.given {
 		if w := b.watched[g.Service]; w == nil || w.overLimit.Load() {

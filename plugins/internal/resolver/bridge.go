@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// subnetsAge is how long a container's list of local subnets is cached. A bridge appears when its first container joins.
+// subnetsAge is how long a container's local subnets are cached. They can change, because bridges are created on demand.
 const subnetsAge = 2 * time.Second
 
 // localSubnets caches the subnets that are local to this machine, as a container sees them. The zero value is ready to use.
@@ -24,7 +24,7 @@ type localSubnets struct {
 	read    time.Time
 }
 
-// withoutMisleading removes a remote container's address if it's also in a local subnet, where it would reach the wrong container.
+// withoutMisleading drops a remote container's address if it's in a local subnet, where packets would reach the wrong container.
 func (c *container) withoutMisleading(records []dns.RR) []dns.RR {
 	return slices.DeleteFunc(records, func(r dns.RR) bool {
 		if r.Header().Ttl != taskdns.RemoteTTL {

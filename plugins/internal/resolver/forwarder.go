@@ -24,14 +24,15 @@ import (
 )
 
 const (
-	// forwarderName is the forwarder's first argument. The second is Service.Folder.
+	// forwarderName is a forwarder process's os.Args[0]. os.Args[1] is Service.Folder.
 	forwarderName = "mezzo-dns"
 	// maxQueries limits a principal's open queries, and maxConnections limits a container's TCP connections. They keep
 	// one principal from using up the forwarder's file descriptors.
 	maxQueries, maxConnections = 2048, 16
 )
 
-// Main runs a forwarder or the jobproto.MoveResolvers command and exits, if the arguments ask for either. Call it first in main.
+// Main checks whether the process was started as a forwarder or as the jobproto.MoveResolvers command. If so, Main does
+// that work and exits. Call it first in main.
 func Main() {
 	if len(os.Args) > 1 && os.Args[1] == jobproto.MoveResolvers {
 		runMove(os.Args[2:])
@@ -57,7 +58,6 @@ func Main() {
 	os.Exit(0)
 }
 
-// forwarder serves the containers in a folder.
 type forwarder struct {
 	folder  string
 	running sync.WaitGroup
@@ -120,7 +120,6 @@ func (f *forwarder) serve(id string) (err error) {
 	return nil
 }
 
-// container is a container that this forwarder serves.
 type container struct {
 	Record
 
@@ -170,7 +169,7 @@ func (c *container) open() (err error) {
 	return c.writeResolvConf()
 }
 
-// choose listens on a random loopback address. Each host-network container needs its own address, even across agents.
+// choose listens on a random loopback address, because each host-network container needs a unique one, even across agents.
 func (c *container) choose() (err error) {
 	for range 3 {
 		n := rand.Uint32() //nolint:gosec // it's no secret
@@ -184,7 +183,7 @@ func (c *container) choose() (err error) {
 
 var nameserverLine = regexp.MustCompile(`(?m)^nameserver\b.*\n?`)
 
-// writeResolvConf replaces the servers in the container's file. It writes in place, because the file is mounted.
+// writeResolvConf replaces the name servers in the container's resolv.conf. It writes in place, because the file is mounted.
 func (c *container) writeResolvConf() error {
 	file := filepath.Join(c.folder, filepath.Base(resolvConf))
 	old, err := os.ReadFile(file)

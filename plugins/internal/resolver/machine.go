@@ -8,14 +8,13 @@ import (
 	"github.com/miekg/dns"
 )
 
-// isLookup reports whether a query is a plain lookup, rather than a zone transfer or an update.
 func isLookup(query *dns.Msg) bool {
 	kind := query.Question[0].Qtype
 	return query.Opcode == dns.OpcodeQuery && kind != dns.TypeAXFR && kind != dns.TypeIXFR
 }
 
-// correctMachineName replaces the address that Debian's /etc/hosts gives to the machine's own name. A DNS server on the
-// machine returns that loopback address, which in a container would lead to the container itself.
+// correctMachineName replaces 127.0.1.1 in a reply with the machine's real address. Debian's /etc/hosts maps the machine's
+// name to 127.0.1.1, and a DNS server on the machine repeats that. But in a container, 127.0.1.1 is the container itself.
 func (c *container) correctMachineName(m *dns.Msg) {
 	for _, r := range m.Answer {
 		if a, ok := r.(*dns.A); ok && a.A.Equal(net.IPv4(127, 0, 1, 1)) {
@@ -24,7 +23,7 @@ func (c *container) correctMachineName(m *dns.Msg) {
 	}
 }
 
-// machineAddress returns the address from which the machine reaches the schedulers, or else the container's gateway.
+// machineAddress returns the machine's source address toward the schedulers. If there is none, it returns the container's gateway.
 func (c *container) machineAddress() net.IP {
 	for _, server := range c.Zone.Servers {
 		conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(server)) // this only looks up the route

@@ -22,9 +22,9 @@ import (
 
 // move points running containers to the schedulers of a cluster that has been restored elsewhere.
 type move struct {
-	// formerPort is the old schedulers' port. It distinguishes this cluster's containers from other schedulers'.
+	// formerPort is the old schedulers' port. Containers whose schedulers use another port are left alone.
 	formerPort string
-	// schedulers has the host:port of each new scheduler, which is on a master's machine. servers has their addresses.
+	// schedulers lists each new scheduler as host:port, where host is a master's machine. servers holds the resolved addresses.
 	schedulers []string
 	servers    []netip.AddrPort
 }
@@ -42,7 +42,7 @@ func runMove(arguments []string) {
 	os.Exit(0)
 }
 
-// run moves the containers of all runtimes that have their data in a folder.
+// run moves the containers of every runtime. The plugins argument is the folder that holds each plugin's data.
 func (m *move) run(ctx context.Context, plugins string) error {
 	if err := m.lookUp(); err != nil {
 		return err
@@ -68,8 +68,8 @@ func (m *move) lookUp() error {
 	return nil
 }
 
-// changeFolder rewrites the records in a Service.Folder, and kills the folder's forwarders. The plugin then starts a new forwarder,
-// which reads the records. Having forwarders watch the records wouldn't work, because those of earlier releases survive an upgrade.
+// changeFolder rewrites the records in a Service.Folder, and kills the folder's forwarders. The plugin then starts a new forwarder, which
+// reads the records. The kill is needed because a forwarder may be from an earlier release, and so can't be expected to notice the change.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
 	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes
 	for _, c := range containers {

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// openNetwork opens a network namespace. It returns nil for the machine's.
+// openNetwork opens the network namespace at path. It returns nil if that's the machine's own namespace.
 func openNetwork(path string) (*os.File, error) {
 	ours, err1 := os.Stat("/proc/self/ns/net")
 	theirs, err2 := os.Stat(path)
@@ -66,7 +66,7 @@ func (c *container) dial(ctx context.Context, from *os.File, protocol string, to
 	return (&net.Dialer{Control: replace}).DialContext(ctx, protocol, to.String())
 }
 
-// gateway returns the IPv4 gateway of the container's own network, or nil. On a bridge, that's the machine.
+// gateway returns the container's IPv4 gateway, or nil if it has none. On a bridge network, the gateway is the machine.
 func (c *container) gateway() (found net.IP) {
 	_ = inNetwork(c.network, func() error { // after an error, there is none
 		thread, err := procfs.NewFS("/proc/thread-self")

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reportPause is the minimum time between two problem reports from one book.
+// reportPause is the minimum time between two problem reports from one addressBook.
 const reportPause = 10 * time.Minute
 
 // problem is a line in the problemPipe. Other releases read it, so only add fields.
@@ -22,7 +22,7 @@ type problem struct {
 	Error     string `json:"error"`
 }
 
-// problemPipe returns the path of the named pipe through which the forwarders of a folder reach the plugin's log. An
+// problemPipe returns the path of the named pipe that a folder's forwarders use to send errors to the plugin's log. An
 // inherited file descriptor wouldn't work, because a forwarder outlives the plugin's process.
 func problemPipe(folder string) string { return folder + ".problems" }
 

@@ -22,9 +22,9 @@ import (
 const (
 	// timeout is for a whole query. Clients give up after 5 s, and the scheduler waits 2 s for an instance that is starting.
 	timeout = 4 * time.Second
-	// A query also goes to the next DNS server after serverPatience, and to the next scheduler after schedulerPatience.
+	// If a DNS server hasn't replied within serverPatience, the next server is asked too. schedulerPatience does the same for schedulers.
 	serverPatience, schedulerPatience = time.Second, 250 * time.Millisecond
-	// shortPatience is how long to wait for the schedulers to resolve a short name that no other server knows.
+	// shortPatience is how long to wait for the schedulers if the name is relative, or if there's a cached reply.
 	shortPatience = time.Second
 	// longPatience is how long to wait for the complete reply after a truncated one.
 	longPatience = time.Second
@@ -62,7 +62,7 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 	case c.Zone.Domain == "":
 		return c.askServers(ctx, protocol, query)
 	case dns.IsSubDomain(domain+".", name):
-		// Also try the usual servers. The operator may have set them up to forward the domain to a scheduler that the agent can't reach.
+		// Also try the usual servers, because they may be set up to forward the domain to a scheduler that the agent can't reach.
 		elsewhere := func(ctx context.Context) *dns.Msg {
 			if m := c.askServers(ctx, protocol, query); m != nil && len(m.Answer) > 0 {
 				return m
@@ -83,9 +83,8 @@ func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual)
 
 // usualServers returns the servers for names that aren't jobs, and the network namespace from which to query them.
 //
-// The machine's servers may be on loopback or IPv6-only, so they're queried from the machine's network. In that case,
-// their addresses come from the machine's own resolv.conf, never from a file that a tenant could have written. A
-// container without a gateway always queries from its own network.
+// The machine's servers may be on loopback or IPv6-only, so a container with a gateway queries them from the machine's network. In
+// that case, the addresses come only from the machine's own resolv.conf, because a tenant must not choose what's queried from there.
 func (c *container) usualServers() ([]string, *os.File) {
 	if c.MachineServers && c.network != nil && c.gateway() != nil {
 		return readConfig(resolvConf).Servers, nil
@@ -108,7 +107,7 @@ func readConfig(path string) *dns.ClientConfig {
 // attempt asks one server. It returns nil if there is no reply.
 type attempt func(context.Context) *dns.Msg
 
-// askServers passes a query on to the servers that the container would have asked.
+// askServers forwards a query to the container's usual DNS servers.
 func (c *container) askServers(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	var all []attempt
 	var unrouted atomic.Int64
@@ -145,7 +144,7 @@ type lookup struct {
 	kind uint16
 	// relative is set if the task has left out the team's domain.
 	relative bool
-	// watch is the value of taskdns.Watch, if the question is for a roster.
+	// watch is the value of the taskdns.Watch option. It's set only when asking for a job's roster.
 	watch string
 }
 
@@ -164,7 +163,6 @@ func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg,
 	return m
 }
 
-// schedulers returns one attempt for each scheduler.
 func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	for _, server := range c.Zone.Servers {
 		all = append(all, func(ctx context.Context) *dns.Msg {
@@ -182,8 +180,8 @@ func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	return all
 }
 
-// askScheduler returns a scheduler's reply, or nil. It fetches a long reply over TCP, because some networks drop UDP
-// fragments. A large datagram is the last resort: a firewall may block TCP, and the schedulers of 0.1.0 don't serve it.
+// askScheduler returns a scheduler's reply, or nil. If the reply is truncated, it retries over TCP, because some networks drop
+// UDP fragments. It falls back to a large datagram, because a firewall may block TCP, and 0.1.0 schedulers serve only UDP.
 func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l lookup) *dns.Msg {
 	over := func(protocol string, size uint16) attempt {
 		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, l) }
@@ -244,7 +242,7 @@ func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
 	return m
 }
 
-// exchange sends a query from a network, and returns the reply. key is nil unless the query is marked to be signed.
+// exchange sends a query from the given network namespace, and returns the reply. The key is nil for an unsigned query.
 func (c *container) exchange(ctx context.Context, from *os.File, protocol string, to netip.AddrPort, query *dns.Msg, key dns.TsigProvider) (*dns.Msg, error) {
 	conn, err := c.dial(ctx, from, protocol, to)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install writes the book's routes to nftables, and deletes the conntrack entries that the routes make stale. The
-// machine's filter admits any flow that the machine itself has translated, so the routes go into the client's network
-// namespace instead. The filter then sees an ordinary flow to the successor, and checks it.
+// install writes the book's routes to nftables, and deletes stale conntrack entries. The routes go into the client's
+// network namespace, so that the machine's filter sees an ordinary flow to the successor and checks it. If the machine
+// itself translated the flow, the filter would admit it unchecked.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {
@@ -35,7 +35,7 @@ func (b *addressBook) install() error {
 				return fmt.Errorf("write the nftables table %s: %w", b.table, err)
 			}
 		}
-		// Without nf_conntrack_netlink, new flows still get the new routes.
+		// This fails if the kernel lacks nf_conntrack_netlink. New flows still get the new routes, so ignore the error.
 		_ = flow.Delete(b.isMisled)
 		b.installed, b.unswept = routes, false
 		b.mayHaveTable = b.mayHaveTable || len(routes) > 0
@@ -43,8 +43,8 @@ func (b *addressBook) install() error {
 	})
 }
 
-// isMisled reports whether a flow's conntrack entry is stale and must be deleted, since the kernel applies routes only
-// to a flow's first packet. A TCP connection stays with its server for as long as that server exists.
+// isMisled reports whether a flow's conntrack entry is stale. Stale entries must be deleted, because the kernel applies
+// routes only to a flow's first packet. A TCP connection isn't stale as long as its server exists.
 func (b *addressBook) isMisled(f flow.Flow) bool {
 	g := b.given[f.Destination]
 	switch {
@@ -59,7 +59,6 @@ func (b *addressBook) isMisled(f flow.Flow) bool {
 	return (g.Route.Ended || f.Redirected) && r != nil && len(r.byAddress[f.Server]) == 0
 }
 
-// uninstall deletes the book's table.
 func (b *addressBook) uninstall() error {
 	if !b.mayHaveTable {
 		return nil
@@ -74,9 +73,9 @@ func (b *addressBook) uninstall() error {
 	})
 }
 
-// writeTable atomically writes routes to a table in this thread's network namespace. The table isn't created until the
-// first route, which avoids connection tracking until then. After that, the table stays, because removing the last NAT
-// chain would stop the translation of open connections.
+// writeTable atomically writes routes to a table in this thread's network namespace. The table turns on connection
+// tracking, so it isn't created until there is a route. It then stays even without routes, because removing the last
+// NAT chain would stop the translation of open connections.
 func writeTable(name string, routes map[netip.Addr]route) error {
 	conn, err := nftables.New()
 	if err != nil {

@@ -24,7 +24,7 @@ func (c *container) relativeLookup(query *dns.Msg) lookup {
 	return lookup{name: query.Question[0].Name + c.Zone.Domain + ".", kind: query.Question[0].Qtype, relative: true}
 }
 
-// askForJob returns the schedulers' reply to a query for a relative name, or nil unless they know such a job.
+// askForJob asks the schedulers for a relative name, and returns their reply. It returns nil if they know no such job.
 func (c *container) askForJob(ctx context.Context, query *dns.Msg) *dns.Msg {
 	ctx, cancel := context.WithTimeout(ctx, shortPatience)
 	defer cancel()
@@ -34,7 +34,7 @@ func (c *container) askForJob(ctx context.Context, query *dns.Msg) *dns.Msg {
 	return nil
 }
 
-// withName gives the records of a reply the name that the task has asked for.
+// withName renames a reply's answer records to match the name in the task's query.
 func withName(m, query *dns.Msg) *dns.Msg {
 	for _, r := range m.Answer {
 		r.Header().Name = query.Question[0].Name
@@ -68,12 +68,12 @@ func (c *container) resolveJobFirst(ctx context.Context, protocol string, query 
 	return usual
 }
 
-// resolveJobLast prefers any other host to a job, even a host in a search domain. To keep that order, the team's domain
-// isn't added to the search domains.
+// resolveJobLast resolves a name to a job only if no other host has that name, not even a host in a search domain. The
+// team's domain isn't added to the search domains, because a job could then win over such a host.
 func (c *container) resolveJobLast(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	name := query.Question[0].Name
 	usual := c.askServers(ctx, protocol, query)
-	// Top-level domains such as app exist, but have no addresses.
+	// For a single label, an empty answer doesn't prove that a host exists: top-level domains such as app get one too.
 	if usual != nil && (len(usual.Answer) > 0 || exists(usual) && dns.CountLabel(name) > 1) {
 		return usual
 	}
@@ -81,7 +81,8 @@ func (c *container) resolveJobLast(ctx context.Context, protocol string, query *
 	if m == nil {
 		return usual
 	}
-	// Clients also try the bare name after a search domain's servers fail. Use the job only if no search domain has the name.
+	// A client may be trying the bare name only because a search domain's servers failed. So use the job only if it's
+	// certain that no search domain has the name.
 	for _, domain := range c.usualConfig().Search {
 		if domain == "." { // systemd-resolved writes this for "no search domain"
 			continue

@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// keepMounts restores the mounts of containers without an image, whose files are mounted over the machine's files. The
-// kernel drops such a mount when a program like NetworkManager renames a new file into place. Only a change to the
-// machine's file triggers a remount, so tasks can't pile up mounts.
+// keepMounts restores resolv.conf and nsswitch.conf in containers without an image. Those files are mounted over the
+// machine's, and the kernel drops the mount when a program like NetworkManager renames a new file into place. Only a
+// change to the machine's file triggers a remount, so tasks can't pile up mounts.
 func (f *forwarder) keepMounts() {
 	for range time.Tick(time.Second) {
 		for n, path := range []string{resolvConf, nsswitchConf} {

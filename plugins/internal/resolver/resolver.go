@@ -58,17 +58,17 @@ type Record struct {
 	Zone      Zone   `json:"ticket"`
 	// Task is the task's ID. The records of 0.1.0 have none.
 	Task string `json:"task,omitempty"`
-	// JobsFirst lets a job's name hide another host's name. It's set on the cluster network.
+	// JobsFirst gives a job priority over another host with the same name. It's set on the cluster network.
 	JobsFirst bool `json:"jobs_first,omitempty"`
 	// Trusted lists the zone's servers that are queried from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
 	Usual string `json:"usual"`
-	// MachineServers is set if that file just mirrors the machine's resolv.conf.
+	// MachineServers is set if the file at Usual just mirrors the machine's resolv.conf.
 	MachineServers bool `json:"machine_servers,omitempty"`
 	// MachineFiles is set if the container has no image.
 	MachineFiles bool `json:"machine_files"`
-	// Address is where the container sends its queries. The first forwarder chooses it.
+	// Address is where the container sends its queries. It's chosen by the first forwarder that serves the container.
 	Address netip.Addr `json:"address"`
 
 	request isolator.Resolver // only in the plugin
@@ -93,13 +93,13 @@ type Service struct {
 	Log    *slog.Logger
 
 	mu sync.Mutex
-	// forwarder is connected to this plugin's forwarder, if it has one.
+	// forwarder is the socket to this plugin's forwarder process, or nil.
 	forwarder *os.File
 	listening sync.Once
 }
 
-// Prepare adds the mounts of the container's files to a request. It returns nil if the container needs no resolver. It also returns
-// nil before Linux 5.12, where containers can't have mounts. Until Serve succeeds, the container uses its usual DNS servers.
+// Prepare adds mounts for the container's DNS files to r. It returns a nil Record if the container needs no resolver, or
+// before Linux 5.12, where containers can't have mounts. Until Serve succeeds, the container uses its usual DNS servers.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	request := r.Resolver
 	if request == nil && lacksServers(r) {
@@ -144,7 +144,8 @@ const nscdFolder, nscdConf = "/var/run/nscd", "/etc/nscd.conf"
 
 var nscdWithoutHosts = regexp.MustCompile(`(?m)^\s*enable-cache\s+hosts\s+no\b`)
 
-// hideNscd hides nscd's whole folder, because each start of nscd creates a new socket. glibc then bypasses nscd for users and groups too.
+// hideNscd hides nscd's socket from the container, so glibc bypasses nscd, even for users and groups. It hides the
+// whole folder, because nscd creates a new socket each time it starts.
 func hideNscd(r *isolator.LaunchRequest) {
 	folder, err := filepath.EvalSymlinks(nscdFolder)
 	if text, _ := os.ReadFile(nscdConf); err == nil && !nscdWithoutHosts.Match(text) {
@@ -166,8 +167,8 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 	return os.Chmod(file, 0o644) //nolint:gosec // every user reads it
 }
 
-// Trust records which of a container's servers are queried from the machine's network, since the container may have no route
-// to them. A tenant can name any server, so Trust accepts only the scheduler's default port, on this machine or on a master.
+// Trust records which schedulers may be queried from the machine's network, since the container may have no route to them.
+// A tenant can name any server as a scheduler, so Trust accepts only the default port, on this machine or on a master.
 func (r *Record) Trust(ctx context.Context) {
 	for _, server := range r.Zone.Servers {
 		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {
@@ -214,7 +215,7 @@ func isMachines(network string) bool {
 
 var errLost = errors.New("lost the connection to " + forwarderName)
 
-// tell sends a container's ID to the forwarder, which replies with an error text.
+// tell asks the forwarder to serve a container, and waits for the result.
 func (s *Service) tell(ctx context.Context, id string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -285,7 +286,7 @@ func (s *Service) Resume() {
 // Remove deletes a container's files. The forwarder notices by itself that the container has ended.
 func (s *Service) Remove(id string) error { return os.RemoveAll(filepath.Join(s.Folder, id)) }
 
-// onCluster reports whether a container is on Mezzo's cluster network. The name isn't enough: a CNI network can have it too.
+// onCluster reports whether a container is on Mezzo's cluster network. It checks the path, because a CNI network can have the same name.
 func onCluster(r *isolator.LaunchRequest) bool {
 	return slices.ContainsFunc(r.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Path == netns.ClusterPath(r.Spec.Container) })
 }

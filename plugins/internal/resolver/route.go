@@ -11,11 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// rosterLag is how long to wait for an instance from a DNS answer to appear in the roster, which can be older than the answer.
+// rosterLag is how long a job's roster may lag behind a DNS answer. After that, an instance missing from the roster counts as ended.
 const rosterLag = 2 * time.Second
 
-// refusalTime is how long connections are refused to an address whose instance has ended without a successor. After
-// that, clients are probably trying to reach the address's next owner.
+// refusalTime is how long an address refuses connections after its instance has ended without a successor. After that
+// time, clients are probably trying to reach the address's next owner.
 const refusalTime = 10 * time.Minute
 
 // route says where packets for an address go. The zero value sends them to the address's original instance.
@@ -26,7 +26,7 @@ type route struct {
 	Ended bool `json:"ended,omitempty"`
 }
 
-// given is an address that DNS has given to a container. Other releases read it, so only add fields.
+// given is an address that a container received in a DNS answer. Other releases read this struct, so only add fields.
 type given struct {
 	taskdns.Member
 	taskdns.Service
@@ -42,18 +42,17 @@ type given struct {
 	losses uint64 // roster.losses when it was last followed
 }
 
-// roster has the instances of a job. It's never modified.
+// roster is an immutable snapshot of a job's instances.
 type roster struct {
 	byAddress map[netip.Addr][]taskdns.Member // an instance that was lost can share its address with a new one
 	byIndex   map[uint32][]taskdns.Member
 	ready     []taskdns.Member
-	// heard is when a scheduler last confirmed it.
+	// heard is when a scheduler last confirmed the roster.
 	heard time.Time
 	// losses counts the addresses that the job has lost. It starts at 1, because the job may have lost some before the watch began.
 	losses uint64
 }
 
-// newRoster returns the roster that comes after previous, which can be nil.
 func newRoster(members []taskdns.Member, previous *roster) *roster {
 	r := &roster{byAddress: map[netip.Addr][]taskdns.Member{}, byIndex: map[uint32][]taskdns.Member{}}
 	r.heard, r.losses = time.Now(), 1
@@ -101,7 +100,7 @@ func (g *given) follow(r *roster) {
 	g.limitRefusal(r.heard)
 }
 
-// limitRefusal clears a route that has refused connections for refusalTime. If a successor appears later, it still gets the address.
+// limitRefusal clears a route that has refused connections for refusalTime. A successor that appears later can still take over.
 func (g *given) limitRefusal(now time.Time) {
 	switch {
 	case g.Route != route{Ended: true}:
@@ -113,7 +112,7 @@ func (g *given) limitRefusal(now time.Time) {
 	}
 }
 
-// readySuccessor picks a ready instance to take over the address. It prefers the same index, to keep the addresses spread evenly.
+// readySuccessor picks a ready instance to take over the address. To spread addresses evenly, it prefers one with g's index.
 func (g *given) readySuccessor(r *roster) netip.Addr {
 	sameIndex := firstAddress(r.byIndex[g.Index], isReady)
 	if g.Scope != taskdns.AnyIndex || len(r.ready) == 0 {
@@ -124,9 +123,9 @@ func (g *given) readySuccessor(r *roster) netip.Addr {
 	return cmp.Or(heir, sameIndex, current, r.ready[int(g.Index)%len(r.ready)].Address)
 }
 
-// lastResort returns where to send an ended instance's traffic while no successor is ready. It keeps the current
-// successor, even if that is no longer ready. Unless the scope is AnyIndex, a new instance with the same index takes
-// over at once, because instances often need to reach each other before they become ready.
+// lastResort returns where to send an ended instance's traffic while no successor is ready. With the scope AnyIndex, it
+// keeps the current successor. Otherwise, it prefers an instance with the same index even if that instance isn't ready,
+// because instances often need to reach each other before they become ready.
 func (g *given) lastResort(r *roster) netip.Addr {
 	if g.Scope == taskdns.AnyIndex {
 		return firstAddress(r.byAddress[g.Route.To], func(taskdns.Member) bool { return true })

@@ -52,7 +52,7 @@ func (s *sockets) close() {
 	}
 }
 
-// serveDocker answers at dockerAddress on behalf of the book's first container. It's idempotent. The caller holds the lock.
+// serveDocker starts a DNS server at dockerAddress for the book's first container. It's idempotent. The caller holds b.mu.
 func (b *addressBook) serveDocker() error {
 	if b.docker.streams != nil {
 		return nil

@@ -20,7 +20,7 @@ type staleReplies struct {
 	packed map[lookup][]byte
 }
 
-// note keeps a scheduler's reply if it's marked as lasting. Otherwise, note forgets the earlier reply.
+// note caches a scheduler's reply if the reply is marked taskdns.Lasting. Any other definite reply clears the cached one.
 func (s *staleReplies) note(l lookup, m *dns.Msg) {
 	if !certain(m) {
 		return
@@ -49,7 +49,6 @@ func (s *staleReplies) note(l lookup, m *dns.Msg) {
 	s.packed[l] = packed
 }
 
-// get returns the last reply, or nil.
 func (s *staleReplies) get(l lookup) *dns.Msg {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,10 +19,10 @@ import (
 const (
 	// maxWatches is how many jobs a forwarder watches for one principal. Each takes a socket and a roster.
 	maxWatches = 512
-	// maxWatchedMembers limits the total members of a principal's rosters. Each takes about 300 bytes, and a tenant's
-	// own server can invent them.
+	// maxWatchedMembers limits the total number of members in a principal's rosters. Each member takes about 300 bytes,
+	// and a tenant who runs their own server could make up any number of them.
 	maxWatchedMembers = 16 * taskdns.MaxMembers
-	// A watch sends at most one query per changePause, or per idlePause if the last reply had no change.
+	// A watch's queries are at least changePause apart if the roster has just changed, and at least idlePause apart otherwise.
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
 )
 
@@ -55,7 +55,7 @@ type watch struct {
 	server netip.AddrPort // the scheduler to ask next
 }
 
-// join subscribes a book to a job's watch, which wakes the book after each reply. It returns nil if the principal has too many watches.
+// join subscribes b to a job's watch, so that each reply wakes b. It returns nil if the principal has too many watches.
 func (ws *watches) join(b *addressBook, c *container, service taskdns.Service) *watch {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -83,7 +83,6 @@ func (ws *watches) join(b *addressBook, c *container, service taskdns.Service) *
 	return own[key]
 }
 
-// leave removes a book from a watch. The watch ends with its last book.
 func (ws *watches) leave(b *addressBook, w *watch) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -112,14 +111,14 @@ func (ws *watches) reserve(w *watch, members int) bool {
 	return true
 }
 
-// prefer makes a scheduler the next to ask. Rosters and answers then come from the same scheduler, so rosters can't lag far behind.
+// prefer makes the watch ask the given scheduler next. Asking the scheduler that sent a DNS answer keeps the roster close to that answer.
 func (w *watch) prefer(server netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.server = server
 }
 
-// next returns the scheduler to ask, and a container on whose behalf to ask. The container is nil if the last one has just ended.
+// next returns which scheduler to ask, and which container to ask as. The container is nil if the last container has just ended.
 func (w *watch) next() (netip.AddrPort, *container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

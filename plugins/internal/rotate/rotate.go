@@ -14,7 +14,7 @@ type Rotation struct {
 	InLine bool   // the file ends in the middle of a line
 }
 
-// Fitting returns the prefix of b that still fits into a file of the given size, in whole lines if possible.
+// Fitting returns as much of b as fits into a file that already holds size bytes. It cuts at the end of a line if possible.
 func (r *Rotation) Fitting(b []byte, size int64) []byte {
 	room := max(0, int64(r.Size)-size) //nolint:gosec // a file's size
 	if int64(len(b)) <= room {

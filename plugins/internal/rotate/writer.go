@@ -34,7 +34,7 @@ func (w *Writer) Write(b []byte) (written int, err error) {
 	return written, nil
 }
 
-// next starts a new file. If the task prevents that, it truncates the old file.
+// next starts a new file. If it can't, for example because the task interferes, it truncates the current file instead.
 func (w *Writer) next() error {
 	if w.Before != nil {
 		w.Before()

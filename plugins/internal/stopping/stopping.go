@@ -1,10 +1,10 @@
 //go:build unix
 
-// Package stopping sends each of a container's processes the stop signal exactly once, and waits for them to exit. The
-// container's first process uses it, so it imports only a small part of the standard library.
+// Package stopping sends the stop signal exactly once to each process in a container, and waits for them to exit. The
+// container's first process uses this package, so the package imports only a small part of the standard library.
 //
-// A server stops its workers in its own order, so a process normally gets the signal only once its parent is gone. Shells don't
-// forward signals, so their children get the signal at the same time. Without /proc, only the command's process group is signaled.
+// A server stops its workers in its own order, so a process normally isn't signaled until its parent is gone. Shells don't forward
+// signals, so a shell's children are signaled along with the shell. Without /proc, only the command's process group is signaled.
 package stopping
 
 import (
@@ -24,12 +24,14 @@ type Stop struct {
 	reached map[int]bool // other processes that got it
 }
 
-// New returns a stop that has signaled nobody yet.
+// New returns a Stop that will send the given signal.
 func New(signal syscall.Signal) *Stop { return &Stop{signal: signal, reached: map[int]bool{}} }
 
-// Signal sends the signal to the command, and to processes whose parents won't pass it on. The orphans are the container's
-// processes that have lost their parents. With an image, a command that handles the signal must stop the other processes
-// itself, as under Docker. Without an image, the command's whole process group gets the signal, as under Mesos.
+// Signal sends the signal to the command, and to processes whose parents won't pass it on. The orphans argument lists
+// the container's processes that have lost their parents.
+//
+// If the container has an image and the command handles the signal, the command must stop the other processes itself,
+// as under Docker. Without an image, the command's whole process group gets the signal, as under Mesos.
 func (s *Stop) Signal(command int, image bool, orphans []int) {
 	switch {
 	case image && hasSignal(command, handled, s.signal):
@@ -79,7 +81,8 @@ func (s *Stop) pass(processes []int, withGroup bool) {
 	}
 }
 
-// collect appends to due the processes that haven't been signaled yet. For a shell, it also appends the children that it's waiting for.
+// collect appends the processes that still need the signal to the due slice. For a shell, it also appends the children
+// that the shell is waiting for.
 func (s *Stop) collect(due, processes []int) []int {
 	for _, pid := range processes {
 		if s.reached[pid] {
@@ -116,7 +119,7 @@ func Children(pid int) (children []int) {
 
 func isShell(pid int) bool { return IsShell(read("/proc/" + strconv.Itoa(pid) + "/cmdline")) }
 
-// IsShell reports whether a /proc/PID/cmdline belongs to a shell. For a script, the first argument is the interpreter.
+// IsShell reports whether a /proc/PID/cmdline belongs to a shell. Shell scripts match too, because their argv[0] is the interpreter.
 func IsShell(cmdline string) bool {
 	program, _, _ := strings.Cut(cmdline, "\x00")
 	switch strings.TrimPrefix(program[strings.LastIndexByte(program, '/')+1:], "-") {
@@ -126,8 +129,8 @@ func IsShell(cmdline string) bool {
 	return false
 }
 
-// inBackground reports whether a shell started a process with &. The sign is that such a process ignores SIGINT, so the
-// result is false if the process later installed a handler.
+// inBackground reports whether a shell started a process with &. It checks whether the process ignores SIGINT, because
+// shells start background jobs that way. It misses a process that has since installed its own SIGINT handler.
 func inBackground(pid int) bool { return hasSignal(pid, ignored, syscall.SIGINT) }
 
 // The sets of signals in /proc/PID/status.

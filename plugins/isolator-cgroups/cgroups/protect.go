@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// protect sets memory.low on the agent's cgroup, and on the root cgroup of all agents, to the sum of their children's values. This is
-// needed because a cgroup is only protected as much as its ancestors are. Writing "max" would be wrong: systemd mounts cgroups with
-// memory_recursiveprot, so the children would get protection that they didn't request. Cgroups above the root are left to the operator.
+// protect sets memory.low on the agent's cgroup and on the cgroup that holds all agents, because a cgroup is only as protected
+// as its ancestors. Higher cgroups are left to the operator. Each value is the sum of the children's values. With "max", the
+// children would get protection that they didn't request, because systemd mounts cgroups with memory_recursiveprot.
 func (i *Isolator) protect(g group) {
 	h, v2 := i.hierarchy.(*unified)
 	if !v2 {

@@ -24,13 +24,13 @@ const (
 	// The headroom is the memory that should stay available: 1/16 of a limit, but no more than mostHeadroom.
 	headroomShare = 16
 	mostHeadroom  = 512 << 20
-	// fillRate is the assumed allocation rate, in bytes per millisecond. The less memory is left, the sooner it's measured again.
+	// fillRate is how fast memory is assumed to fill up, in bytes per millisecond. It determines the pause between measurements.
 	fillRate      = 8 << 20
 	shortestPause = 10 * time.Millisecond
 	longestPause  = time.Second
-	// freeingTime is how long a killed container may take to free its memory. Its in-memory files remain until the agent cleans up.
+	// freeingTime is how long to wait for a killed container's memory. Its in-memory files aren't freed until the agent cleans up.
 	freeingTime = 5 * time.Second
-	// surveyPause is the pause after measuring all containers, which reads a few files for each.
+	// surveyPause is the pause after a search finds no container to kill. A search is costly, because it reads files for every container.
 	surveyPause = 50 * time.Millisecond
 )
 
@@ -73,7 +73,7 @@ func (i *Isolator) spareMemory(parent group) int64 {
 	return spare
 }
 
-// inUse returns how much of a cgroup's memory the kernel can't reclaim. On cgroups v1, it subtracts what could be inode and dentry caches.
+// inUse returns a cgroup's unreclaimable memory. On cgroups v1, it doesn't count kernel memory that could be inode or dentry caches.
 func (i *Isolator) inUse(folder string) int64 {
 	used := held(folder)
 	if kernel := count(folder, kernelUsageV1); kernel > 0 {

@@ -19,17 +19,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Needs lists the traffic that the machine's other firewalls must allow. The operator owns them, so Mezzo only suggests commands.
+// Needs lists the traffic that the machine's other firewalls must allow. Those firewalls belong to the operator, so
+// Mezzo doesn't change them and only suggests commands.
 type Needs struct {
 	// Address is the machine's address. Other machines connect to the ports in the TCP and UDP fields.
 	Address netip.Addr `json:"address"`
 	TCP     []uint16   `json:"tcp"`
 	UDP     []uint16   `json:"udp"`
-	// Range is the containers' address range, if the machine has containers. They connect to the machine's TCP ports in Services.
+	// Range is the containers' address range, if there are containers. Services lists the machine's TCP ports that containers use.
 	Range    netip.Prefix `json:"range"`
 	Services []uint16     `json:"services"`
 
-	// peers are other machines, if some are known.
+	// peers holds the addresses of other machines, if any are known.
 	peers []netip.Addr
 }
 
@@ -48,7 +49,7 @@ type opening struct {
 	forwarding bool
 }
 
-// FindBlockages reads the machine's firewalls. It changes nothing.
+// FindBlockages returns the machine's firewalls that block traffic listed in n. It changes nothing.
 func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	found := findLegacyBlockage(ctx, n)
 	err := withChains(func(t *tracer, chains []*nftables.Chain) error {
@@ -71,7 +72,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace simulates the needed packets in a chain. For each dropped packet, it calls blame to get the responsible firewall's opening.
+// trace simulates each needed packet in a chain. It records dropped traffic in the opening that blame returns.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -121,8 +122,8 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	}
 }
 
-// outside returns the device with the machine's address, and the addresses of some machines that connect to that address. If no
-// peers are known, the clients are the device's neighbors, plus the machine's own address as a stand-in for the rest of the subnet.
+// outside returns the device that has the machine's address, and sample client addresses to test with. The clients are the known
+// peers. Without peers, they're the device's neighbors plus the machine's own address, which stands in for the rest of the subnet.
 func (n Needs) outside() (device string, clients []netip.Addr) {
 	const enough = 16
 	if !n.Address.Is4() || n.Address.IsLoopback() {

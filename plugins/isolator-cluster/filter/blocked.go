@@ -2,7 +2,7 @@
 
 package filter
 
-// dnsPort stays open in blocked ranges, because clouds have their resolvers at the same addresses as their metadata services.
+// dnsPort stays open in blocked ranges, because clouds serve DNS and instance metadata from the same address.
 const dnsPort = 53
 
 // input filters containers' flows to the machine itself, because the machine can have an address in a blocked range too.
@@ -10,7 +10,7 @@ func (l layout) input() []clause {
 	return append([]clause{rule(isKnown, accept)}, l.refuseBlocked()...)
 }
 
-// refuseBlocked returns the last rules of a chain, which reject containers' new flows to the blocked ranges.
+// refuseBlocked returns rules that reject containers' new flows to the blocked ranges. These rules must come last in a chain.
 func (l layout) refuseBlocked() []clause {
 	toDNS := destinationPort.is(portBytes(dnsPort)...)
 	rules := []clause{

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// The mount points of cgroup v2: alone, or alongside v1.
+// The cgroup v2 hierarchy is mounted at unifiedMount, or at hybridMount if the machine also has v1.
 const (
 	unifiedMount = "/sys/fs/cgroup"
 	hybridMount  = "/sys/fs/cgroup/unified"
@@ -28,7 +28,7 @@ type cgroup struct {
 	id     uint64
 }
 
-// findCgroup returns the named v2 cgroup, and creates it if necessary. The machine's agents share it, so it's never removed.
+// findCgroup returns the named v2 cgroup, creating it if needed. The cgroup is never removed, because the machine's agents share it.
 func findCgroup(name string) (cgroup, error) {
 	name = strings.Trim(filepath.Clean("/"+name), "/")
 	if name == "" {
@@ -73,13 +73,13 @@ func (c Config) TaskCgroups() []string {
 	return nil
 }
 
-// TaskCgroups is like Config.TaskCgroups, and also makes sure that the rules name the cgroup.
+// TaskCgroups is like Config.TaskCgroups, but also updates the rules if the cgroup has been recreated.
 func (f *Filter) TaskCgroups() ([]string, error) {
 	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has warned
 	return f.config.TaskCgroups(), f.followCgroup(tasks)
 }
 
-// followCgroup replaces the rules if somebody has removed the cgroup, because the recreated cgroup has a new ID.
+// followCgroup rewrites the rules if the tasks' cgroup was removed and recreated, because that changes its ID.
 func (f *Filter) followCgroup(tasks cgroup) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()

@@ -28,7 +28,7 @@ func InstanceVethPrefix(instance string) string {
 	return VethPrefix + hex.EncodeToString(sum[:2])
 }
 
-// Container is what the filter must know about a container. The container's group is that of the block that contains its address.
+// Container is what the filter must know about a container. There's no group field, because the address block determines the group.
 type Container struct {
 	Address netip.Addr
 	Labels  clusternet.Labels

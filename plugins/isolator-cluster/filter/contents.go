@@ -76,7 +76,7 @@ type element struct {
 // contents maps elements to their values. Elements of sets have no value.
 type contents map[element]string
 
-// without returns the elements of c that are missing from other, or have a different value there.
+// without returns the elements of c that are missing from the other contents, or have a different value there.
 func (c contents) without(other contents) contents {
 	rest := contents{}
 	for e, value := range c {
@@ -87,7 +87,7 @@ func (c contents) without(other contents) contents {
 	return rest
 }
 
-// The parts of keys and values. Each is padded to four bytes.
+// These functions encode the parts of keys and values. Each part is padded to a multiple of four bytes.
 
 func addressKey(a netip.Addr) string { return string(a.AsSlice()) }
 
@@ -109,7 +109,7 @@ func protocolNumber(name string) byte {
 // leases is the part of a lease.View that the nftables table needs. It's immutable.
 type leases struct {
 	view lease.View
-	// blockBits is the length of the longest prefix. Larger blocks are split, so one lookup in a hash table finds any address's group.
+	// blockBits is the prefix length of the smallest block. Larger blocks are split to that size, so one hash lookup finds a group.
 	blockBits int
 	// groups maps each group to its number, encoded as a key. A group keeps its number for as long as it has a block.
 	groups    map[lease.Group]string
@@ -117,7 +117,6 @@ type leases struct {
 	contents  contents
 }
 
-// next returns the leases of a newer view.
 func (l *leases) next(view lease.View) *leases {
 	next := &leases{view: view, groups: map[lease.Group]string{}, lastGroup: l.lastGroup, contents: contents{}}
 	blocks := slices.Clone(view.Own.Blocks)
@@ -143,7 +142,7 @@ func (l *leases) next(view lease.View) *leases {
 	return next
 }
 
-// addAgents adds the other agents' addresses. An address that several agents share gets tags only if all of them read tags.
+// addAgents adds the other agents' addresses. If agents share an address, it counts as a tag reader only if they all read tags.
 func (l *leases) addAgents() {
 	untagged := map[netip.Addr]bool{}
 	for _, peer := range l.view.Peers {
@@ -177,7 +176,7 @@ func (l *leases) groupOf(address netip.Addr) string {
 	return l.contents[element{groupMap, addressKey(netip.PrefixFrom(address, l.blockBits).Masked().Addr())}]
 }
 
-// loses reports whether any of l's blocks is missing from newer, or belongs to a different group there.
+// loses reports whether the newer leases remove any of l's blocks, or give any of them to a different group.
 func (l *leases) loses(newer *leases) bool {
 	for e, group := range l.contents {
 		if address, _ := netip.AddrFromSlice([]byte(e.key)); e.set == groupMap && newer.groupOf(address) != group {
@@ -187,7 +186,6 @@ func (l *leases) loses(newer *leases) bool {
 	return false
 }
 
-// containerContents returns the elements for containers.
 func containerContents(instance string, l *leases, containers map[netip.Addr]*member) contents {
 	c := contents{}
 	// If two containers ask for the same port, the newer container gets it. A front door, however, always wins over an ordinary container.
@@ -233,7 +231,7 @@ func (c contents) addExposures(l *leases, container Container) {
 	}
 }
 
-// addForwards must be called after addExposures.
+// addForwards adds a container's port mappings. Call it after addExposures, because it reads publicSet.
 func (c contents) addForwards(container Container) {
 	address := addressKey(container.Address)
 	for _, f := range container.Forwards {

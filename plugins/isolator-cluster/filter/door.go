@@ -13,14 +13,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// doorInterval is how often a starting front door is probed to see whether it's listening.
 const doorInterval = 100 * time.Millisecond
 
 // member is a container that has been added to the Filter. It's immutable.
 type member struct {
 	Container
 
-	// starting is true for a front door that doesn't listen yet. It gets only the ports that no other door has.
+	// starting is true for a front door that isn't listening yet. Until then, other doors take precedence for its ports.
 	starting bool
 }
 
@@ -36,8 +35,8 @@ func comparePrecedence(a, b *member) int {
 	}
 }
 
-// admit adds a container, unless it's a task that asks for a front door's port. A front door is always added, and takes
-// its ports away from any task that has them. Otherwise, one team could block the front door for all other teams.
+// admit adds a container, unless it asks for a port that a front door has. The reverse isn't a conflict: a new front
+// door takes over a task's port. If it didn't, one team could block the front door for all other teams.
 func (f *Filter) admit(m *member) error {
 	var conflict error
 	err := f.change(func() {
@@ -84,8 +83,8 @@ func (f *Filter) awaitDoor(door *member) {
 	})
 }
 
-// listens reports whether a door is ready for all of its clients. The first two ports are for HTTP and HTTPS, and only one has
-// to be open. The other ports are for TCP routes. A separate process opens those in order, so it's enough to check the last.
+// listens reports whether a door is ready for all of its clients. The first two ports are for HTTP and HTTPS, and only one has to be
+// open. The rest are for TCP routes. A separate process opens the TCP routes' ports in order, so it's enough to check the last port.
 func listens(door Container) bool {
 	accepts := func(f clusternet.Forward) bool {
 		conn, err := net.DialTimeout("tcp4", netip.AddrPortFrom(door.Address, f.ContainerPort).String(), time.Second) //nolint:noctx // it's short

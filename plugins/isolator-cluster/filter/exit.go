@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These rules use SNAT instead of masquerading. Masquerading would map a source port below 1024 to another privileged
-// port, and could pick a port that the agent offers. A port range would fix that, but the nftables library omits the
-// flag that makes masquerading obey the range. The rules choose the same source address that masquerading would.
+// These rules use SNAT instead of masquerading in order to control the source port. Masquerading would map a port below
+// 1024 to another privileged port, and could pick a port that the agent offers. It can't be limited to a port range,
+// because the nftables library omits the flag for that. The rules choose the same source address as masquerading would.
 
 // exit is an address of the machine that can become the source of containers' outgoing flows.
 type exit struct {
@@ -21,7 +21,7 @@ type exit struct {
 	address netip.Prefix
 }
 
-// exitsAmong returns the exits in the kernel's order.
+// exitsAmong returns the addresses that can serve as exits. It keeps the kernel's order.
 func exitsAmong(addresses []netlink.Addr) (exits []exit) {
 	for _, a := range addresses {
 		if a.Scope != unix.RT_SCOPE_UNIVERSE || a.Flags&unix.IFA_F_SECONDARY != 0 || isOurs(a) {
@@ -64,7 +64,7 @@ func (l layout) translateLeaving(leaving clause) []clause {
 				first = append(first, rule(matches, translate))
 			}
 		}
-		// These rules are for an interface that has no address, or that got one after the last check.
+		// If an interface has no known address, its flows are masqueraded. That would keep a source port privileged, so drop such flows.
 		other = append(other, rule(leaving, hasPorts, sourcePort.among(privilegedPorts), drop))
 	}
 	return slices.Concat(exact, first, other, []clause{rule(leaving, masqueradeRandomly)})

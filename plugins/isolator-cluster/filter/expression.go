@@ -82,7 +82,7 @@ func (f field) hasAny(bits []byte) clause {
 	return f.masked(bits).compare(expr.CmpOpNeq, make([]byte, f.size))
 }
 
-// with loads the bitwise OR of the field and the given bits.
+// with returns a clause that loads the field's value, ORed with the given bits.
 func (f field) with(bits []byte) clause {
 	others := make([]byte, len(bits))
 	for n, b := range bits {
@@ -115,7 +115,7 @@ func in(set setName, key ...field) clause {
 	return append(loadAll(key), &expr.Lookup{SourceRegister: 1, SetName: string(set)})
 }
 
-// valueIn loads a map's value for the next clause. The rule ends if the map lacks the key.
+// valueIn looks up a key in a map, and loads the value for the next clause. If the key is missing, the rule doesn't match.
 func valueIn(set setName, key ...field) clause {
 	return append(loadAll(key), &expr.Lookup{SourceRegister: 1, SetName: string(set), IsDestRegSet: true, DestRegister: 1})
 }
@@ -198,7 +198,7 @@ func (f field) between(first, last []byte) clause {
 	return append(f.load(1), &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: first, ToData: last})
 }
 
-// translateSource gives a flow the address and one of the ports. The flow keeps its own port if that port is in the range and free.
+// translateSource sets a flow's source address. The source port is kept if it's free and in the range, or else picked from the range.
 func translateSource(address netip.Addr, ports portRange) clause {
 	return rule(constant(1, address.AsSlice()), constant(2, portBytes(ports.first)), constant(3, portBytes(ports.last)),
 		clause{&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, RegProtoMax: 3}})

@@ -22,7 +22,7 @@ type Config struct {
 	TaskCgroup string
 	// Blocked are the ranges of IPv4 addresses that containers can't reach.
 	Blocked []netip.Prefix
-	// Services are the ports of the machine's daemons. The Filter reports a problem if another firewall blocks containers from them.
+	// Services are the ports of the machine's daemons. The Filter reports a problem if another firewall keeps containers from these ports.
 	Services []uint16
 	Log      *slog.Logger
 
@@ -60,8 +60,8 @@ type snapshot struct {
 	containers contents
 }
 
-// Open replaces the agent's table with a new table for the given view and containers, and repairs it as needed until
-// Close. As long as the view has no range, the table from the plugin's last run stays untouched.
+// Open replaces the agent's table with one for the given view and containers, and keeps it repaired until Close. The
+// table from the plugin's last run is left in place until there's a view with an address range.
 func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
 	if config.Log == nil {
 		config.Log = slog.Default()
@@ -107,7 +107,7 @@ func Destroy(instance string) error {
 	return errors.Join(t.remove(), removePassage(instance))
 }
 
-// SetView applies a newer view. It ignores a view without a range. After an error, the Filter keeps trying in the background.
+// SetView applies a newer view, unless it has no address range. After an error, the Filter keeps trying in the background.
 func (f *Filter) SetView(view lease.View) error {
 	if !view.Network.Range.Addr().Is4() {
 		return nil
@@ -123,7 +123,7 @@ func (f *Filter) SetView(view lease.View) error {
 	return err
 }
 
-// Add lets a container use the network. Its veth must exist, and its block must be in the view from SetView.
+// Add lets a container use the network. Its veth must exist, and SetView must already have supplied the block that holds its address.
 func (f *Filter) Add(c Container) error {
 	f.mu.Lock()
 	known := c.Address.Is4() && f.leases.groupOf(c.Address) != ""

@@ -12,8 +12,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// firewall is another program's firewall, and the traffic that it has to allow. The suggested commands match containers
-// by device rather than by address range, so the rules are harmless once the machine has left its cluster.
+// firewall describes another program's firewall, and the traffic that it has to allow. The commands that we suggest for opening it
+// match containers by device, not by address range. That way, the added rules are harmless after the machine leaves the cluster.
 type firewall struct {
 	opening
 
@@ -55,7 +55,7 @@ func joinPorts(ports []uint16) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ",")
 }
 
-// portRules returns a rule for each protocol that has closed ports. It passes the protocol and the ports to the format string.
+// portRules returns one rule for each protocol that has closed ports. The format's arguments are the protocol and the port list.
 func (o opening) portRules(format string) (rules []string) {
 	if len(o.tcp) > 0 {
 		rules = append(rules, fmt.Sprintf(format, "tcp", joinPorts(o.tcp)))

@@ -15,8 +15,10 @@ import (
 
 type selector func(flow.Flow) bool
 
-// flowsTo selects a container's incoming flows. It returns nil if the container has no forwarded, exposed or routed ports. All its flows
-// then come from its own group, which keeps the address, so they can stay. If the container ended while the plugin was down, m is nil.
+// flowsTo selects a container's incoming flows for deletion. If the container ended while the plugin was down, m is nil.
+//
+// A container without forwarded, exposed or routed ports can only be reached by its own group. The address stays with
+// that group, so the flows can stay too, and flowsTo returns nil.
 func flowsTo(address netip.Addr, m *member) selector {
 	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil
@@ -49,7 +51,7 @@ func flowsOfLostBlocks(older, newer *leases) selector {
 	return func(f flow.Flow) bool { return lost(f.Client) || lost(f.Server) }
 }
 
-// endFlows deletes conntrack entries, because the kernel consults the rules only for a flow's first packet.
+// endFlows deletes the selected flows from conntrack. Changing the rules isn't enough, because only a flow's first packet is checked.
 func (f *Filter) endFlows(s selector) {
 	if s == nil {
 		return

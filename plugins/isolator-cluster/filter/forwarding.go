@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Setting ip_forward would make the machine a router for its neighbors, and Docker skips its own protection if ip_forward is already
-// on. So the Filter turns on forwarding per device, and drops the forwarded packets that aren't for a container.
+// Setting ip_forward would make the machine a router for its neighbors, and would make Docker skip its own protection. So the Filter
+// leaves ip_forward alone. It turns on forwarding per device instead, and drops forwarded packets that aren't for a container.
 
 const (
 	forwardingOff = "0"
-	// forwardingByUs turns forwarding on, just as "1" does. The unusual value tells the machine's agents, even after a restart, on which
-	// devices to turn forwarding off again. If somebody sets ip_forward, that overwrites the value, and the agents leave forwarding on.
+	// forwardingByUs turns forwarding on, just as "1" does. The unusual value marks the devices that an agent changed, so any agent
+	// can undo the change, even after a restart. If somebody sets ip_forward, the kernel overwrites the mark, so forwarding stays on.
 	forwardingByUs = "77"
 )
 
@@ -77,8 +77,7 @@ func switchForwarding(device, from, to string) error {
 	return nil
 }
 
-// startForwarding turns on forwarding for the uplinks and our devices. Call it after the table is written, because the
-// table guards the uplinks.
+// startForwarding turns on forwarding for the uplinks and our devices. Write the table first, because it guards the uplinks.
 func (l layout) startForwarding(ours []string) (err error) {
 	for _, u := range l.uplinks {
 		err = errors.Join(err, StartForwarding(u.name))

@@ -30,7 +30,6 @@ func (f *Filter) newLayout(l *leases) (layout, error) {
 	return made, nil
 }
 
-// sameLayout reports whether l and other lead to the same rules.
 func (l *leases) sameLayout(other *leases) bool {
 	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits
 }
@@ -44,7 +43,7 @@ func allowLoopbackClients(veth string) error {
 	return nil
 }
 
-// machineAddresses returns as many of the machine's addresses as it can list.
+// machineAddresses returns the machine's IPv4 addresses, plus standIn. After an error, the set may be incomplete.
 func machineAddresses() map[netip.Addr]bool {
 	found := map[netip.Addr]bool{standIn: true}
 	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4)

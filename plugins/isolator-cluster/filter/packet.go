@@ -111,13 +111,14 @@ func (p packet) matchesExtension(m *expr.Match) (matches, known bool) {
 	return false, false
 }
 
-// matchesPorts compares the packet's ports with ranges. Pass false for plain if the extension has other conditions, or inverts any.
+// matchesPorts checks the packet's ports against an extension's port ranges. Set plain if those ranges are the
+// extension's only conditions and aren't inverted. Otherwise, the result is unknown.
 func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (matches, known bool) {
 	within := destinations[0] <= p.port && p.port <= destinations[1]
 	return within && sources[0] <= ordinaryPort && ordinaryPort <= sources[1], plain && p.port != 0
 }
 
-// matchesPortList reads the kernel's struct xt_multiport_v1.
+// matchesPortList evaluates a multiport extension. The info argument holds the kernel's struct xt_multiport_v1.
 func (p packet) matchesPortList(info []byte) (matches, known bool) {
 	const destinations, ports, startsRange, inverted = 1, 2, 32, 47 // a value of the first byte, and offsets
 	if len(info) <= inverted || info[0] != destinations {

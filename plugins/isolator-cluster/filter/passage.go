@@ -16,7 +16,7 @@ import (
 // all forwarded packets. On such machines, the Filter adds a passage: two iptables rules that accept packets from and to the
 // agent's veths. The passage goes as late in the chain as possible, so the operator's own rules for containers still apply.
 
-// withChains calls a function with the chains that other programs have attached to IPv4 netfilter hooks.
+// withChains calls the given function with other programs' filter chains that are attached to IPv4 netfilter hooks.
 func withChains(use func(*tracer, []*nftables.Chain) error) error {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
@@ -39,7 +39,7 @@ func isIptables(c *nftables.Chain, name string) bool {
 	return c.Table.Family == nftables.TableFamilyIPv4 && c.Table.Name == "filter" && c.Name == name
 }
 
-// withForwardRules calls change with the iptables FORWARD chain, if that exists, and then applies whatever change has queued.
+// withForwardRules calls the change function with the iptables FORWARD chain, if it exists. It then commits whatever the function queued.
 func withForwardRules(change func(*tracer, *nftables.Chain, []*nftables.Rule) error) error {
 	return withChains(func(t *tracer, chains []*nftables.Chain) error {
 		n := slices.IndexFunc(chains, func(c *nftables.Chain) bool { return isIptables(c, "FORWARD") })

@@ -61,7 +61,8 @@ func (f *Filter) startRepairs(ctx context.Context, events *netlink.Conn) {
 	})
 }
 
-// watch requests a check when another program changes our tables, or when any chain is added or changed, since it may drop our packets.
+// watch requests a check when another program changes our tables. It also requests a check when any chain is added or
+// changed, because that chain might drop our packets.
 func (f *Filter) watch(ctx context.Context, events *netlink.Conn, r *repairs) {
 	const newChain = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWCHAIN
 	name := []byte(TableName(f.config.Instance) + "\x00")
@@ -72,7 +73,7 @@ func (f *Filter) watch(ctx context.Context, events *netlink.Conn, r *repairs) {
 			time.Sleep(repairPause)
 		}
 		for _, m := range messages {
-			// Every message about a table's parts begins with the table's name, after two headers.
+			// In every message about a table or its contents, the table's name comes right after two headers.
 			const nameOffset = 8
 			switch {
 			case m.Header.PID != f.table.sender.Load() && len(m.Data) > nameOffset && bytes.HasPrefix(m.Data[nameOffset:], name):
@@ -104,7 +105,7 @@ func (f *Filter) check(ctx context.Context, damaged bool) {
 	f.problems = problems
 }
 
-// checkFirewalls adds or repairs the iptables passage, and returns the problems with other firewalls.
+// checkFirewalls makes sure that iptables lets the containers' packets through, and returns the problems with other firewalls.
 func (f *Filter) checkFirewalls(ctx context.Context) (problems []string) {
 	if err := keepPassage(f.config.Instance); err != nil {
 		problems = append(problems, fmt.Sprintf("let the containers' packets through iptables: %v", err))
@@ -161,7 +162,7 @@ func (t *table) isMissing() bool {
 	return err == nil && !slices.ContainsFunc(tables, func(other *nftables.Table) bool { return other.Name == t.ipv4.Name })
 }
 
-// Problems says what keeps the rules from working, and what to do about it.
+// Problems returns a message for each problem that keeps the rules from working. The messages say what to do about it.
 func (f *Filter) Problems() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -13,10 +13,10 @@ import (
 )
 
 var (
-	// ordinaryPorts are Linux's default ephemeral ports, which agents don't offer. If a container could choose an
-	// offered port, it would get the packets that a client sends to that port's owner.
+	// ordinaryPorts are the source ports for containers' outgoing flows. They're Linux's default ephemeral ports, which agents
+	// don't offer. If a container could use an offered port, it would get packets that are meant for that port's owner.
 	ordinaryPorts = portRange{32768, 60999}
-	// privilegedPorts are those that NFS servers trust.
+	// privilegedPorts are the source ports that NFS servers trust.
 	privilegedPorts = portRange{0, 1023}
 
 	loopback = netip.MustParsePrefix("127.0.0.0/8")
@@ -25,10 +25,11 @@ var (
 )
 
 const (
-	// taskTTL is the initial IP TTL of tasks' packets to other agents. On arrival, their TTL is still above usualTTL. Ordinary packets
-	// can't be mistaken for them: those start at usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the initial IP TTL of tasks' packets to other agents. The receiver recognizes these packets by a TTL
+	// above usualTTL. Ordinary packets start at usualTTL or less, or at 255. Those that start at 255 can't be mistaken
+	// for a task's, because no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
-	// bridgePrefix is the name prefix of bridges whose containers also count as tasks.
+	// Containers on a bridge whose name starts with bridgePrefix also count as tasks.
 	bridgePrefix = "mezzo"
 	loopbackName = "lo\x00"
 
@@ -72,7 +73,7 @@ func (l layout) chains() []chain {
 	}
 }
 
-// chainsIPv6 keeps containers from reaching the machine at its link-local addresses, where no other rule would apply.
+// chainsIPv6 drops containers' IPv6 packets. The other rules only cover IPv4, so they wouldn't protect the machine's link-local addresses.
 func (l layout) chainsIPv6() []chain {
 	rules := []clause{rule(inDevice.startsWith(l.veths), drop), rule(inDevice.startsWith(TunnelPrefix), drop)}
 	return []chain{{"arrive", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeTracking, rules}}
@@ -93,8 +94,8 @@ func (l layout) arrive() []clause {
 	}
 }
 
-// redirectArriving forwards ports. A connection from a task is forwarded only if it comes from a container in the group
-// that owns the port. Other tasks' connections are refused, as if the port were closed.
+// redirectArriving returns the port forwarding rules for incoming connections. Among tasks, only containers in a port's
+// own group may use the port, unless it's in openPortMap. To other tasks, the port looks closed.
 func (l layout) redirectArriving() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
@@ -165,7 +166,7 @@ func (l layout) translate() []clause {
 	}, l.translateLeaving(rule(source.within(l.addresses), destination.outside(l.addresses)))...)
 }
 
-// leave keeps packets with addresses in the range off the physical network, even if the range's route is gone.
+// leave keeps packets from or to the cluster's address range off the physical network, even if the route for that range is gone.
 func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{

@@ -17,7 +17,7 @@ import (
 const (
 	// bufferSize has room for a transaction with a million elements. The kernel allocates only what is used.
 	bufferSize = 64 << 20
-	// elementsPerMessage keeps a message's list below the 64 KiB that a netlink attribute can have.
+	// elementsPerMessage keeps a message's element list below netlink's limit of 64 KiB per attribute.
 	elementsPerMessage = 512
 )
 
@@ -30,7 +30,7 @@ func isOurTable(t *nftables.Table) bool { return strings.HasPrefix(t.Name, Table
 type table struct {
 	ipv4, ipv6 *nftables.Table
 	sets       map[setName]*nftables.Set
-	// conn stays open, because closing it waits for the kernel to free what was deleted. It's nil after an error.
+	// conn is kept open, because closing it blocks until the kernel has freed deleted objects. It's nil after an error.
 	conn *nftables.Conn
 	// sender is conn's netlink port ID, which the kernel's notifications carry.
 	sender atomic.Uint32
@@ -41,7 +41,7 @@ func newTable(instance string) *table {
 	return &table{ipv4: ipv4, ipv6: &nftables.Table{Name: ipv4.Name, Family: nftables.TableFamilyIPv6}, sets: newSets(ipv4)}
 }
 
-// transact calls queue, and sends the queued changes to the kernel as one atomic transaction.
+// transact calls the queue function, and then sends the changes that it queued to the kernel as one atomic transaction.
 func (t *table) transact(queue func() error) error {
 	if t.conn == nil {
 		conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(t.prepare))

@@ -12,18 +12,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// A container's flow to another agent's address is masqueraded, so the receiving agent can't see the container's team. The sending
-// agent therefore writes a tag (part of the container's address) into the IP ID field of the flow's first packet, and flags the tag
-// with a special TTL. Tasks can't forge a tag, because their agent overwrites the TTL. Outside clients can, but they don't need a tag.
+// A container's flow to another agent's address is masqueraded, so the receiving agent can't see the container's team. The sending agent
+// therefore writes a tag (part of the container's address) into the IP ID field of the flow's first packet, and flags the tag with a
+// special TTL. Tasks can't forge a tag, because their agent overwrites the TTL. Outside clients could, but they're let in without a tag.
 //
-// The agent that has the port makes the decision, so other agents don't need an up-to-date list of who owns which port.
+// The receiving agent decides whether to admit the flow, so other agents don't need an up-to-date list of who owns which port.
 
 const (
-	// taggedTTL is the initial TTL of tagged packets. On arrival, their TTL is still above taskTTL.
+	// taggedTTL is the initial TTL of tagged packets. It's high enough that they still arrive with a TTL above taskTTL.
 	taggedTTL = 192
 	// maxTagged is the size of the largest packet that gets a tag. A larger packet might be fragmented, which needs the IP ID field.
 	maxTagged = 1280
-	// tagShift is how many low bits of an address its tag omits. The next 16 bits are enough to distinguish all blocks in a /12.
+	// A tag is the 16 bits of an address above its lowest tagShift bits. That's enough to distinguish all blocks in a /12.
 	tagShift = 4
 
 	lengthOffset, identificationOffset = 2, 4 // in the header of IPv4
@@ -94,7 +94,7 @@ func readTag() []clause {
 	return rules
 }
 
-// fromContainer returns the rules for a container's new flow to the machine. The group clause loads the container's group.
+// fromContainer returns the rules for a container's new flow to the machine. The argument is a clause that loads the container's group.
 func fromContainer(group clause) []clause {
 	return []clause{
 		rule(group, setPacketMark, in(ownerSet, protocol, destinationPort, packetMark), goTo("redirect_own")),
@@ -102,7 +102,7 @@ func fromContainer(group clause) []clause {
 	}
 }
 
-// redirectOwn forwards a flow to a port of the client's own group.
+// redirectOwn returns the rules that forward a flow when the port belongs to the client's own group.
 func redirectOwn() []clause {
 	return []clause{clearPacketMark, rule(valueIn(portMap, protocol, destinationPort), redirect)}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// verdict is what rules do with a packet.
 type verdict int
 
 const (
@@ -21,8 +20,8 @@ const (
 	dropped
 )
 
-// tracer follows packets through the rules of other firewalls, without sending any. Where it doesn't understand a
-// condition, it assumes that the packet passes. So it can miss a rule that drops, but raises no false alarms.
+// tracer simulates how other firewalls' rules would treat a packet. If it doesn't understand a condition, it assumes
+// that the packet gets through. So it can miss a rule that drops the packet, but it raises no false alarms.
 type tracer struct {
 	conn  *nftables.Conn
 	rules map[chainKey][]*nftables.Rule
@@ -54,7 +53,7 @@ func (t *tracer) rulesOf(table *nftables.Table, chain string) []*nftables.Rule {
 	return rules
 }
 
-// drops reports whether a chain with a hook drops or rejects a packet.
+// drops reports whether a base chain (one with a hook) drops or rejects a packet.
 func (t *tracer) drops(c *nftables.Chain, p packet) bool {
 	t.path = nil
 	v := t.chain(c.Table, c.Name, p)
@@ -169,7 +168,7 @@ func (t *tracer) contains(table *nftables.Table, name string, key []byte) (found
 	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // a key of several fields
 		return false, false
 	}
-	// A set stores intervals as their bounds, so the greatest bound that isn't above the key decides the match.
+	// A set stores each interval as a start and an end element. So find the greatest element that's less than or equal to the key.
 	var last nftables.SetElement
 	for _, e := range elements {
 		order := bytes.Compare(e.Key, last.Key)

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// DefaultPort is the UDP port of WireGuard, unless the endpoint has another.
+// DefaultPort is the UDP port that WireGuard uses if the endpoint setting doesn't specify one.
 const DefaultPort = 5054
 
 // minMTU and maxMTU limit the mtu setting. All IPv4 hosts must accept packets of 576 bytes.

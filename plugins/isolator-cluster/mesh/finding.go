@@ -11,11 +11,11 @@ import (
 // finding is something that the operator should know. The masters collect the findings of all agents for `mezzo status`.
 type finding struct {
 	text string
-	// warning is set if the network works anyway.
+	// warning is set if the network still works despite the finding.
 	warning bool
 }
 
-// Report sets a topic's problem, or clears it if err is nil. Every change is sent to all agents, so keep counters and times out of err.
+// Report sets a topic's problem, or clears it if err is nil. Keep counters and times out of err, because each change is sent to all agents.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
 // Warn is like Report, for a problem that doesn't stop the network from working.

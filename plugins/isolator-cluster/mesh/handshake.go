@@ -11,24 +11,22 @@ import (
 )
 
 const (
-	// sessionLifetime is how long WireGuard uses a handshake. After that, it can't send without a new one.
+	// sessionLifetime is how long a WireGuard session lasts. After that, sending requires a new handshake.
 	sessionLifetime = 3 * time.Minute
 	// replyTime is how long a peer may be silent after it was sent data. WireGuard answers within ten seconds, if only with a keepalive.
 	replyTime = 12 * time.Second
-	// keepaliveBytes is the size of a keepalive, which gets no answer.
+	// keepaliveBytes is the size of a keepalive packet. Peers don't reply to keepalives.
 	keepaliveBytes = 32
 )
 
 // handshakes detects peers that don't respond. WireGuard sends nothing while idle, so an old handshake alone means nothing. A peer
 // counts as silent in two cases: an attempt to start a session leads to no handshake, or data sent during a session gets no reply.
 type handshakes struct {
-	// patience is how long a peer has to answer.
 	patience time.Duration
 	peers    map[wgtypes.Key]contact
 	now      time.Time // of the last observation
 }
 
-// contact is what is known about the traffic with a peer.
 type contact struct {
 	added          time.Time
 	sent, received int64
@@ -68,8 +66,8 @@ func (h *handshakes) observe(peers []wgtypes.Peer, now time.Time) {
 	h.peers, h.now = next, now
 }
 
-// probed returns the peers that get keepalives. The agents form a ring, and each probes the next agent. That reveals a blocked port
-// before a job needs it, without traffic between all pairs. Silent peers are probed too, so that their problem clears once they answer.
+// probed returns the peers to probe with keepalives. The agents form a ring in which each probes the next. That reveals a blocked
+// port before a job needs it, without traffic between all pairs. Silent peers are probed too, so that we notice when they recover.
 func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 	probed := map[wgtypes.Key]bool{}
 	for key, c := range h.peers {
@@ -78,7 +76,8 @@ func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 		}
 	}
 	next := peers[max(0, slices.IndexFunc(peers, func(p peer) bool { return p.agentID > ownID }))]
-	// A new peer may not know this agent yet, so wait a little. If the peer ignored a handshake, WireGuard would stall for five seconds.
+	// Wait a little before probing a new peer, because the peer may not know this agent yet. It would then ignore the
+	// handshake, and WireGuard would stall for five seconds.
 	if c, known := h.peers[next.key]; known && h.now.Sub(c.added) >= h.patience/4 {
 		probed[next.key] = true
 	}

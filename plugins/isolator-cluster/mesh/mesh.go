@@ -1,9 +1,9 @@
 //go:build linux
 
 // Package mesh connects an agent's machine to the other machines on the cluster network. It asks the masters for blocks
-// of addresses, and keeps a WireGuard device and the routes of the range in line with the leases.
+// of addresses, and keeps a WireGuard device and the network's routes in sync with the leases.
 //
-// One goroutine changes the machine, and another writes the agent's request, so the tunnel gets repaired even while no master answers.
+// One goroutine configures the machine and another talks to the masters, so the tunnel gets repaired even while no master answers.
 //
 // The package imports the SDK, the packages lease and filter, netlink and wgctrl.
 package mesh
@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// startTimeout keeps a wireguard-go that hangs from holding up the agent's start.
+// startTimeout limits how long Start waits, so that a hung wireguard-go can't hold up the agent.
 const startTimeout = 15 * time.Second
 
 // Mesh is one agent's part of the network. It's safe for concurrent use.
@@ -32,7 +32,7 @@ type Mesh struct {
 	settings settings
 	onView   func(lease.View) error
 
-	// checkInterval is how often the machine is compared with the leases while the leases don't change.
+	// checkInterval is how often the machine's setup is checked against the leases, even if the leases haven't changed.
 	checkInterval time.Duration
 	// enter is called first by the goroutine that changes the machine. Tests use it to enter a network namespace.
 	enter func()
@@ -67,8 +67,8 @@ type Mesh struct {
 
 var _ document.Author = (*Mesh)(nil)
 
-// New returns a mesh that changes nothing until Start. The mesh passes each new view to onView before the tunnel or Blocks uses the
-// view. Calls to onView never overlap, and are retried after an error. A view is held back if its range overlaps the machine's network.
+// New returns a mesh that changes nothing until Start. Each new view goes to onView before the tunnel or Blocks uses it, except that a
+// view isn't applied if its address range overlaps the machine's network. Calls to onView never overlap, and are retried after an error.
 func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	s, err := c.parse()
 	if err != nil {
@@ -82,8 +82,8 @@ func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	}, nil
 }
 
-// Start sets up the machine from the documents that have arrived, and keeps it up to date until Close. It needs no
-// master. Failures go into Problems, so that the agent starts anyway. Further calls do nothing.
+// Start sets up the machine from the documents received so far, and keeps it up to date until Close. It works without a
+// master. Setup failures are reported through Problems, so that the agent can still start. Calling Start again does nothing.
 func (m *Mesh) Start(instance string) error {
 	if instance == "" {
 		return sdk.Errorf(sdk.InvalidArgument, "the agent has no instance name")
@@ -104,7 +104,7 @@ func (m *Mesh) Start(instance string) error {
 	return nil
 }
 
-// Close stops the mesh and leaves the machine as it is, so containers keep talking.
+// Close stops the mesh. It leaves the machine's setup in place, so containers stay connected.
 func (m *Mesh) Close() {
 	m.mu.Lock()
 	m.stop()
@@ -166,7 +166,7 @@ func (m *Mesh) UpdateRights(r document.Rights) {
 	m.publish.send()
 }
 
-// View returns the view that onView has accepted last.
+// View returns the most recent view that onView accepted.
 func (m *Mesh) View() lease.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -40,8 +40,8 @@ func remotePeers(v lease.View, under underlay) (peers []peer) {
 	return peers
 }
 
-// peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block leaves
-// one peer before it joins another. The two maps hold the endpoints that were set last, and the peers that should get keepalives.
+// peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block is taken from
+// one peer before it's given to another. The endpoints map has the endpoints that were last configured. Probed peers get keepalives.
 func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Key]netip.AddrPort, probed map[wgtypes.Key]bool) []wgtypes.PeerConfig {
 	unwanted := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range present {

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// reconciler is the goroutine that changes the machine. Each pass reads what the machine has and changes only what differs, so the
-// same code sets up a new machine, takes over from an earlier process, and repairs damage.
+// reconciler is the goroutine that configures the machine. Each pass reads the current state and changes only what's
+// wrong, so the same code sets up a new machine, takes over from an earlier process, and repairs damage.
 type reconciler struct {
 	mesh     *Mesh
 	routes   routes
@@ -23,11 +23,10 @@ type reconciler struct {
 	finder   addressFinder
 	identity identity
 
-	// view is the last view that onView accepted. generation is the generation of its documents.
+	// view is the last view that onView accepted. generation is the value of Mesh.generation when that view was built.
 	view       lease.View
 	generation int
-	// peers are the peers that were last given to the tunnel.
-	peers []peer
+	peers      []peer
 }
 
 func newReconciler(m *Mesh, instance string) *reconciler {
@@ -93,7 +92,7 @@ func (r *reconciler) pass(ctx context.Context) {
 	m.advance(r.view, obstacle)
 }
 
-// renewIdentity makes a key if the agent has none for its present ID.
+// renewIdentity generates a WireGuard key if the agent has none for its current ID.
 func (r *reconciler) renewIdentity() error {
 	r.mesh.mu.Lock()
 	agentID := r.mesh.agentID
@@ -123,8 +122,8 @@ func (r *reconciler) introduce(under underlay, mtu int) {
 	m.publish.send()
 }
 
-// takeView claims the range, and passes a new view to onView. It returns an error if containers can't be connected. If
-// there is no range, it leaves the machine as it is, because containers may still be running.
+// takeView claims the address range, and calls onView if the view has changed. It returns an error if containers can't
+// be connected. It ignores a view without a range, because containers may still be running.
 func (r *reconciler) takeView(under underlay) error {
 	view, generation, changed := r.mesh.viewAfter(r.generation, r.identity.AgentID)
 	if !changed || !view.Network.Range.IsValid() {
@@ -146,7 +145,7 @@ func (r *reconciler) takeView(under underlay) error {
 	return err
 }
 
-// claimRange adds the fallback route, which keeps packets for the range off the machine's other networks.
+// claimRange adds the fallback route, so that packets for the cluster's address range can't leak onto the machine's other networks.
 func (r *reconciler) claimRange(addresses netip.Prefix, under underlay) error {
 	conflict, hidden := under.overlaps(addresses)
 	r.mesh.Warn("wider route", hidden)
@@ -160,7 +159,7 @@ func (r *reconciler) claimRange(addresses netip.Prefix, under underlay) error {
 	return err
 }
 
-// connect sets up the tunnel, or removes it if all peers are on this machine. Local containers work without it.
+// connect sets up the tunnel, or removes it if all peers are on this machine. Containers on one machine don't need a tunnel.
 func (r *reconciler) connect(ctx context.Context, under underlay, mtu int) {
 	peers := remotePeers(r.view, under)
 	r.peers = peers

@@ -22,21 +22,21 @@ import (
 const (
 	// answerTimeout is how long a launch or a write waits for the masters.
 	answerTimeout = 20 * time.Second
-	// retryInterval is how often the agent asks again if the leader knows of no task in a group, as happens just after a failover.
+	// retryInterval is the pause between calls to askAgain. Just after a failover, the new leader may not know a group's tasks yet.
 	retryInterval = time.Second
-	// maxRequest is the masters' limit for an agent's entry, in bytes.
+	// maxRequest is the largest request that the masters accept from an agent, in bytes.
 	maxRequest = 8 << 10
 )
 
 // want is the agent's request for addresses for one group.
 type want struct {
 	addresses int
-	// waiting counts the launches that can't go on without an answer.
+	// waiting counts the launches that are blocked until the masters answer.
 	waiting int
 }
 
-// Blocks returns a group's blocks on this agent, oldest first. It waits until the blocks have the needed number of addresses,
-// including those in use. It asks the masters for more addresses shortly before they run out, so most calls don't wait.
+// Blocks returns a group's address blocks on this agent, oldest first. It waits until they hold at least the needed number of
+// addresses, counting those in use. Most calls don't wait, because Blocks asks the masters for more addresses ahead of time.
 func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.Prefix, error) {
 	if err := g.Validate(); err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
@@ -69,7 +69,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	}
 }
 
-// askAgain makes the leader check the agent's tasks again, if the leader found no task of the group last time.
+// askAgain asks the leader to recheck this agent's tasks, if the leader's last check found no task of group g.
 func (m *Mesh) askAgain(g lease.Group) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,7 +97,7 @@ func unanswered(v lease.View, g lease.Group) error {
 		cmp.Or(v.Own.Refusal, "see `mezzo status` for whether they and their plugin cluster are running"))
 }
 
-// ask requests addresses for a group, unless the group already has enough. The want stays in the request at least until done is called.
+// ask requests addresses for a group, unless the group already has enough. The agent keeps asking at least until done is called.
 func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +106,7 @@ func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	}
 	w := m.wants[g]
 	if w == nil {
-		// Old wants are removed only now, because removing them sooner would cost an extra write.
+		// Clean up old wants only now, because the request is changing anyway. Doing it sooner would cost an extra write.
 		maps.DeleteFunc(m.wants, func(_ lease.Group, old *want) bool { return old.waiting == 0 })
 		w = &want{}
 		m.wants[g] = w
@@ -121,7 +121,8 @@ func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	}
 }
 
-// keepPublishing keeps the agent's entry equal to its request. It never deletes the entry, because that would end the lease.
+// keepPublishing writes the agent's request to its entry on the masters whenever the request changes. It never deletes
+// the entry, because that would end the lease.
 func (m *Mesh) keepPublishing(ctx context.Context) {
 	pause, logged := backoff.Backoff{First: 100 * time.Millisecond, Last: 2 * time.Second}, ""
 	for ctx.Err() == nil {
@@ -153,7 +154,7 @@ func (m *Mesh) publishOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Record the write locally, so that the next change doesn't have to wait for the masters to send it back.
+	// Record the write locally, so that the next change doesn't have to wait for the masters to send the updated entry back.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.entries[m.selfID].Version == c.Replaces {

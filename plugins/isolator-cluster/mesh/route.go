@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// routeProtocol marks the routes of all agents on a machine. No routing daemon has registered the number.
+	// routeProtocol marks a route as belonging to a Mezzo agent. No routing daemon has registered this number.
 	routeProtocol = 77
 	tunnelMetric  = 100
-	// leastFallbackMetric is above tunnelMetric, so the tunnel wins while it exists.
+	// leastFallbackMetric is above tunnelMetric, so the tunnel's route wins over the fallback route as long as both exist.
 	leastFallbackMetric = 1 << 24
 )
 
-// routes manages an agent's fallback route, which makes the range unreachable. When wireguard-go dies, its device and its route vanish.
-// Without the fallback, packets for containers would then take the default route in clear text. So the fallback exists at all times.
+// routes manages an agent's fallback route, which marks the cluster's address range as unreachable. The tunnel's route vanishes if
+// wireguard-go dies, and packets for containers would then take the default route unencrypted. So the fallback is always in place.
 type routes struct {
 	// metric comes from the instance name, so each agent on a machine has a route of its own.
 	metric int
@@ -48,7 +48,7 @@ func (r routes) claimed(all []netlink.Route, addresses netip.Prefix) bool {
 	return slices.ContainsFunc(all, func(route netlink.Route) bool { return r.owns(route) && prefixOf(route.Dst) == addresses })
 }
 
-// claim adds the route, and then deletes the route of an earlier range.
+// claim adds the fallback route for an address range. It then deletes the fallback route for any previous range.
 func (r routes) claim(all []netlink.Route, addresses netip.Prefix) error {
 	if r.claimed(all, addresses) {
 		return nil
@@ -71,7 +71,7 @@ func (r routes) release(all []netlink.Route) error {
 	return nil
 }
 
-// routeInto sends the range into a device. The routes to local containers are more specific, so they win.
+// routeInto routes an address range through a device. The routes to local containers are more specific, so they still win.
 func routeInto(link netlink.Link, all []netlink.Route, addresses netip.Prefix) error {
 	index, found := link.Attrs().Index, false
 	for _, route := range all {

@@ -43,7 +43,6 @@ func newTunnel(name string, s settings, checkInterval time.Duration) *tunnel {
 	return &tunnel{name: name, settings: s, handshakes: &handshakes{patience: 2 * checkInterval}}
 }
 
-// ensure creates the device if it's missing, and brings it up.
 func (t *tunnel) ensure(ctx context.Context, mtu int) error {
 	t.link = nil
 	link, err := netlink.LinkByName(t.name)
@@ -121,7 +120,7 @@ func FindUserspace(configured string) (string, error) {
 	return "", fmt.Errorf("%s is missing: install the package wireguard-go, or the kernel module wireguard", places[0])
 }
 
-// configure applies only the differences between the device and peers, so sessions with unchanged peers continue.
+// configure brings the device's peers up to date. It applies only the differences, so sessions with unchanged peers continue.
 func (t *tunnel) configure(id identity, peers []peer) (err error) {
 	if t.client == nil {
 		if t.client, err = wgctrl.New(); err != nil {
@@ -169,7 +168,7 @@ func (t *tunnel) listen(current int) error {
 	return nil
 }
 
-// observe reads the device's traffic counters between calls to configure, and reports whether it succeeded.
+// observe passes the device's current traffic counters to t.handshakes. It returns false if it can't read them.
 func (t *tunnel) observe() bool {
 	if t.link == nil || t.client == nil {
 		return false
@@ -181,7 +180,7 @@ func (t *tunnel) observe() bool {
 	return err == nil
 }
 
-// vanished reports whether the device has gone since ensure, as it does when wireguard-go dies.
+// vanished reports whether the device has disappeared since the last call to ensure. That happens when wireguard-go dies.
 func (t *tunnel) vanished() bool {
 	if t.link == nil {
 		return false

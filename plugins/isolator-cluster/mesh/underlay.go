@@ -33,7 +33,7 @@ type addressFinder struct {
 	expires time.Time
 }
 
-// find returns the zero address if the machine's own address should be used.
+// find returns the host's address. The zero address means that the caller should use the machine's own address.
 func (f *addressFinder) find(ctx context.Context) (netip.Addr, error) {
 	if address, err := netip.ParseAddr(f.host); err == nil || f.host == "" {
 		return address, nil
@@ -61,7 +61,7 @@ func (f *addressFinder) find(ctx context.Context) (netip.Addr, error) {
 type underlay struct {
 	// address is where other machines reach this machine. Behind NAT, it's not a local address.
 	address netip.Addr
-	// links has the index of the interface for each of the machine's addresses.
+	// links maps each of the machine's addresses to the index of its interface.
 	links  map[netip.Addr]int
 	routes []netlink.Route // IPv4, in the main table
 	// device and mtu describe the interface that the tunnel's packets use. device is empty if there is none.
@@ -130,11 +130,10 @@ func (u underlay) tunnelMTU(configured int) (int, error) {
 
 func (u underlay) endpoint(port uint16) netip.AddrPort { return netip.AddrPortFrom(u.address, port) }
 
-// has reports whether an address is this machine's.
 func (u underlay) has(a netip.Addr) bool { return a.IsLoopback() || u.links[a] != 0 }
 
-// overlaps compares the range with the machine's network. The conflict result reports a network inside the range. The
-// hidden result reports a route that covers more than the range, which is fine if the operator has set the range aside.
+// overlaps checks the cluster's address range against the machine's network. It returns conflict if a local network lies inside
+// the range. It returns hidden if the range lies inside a wider route, which is fine if the operator has set the range aside.
 func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	const advice = "set another range in the masters' plugin cluster"
 	if addresses.Contains(u.address) {
@@ -153,7 +152,7 @@ func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	return conflict, hidden
 }
 
-// defaultRoute returns the zero route if there is none. The kernel lists the preferred one first.
+// defaultRoute returns the preferred default route, which the kernel lists first. It returns a zero Route if there is none.
 func defaultRoute(routes []netlink.Route) netlink.Route {
 	for _, r := range routes {
 		if prefixOf(r.Dst).Bits() <= 0 && r.LinkIndex != 0 {
@@ -163,7 +162,7 @@ func defaultRoute(routes []netlink.Route) netlink.Route {
 	return netlink.Route{}
 }
 
-// dump retries a netlink listing that the kernel has interrupted, which happens while containers start.
+// dump runs a netlink listing, and retries if the listing is interrupted. Interruptions happen while containers are starting.
 func dump[T any](list func() ([]T, error)) (all []T, err error) {
 	for range 10 {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {

@@ -18,7 +18,7 @@ import (
 // The filter recognizes a host-network task by its v2 cgroup. If isolator-cgroups uses cgroup v1, this plugin creates a
 // v2 cgroup for each such container, under the cgroup that the filter matches.
 
-// cgroupParents returns the folders in which the containers get cgroups. There are none if isolator-cgroups makes them.
+// cgroupParents returns the folders in which this plugin creates containers' cgroups. On a pure cgroup v2 machine, there are none.
 func (i *Isolator) cgroupParents() []string {
 	if i.unfit != nil {
 		return nil
@@ -28,7 +28,7 @@ func (i *Isolator) cgroupParents() []string {
 
 func cgroupName(c isolator.Container) string { return c.Instance + "." + c.ID }
 
-// makeCgroups returns the cgroups that a container must join. After an error, it returns the cgroups created so far.
+// makeCgroups creates and returns the cgroups that a container must join. After an error, it returns those created so far.
 func (i *Isolator) makeCgroups(c isolator.Container) (made []string, err error) {
 	parents, err := i.firewall.taskCgroups()
 	for _, parent := range parents {
@@ -64,7 +64,7 @@ func (i *Isolator) removeCgroups(c isolator.Container) {
 	}
 }
 
-// removeCgroup kills the processes that are still in a cgroup, and waits a little for their end.
+// removeCgroup removes a cgroup. If the cgroup still has processes, it kills them and waits briefly for them to exit.
 func removeCgroup(folder string) error {
 	const tries, pause = 200, 10 * time.Millisecond
 	for try := 1; ; try++ {

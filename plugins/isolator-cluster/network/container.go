@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Prepare connects a container whose task names the network. After an error, Cleanup or the next Prepare removes what is left.
+// Prepare connects a container if its task asks for the cluster network. After an error, Cleanup or the next Prepare removes any leftovers.
 func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
 	if !slices.ContainsFunc(s.Networks, func(n isolator.Network) bool { return n.Name == clusternet.Name }) {
 		return i.planOutside(s), nil
@@ -54,7 +54,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	}, nil
 }
 
-// planOutside returns the plan of a container that isn't on the network. It never fails, so that a broken network stops no other tasks.
+// planOutside plans a container that isn't on the cluster network. It never fails, so a broken cluster network can't block such tasks.
 func (i *Isolator) planOutside(s isolator.Spec) isolator.Plan {
 	if len(s.Networks) > 0 || i.unfit != nil {
 		return isolator.Plan{Passive: true}
@@ -102,7 +102,8 @@ func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record)
 	return link.start(path)
 }
 
-// addressFor returns a container's address. If an earlier attempt reserved an address, it reuses that, and undoes the rest of the attempt.
+// addressFor returns a container's address. If an earlier attempt to connect the container reserved an address,
+// addressFor reuses that address and undoes the rest of the attempt.
 func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *record) (netip.Addr, error) {
 	if address, ok := i.addresses.of(c.ID); ok {
 		return address, i.disconnect(c, address)
@@ -112,7 +113,7 @@ func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *reco
 
 const setupTimeout = 10 * time.Second
 
-// blocks returns a group's blocks. If the masters don't run hook-cluster, retries wouldn't help, so it returns a permanent error.
+// blocks returns a group's blocks. The error is permanent if the masters don't run hook-cluster, because retrying wouldn't help.
 func (i *Isolator) blocks(ctx context.Context, group lease.Group, needed int) ([]netip.Prefix, error) {
 	isSetUp := func() bool { return i.mesh.View().Network.Range.IsValid() }
 	if !isSetUp() {
@@ -143,10 +144,9 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 	return nil
 }
 
-// disconnect removes a container's state from the kernel.
 func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
-	// Remove the veth first, so that no new flow starts after the filter has ended the old flows. Removing the namespace isn't
-	// enough, because a socket that the task has passed to another process can keep the namespace, and so the veth, alive.
+	// Remove the veth first, so that no new flow starts after the filter has ended the old flows. Removing the namespace
+	// wouldn't always remove the veth: if the task passed a socket to another process, that socket keeps the namespace alive.
 	if err := vethOf(c, address).remove(); err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
 	return netns.Remove(namespacePath(c))
 }
 
-// forget removes what is left of a container without an address.
+// forget cleans up after a container that has no address in the pool.
 func (i *Isolator) forget(c isolator.Container) error {
 	if !i.store.has(c) {
 		i.removeCgroups(c)

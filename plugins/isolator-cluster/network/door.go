@@ -21,7 +21,8 @@ func checkDoorPorts(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkForwards returns an error if a program on the machine or a front door uses a task's port. Offers can include such ports.
+// checkForwards returns an error if a program on the machine or a front door already uses a port that a task wants
+// forwarded. The check is needed because offers can include ports that are in use.
 func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	open := f.opened()
 	for _, p := range ports {
@@ -35,7 +36,8 @@ func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkReserved returns an error if a container asks for a reserved port, even an unused one, since its daemon may just be restarting.
+// checkReserved returns an error if a container asks for a reserved port. It doesn't matter whether the port is in use,
+// because the daemon that owns the port may just be restarting.
 func checkReserved(ports []clusternet.Forward, reserved []int) error {
 	for _, p := range ports {
 		if slices.Contains(reserved, int(p.MachinePort)) {

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 )
 
-// firewall opens the filter when the mesh has its first view. Until then, the rules of the previous process stay as they are, and a
-// machine whose cluster has no network gets no rules at all.
+// firewall waits for the mesh's first view before it opens the filter. Until then, the previous plugin process's rules
+// stay in place. If the cluster has no network, no view ever arrives, so the machine gets no rules.
 type firewall struct {
 	mu     sync.RWMutex
 	filter *filter.Filter // nil until it's open
@@ -32,7 +32,7 @@ type reporter interface {
 // recovered holds the containers that earlier plugin processes connected.
 type recovered struct {
 	all []filter.Container
-	// ended containers lose their rules at once, because other tasks can get their ports before Cleanup.
+	// ended lists the containers that have ended. Their rules are removed early, because new tasks can get their ports before Cleanup.
 	ended []netip.Addr
 }
 
@@ -88,7 +88,7 @@ func (f *firewall) remove(address netip.Addr) error {
 	return open.Remove(address)
 }
 
-// taskCgroups returns the cgroups by which the filter recognizes a task on the agent's own network.
+// taskCgroups returns the cgroups that a host-network task must join for the filter to recognize it.
 func (f *firewall) taskCgroups() ([]string, error) {
 	if open := f.opened(); open != nil {
 		return open.TaskCgroups()
@@ -100,7 +100,7 @@ func (f *firewall) taskCgroups() ([]string, error) {
 
 const rivalryInterval = 30 * time.Second
 
-// watchProblems reports the filter's problems forever. Each problem gets its own topic, because its text may end in a command to paste.
+// watchProblems keeps reporting the filter's problems. Each problem gets its own topic, because its text may end in a command to paste.
 func watchProblems(f *filter.Filter, r reporter) {
 	const topics = 3
 	for waited := time.Duration(0); ; waited += time.Second {

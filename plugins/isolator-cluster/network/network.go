@@ -36,7 +36,7 @@ type Isolator struct {
 	cgroupRoot string
 	blocked    []netip.Prefix
 	reserved   []int // ports
-	// unfit says why this agent can't have the network at all. Its other tasks still run.
+	// unfit is the reason why this agent can't use the cluster network, or nil. Tasks that don't need the network still run.
 	unfit error
 
 	store     store
@@ -74,7 +74,7 @@ func checkMachine() error {
 	return filter.CheckKernel()
 }
 
-// Resources contributes the attribute by which frameworks find the agents that have the network.
+// Resources adds the agent attribute that tells frameworks that this agent has the cluster network.
 func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, emit func(isolator.Contribution) error) error {
 	var c isolator.Contribution
 	if i.unfit == nil {
@@ -87,7 +87,7 @@ func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, e
 	return nil
 }
 
-// UpdateDocuments takes the leases of all agents.
+// UpdateDocuments receives the leases of all agents.
 func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error {
 	return i.mesh.UpdateDocuments(ctx, u)
 }
@@ -95,8 +95,8 @@ func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error
 // UpdateRights lets the plugin ask the masters for addresses.
 func (i *Isolator) UpdateRights(r document.Rights) { i.mesh.UpdateRights(r) }
 
-// Recover reserves the addresses of the containers that have a record, joins the network, and returns the containers
-// that the agent doesn't know. Failing to join isn't an error here, so only the tasks that ask for the network fail.
+// Recover reserves the addresses of recorded containers, and joins the network. It returns the containers that the agent
+// doesn't know about. A failure to join is only logged, so that the agent can still run tasks that don't need the network.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	recorded, err := i.store.containers(r.Instance)
 	if err != nil {
@@ -140,12 +140,11 @@ func (i *Isolator) recoverAddress(c isolator.Container) *record {
 	return r
 }
 
-// join starts the mesh, unless it's running.
 func (i *Isolator) join(instance string) error {
 	if i.unfit != nil {
 		return i.unfit
 	}
-	// Mount the namespaces' folder before any container starts. Otherwise, containers couldn't detach it.
+	// Mount netns.Dir before any container starts, so that each container can unmount its own copy of the mount.
 	if err := netns.Share(); err != nil {
 		return fmt.Errorf("prepare %s: %w", netns.Dir, err)
 	}
@@ -155,7 +154,7 @@ func (i *Isolator) join(instance string) error {
 	return i.mesh.Start(instance)
 }
 
-// Usage returns what containers have received and sent.
+// Usage returns the containers' network traffic counters.
 func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
 	return netns.Usage(ctx, r.Containers, namespacePath)
 }

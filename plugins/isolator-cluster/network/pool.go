@@ -29,7 +29,7 @@ func newPool() *pool {
 	return &pool{holders: map[string]holder{}, taken: map[netip.Addr]bool{}, released: map[netip.Addr]time.Time{}}
 }
 
-// take reserves an address for a container. The blocks function returns the group's blocks once they hold enough addresses.
+// take reserves an address for a container. The blocks function must wait until the group has the needed number of addresses.
 func (p *pool) take(id string, group lease.Group, blocks func(needed int) ([]netip.Prefix, error)) (netip.Addr, error) {
 	needed := p.count(func(g lease.Group) bool { return g == group }) + 1
 	for {
@@ -67,7 +67,7 @@ func sizeOf(blocks []netip.Prefix) (addresses int) {
 	return addresses
 }
 
-// reserve notes an address that an earlier process has given to a container.
+// reserve marks an address as taken. It's for addresses that an earlier plugin process gave out.
 func (p *pool) reserve(id string, group lease.Group, address netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +90,6 @@ func (p *pool) release(id string) {
 	delete(p.holders, id)
 }
 
-// of returns a container's address, if it has one.
 func (p *pool) of(id string) (netip.Addr, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +97,6 @@ func (p *pool) of(id string) (netip.Addr, bool) {
 	return h.address, ok
 }
 
-// countOf returns how many containers a principal has.
 func (p *pool) countOf(principal string) uint32 {
 	return uint32(p.count(func(g lease.Group) bool { return g.Principal == principal })) //nolint:gosec // a count
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// record says how a container is connected. It's saved before the kernel is changed, so the next process can undo the changes.
+// record describes how a container is connected. It's saved before the kernel is changed, so that a restarted plugin can clean up.
 type record struct {
 	Address netip.Addr  `json:"address"`
 	Group   lease.Group `json:"group"`
@@ -32,7 +32,7 @@ type forward struct {
 	Protocol      string `json:"protocol"`
 }
 
-// recordFor returns the record of a container that names the network, still without an address.
+// recordFor builds the record for a container that asks for the cluster network. It leaves Address unset.
 func recordFor(s isolator.Spec) (*record, error) {
 	for _, n := range s.Networks {
 		if n.Name != clusternet.Name {

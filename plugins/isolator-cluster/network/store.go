@@ -43,7 +43,6 @@ func (s store) folder(c isolator.Container) string {
 
 func (s store) instances() ([]string, error) { return namesIn(filepath.Join(s.dir, containersFolder)) }
 
-// containers returns the containers that have a folder.
 func (s store) containers(instance string) ([]isolator.Container, error) {
 	ids, err := namesIn(filepath.Join(s.dir, containersFolder, instance))
 	if err != nil {
@@ -103,7 +102,7 @@ func (s store) noteReleased(address netip.Addr) {
 	_ = os.WriteFile(filepath.Join(s.dir, releasedFolder, address.String()), nil, 0o600)
 }
 
-// released returns when addresses were last released, as far as that is known.
+// released returns when each address was last released. It skips any entries that it can't read.
 func (s store) released() map[netip.Addr]time.Time {
 	times := map[netip.Addr]time.Time{}
 	files, _ := os.ReadDir(filepath.Join(s.dir, releasedFolder))

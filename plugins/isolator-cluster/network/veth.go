@@ -21,10 +21,10 @@ import (
 
 const containerInterface = "eth0"
 
-// gateway is the address of the machine's end of every veth. It's link-local, so it takes no address from the range.
+// gateway is the address of the machine's end of every veth. It's link-local, so it doesn't use up an address in the cluster's range.
 //
-// The machine has it as a local route rather than as an interface address. Programs such as Open MPI and NCCL advertise
-// the addresses of all interfaces, and a peer that connected to this address would reach its own machine.
+// It's set up as a local route, not as an interface address, because programs such as Open MPI and NCCL advertise the
+// addresses of all interfaces. A peer that connected to this address would reach its own machine.
 var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
@@ -85,7 +85,6 @@ func askKernel(kind int, attributes ...*nl.RtAttr) error {
 	return err
 }
 
-// start sets up both ends.
 func (v veth) start(path string) error {
 	outer := end{name: v.name, other: v.address, routes: []netlink.Route{
 		{Dst: only(gateway), Type: unix.RTN_LOCAL, Table: unix.RT_TABLE_LOCAL, Scope: netlink.SCOPE_HOST},
@@ -106,7 +105,7 @@ func (v veth) start(path string) error {
 
 type end struct {
 	name string
-	// own is the zero value if the interface has no address.
+	// own is this end's address, or the zero value if it has none. other is the opposite end's address.
 	own, other netip.Addr
 	routes     []netlink.Route
 }
@@ -122,7 +121,7 @@ func (e end) start() error {
 	if err != nil {
 		return err
 	}
-	// The network has no IPv6. With a link-local address, each end would probe for duplicates and look for routers.
+	// The network has no IPv6, so turn off link-local addresses. Otherwise, each end would probe for duplicates and look for routers.
 	_ = kernel.LinkSetIP6AddrGenMode(link, nl.IN6_ADDR_GEN_MODE_NONE) // fails if the kernel has no IPv6 either
 	if e.own.IsValid() {
 		if err := kernel.AddrAdd(link, &netlink.Addr{IPNet: only(e.own), Broadcast: net.IPv4zero}); err != nil {

@@ -15,13 +15,13 @@ import (
 const (
 	// mesosPortMapper is a CNI plugin that runs another plugin (its delegate), and takes port mappings from the task's network_info.
 	mesosPortMapper = "mesos-cni-port-mapper"
-	// dockerBridge is the network of tasks in bridge mode, and mesosBridge is its usual name in a Mesos cluster.
+	// dockerBridge is the network that tasks in bridge mode use. Mesos clusters usually call that network mesosBridge.
 	dockerBridge, mesosBridge = "bridge", "mesos-bridge"
-	// chainingVersion is a version of CNI in which portmap gets the result of the plugin before it.
+	// chainingVersion is a CNI version that supports chained plugins. portmap needs that to get the previous plugin's result.
 	chainingVersion = "0.3.1"
 )
 
-// replacePortMapper replaces mesosPortMapper with its delegate plus portmap. It does nothing if only mesosPortMapper is installed.
+// replacePortMapper replaces mesosPortMapper with its delegate plus portmap, unless mesosPortMapper is installed and portmap isn't.
 func (n *network) replacePortMapper(pluginDirs []string) error {
 	at := slices.IndexFunc(n.list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type == mesosPortMapper })
 	if at < 0 {

@@ -21,7 +21,7 @@ const (
 	glance = 100 * time.Millisecond
 	// freeingTime is how long the agent may take to delete a sandbox when the disk is nearly full.
 	freeingTime = 2 * time.Minute
-	// settleTime is how long the evictor waits after a container has ended, so that its image's disk space can be freed.
+	// settleTime is how long the evictor waits after a container ends, to allow time for the image's disk space to be freed.
 	settleTime = time.Second
 	// worthwhile is how far a task must exceed its request to be evicted. The threshold is lower on a small disk.
 	worthwhile = 16 << 20
@@ -42,13 +42,13 @@ const (
 
 func (s supply) short() bool { return s.free < s.kept }
 
-// critical reports whether the supply is so low that the evictor must skip slow measurements, and may evict tasks within their requests.
+// critical reports whether the supply is very low. If so, surveys are cut short, and even a task within its request can be evicted.
 func (s supply) critical() bool { return s.free < s.kept/2 }
 
-// exhausted reports whether the daemons on the disk are about to run out of space. Volumes stop growing before that.
+// exhausted reports whether the disk is so full that the daemons on it are about to run out of space. Volumes stop growing earlier.
 func (s supply) exhausted() bool { return s.free < s.kept/16 }
 
-// least returns the smallest amount that matters.
+// least returns the smallest amount of the supply that's worth evicting a container for.
 func (s supply) least() uint64 { return min(s.kept/8, worthwhile) }
 
 func (s supply) text(amount uint64) string {
@@ -85,10 +85,10 @@ func (e *evictor) run(ctx context.Context) {
 	}
 }
 
-// step ends one container if that's necessary, and waits until it's gone.
+// step evicts one container if necessary, and waits for the container to be cleaned up.
 func (e *evictor) step(ctx context.Context) {
 	folder := e.refresh()
-	// Check each supply separately. One may be permanently low with no task to blame, and that must not hide a shortage of the other.
+	// Check space and inodes separately, so that a lasting shortage of one with no task to blame can't hide a shortage of the other.
 	for _, s := range e.supplies(folder) {
 		if !s.short() || time.Now().Before(e.retryAt[s.kind]) && s.free+s.least()/2 > e.spared[s.kind] {
 			continue
@@ -111,7 +111,8 @@ func (e *evictor) step(ctx context.Context) {
 	}
 }
 
-// refresh forgets the sandboxes that the agent should have deleted by now. To identify the disk, it returns any sandbox in use, or "".
+// refresh forgets the sandboxes that the agent should have deleted by now. It returns the sandbox of an arbitrary
+// container, which tells the caller which disk to measure. If there are no containers, it returns "".
 func (e *evictor) refresh() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -122,7 +123,7 @@ func (e *evictor) refresh() string {
 	return ""
 }
 
-// supplies returns the supplies by their kind. None is short if the disk can't be measured.
+// supplies measures the disk that holds a folder. The result is indexed by supplyKind. On error, neither supply counts as short.
 func (e *evictor) supplies(folder string) [2]supply {
 	var fs unix.Statfs_t
 	if unix.Statfs(folder, &fs) != nil {
@@ -135,13 +136,13 @@ func (e *evictor) supplies(folder string) [2]supply {
 	}
 }
 
-// choose returns the user that is furthest above its request. As a last resort, it returns the largest user even if that
-// is within its request, because the agent may have promised more space than the system, images and volumes leave free.
+// choose returns the user to evict, or nil. It prefers the user furthest above its request. As a last resort, it picks the largest user
+// even if that user is within its request, because the agent may have promised more space than the system, images and volumes leave free.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
 	}
-	// Volumes stop accepting data soon after this point, and their data matters more than a sandbox.
+	// Volumes will soon stop accepting data, and they matter more than a sandbox. So even a user within its request may be evicted.
 	worst := largest(s, users, func(u *user) uint64 { return u.used.Load() })
 	if worst != nil && (s.free+worst.used.Load() >= s.kept || s.exhausted()) {
 		return worst
@@ -149,8 +150,9 @@ func choose(s supply, users []*user) *user {
 	return nil
 }
 
-// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil if the amounts add up
-// to less than half of the free space, since something else must be filling the disk. A task that keeps writing will pass that threshold.
+// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil
+// if all amounts add up to less than half of the free space, because then something else must be filling the disk. A
+// task that keeps writing will eventually pass that threshold.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

@@ -25,7 +25,7 @@ const surveyTime, hastyTime = 30 * time.Second, time.Second
 // unmeasurable is the size that is assumed for a container whose folders can't be measured.
 const unmeasurable = 1 << 45
 
-// user is a consumer of disk space: a container plus those that share its limit, or the sandbox of a recently ended container.
+// user is a consumer of disk space. It's either a group of containers that share a limit, or a recently ended container's sandbox.
 type user struct {
 	*container // nil if it has ended
 	id         string
@@ -64,7 +64,7 @@ func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []
 	return users
 }
 
-// hurry calls stop if a survey takes long while a supply is critical.
+// hurry cuts a survey short. Once hastyTime has passed, it calls stop as soon as the supply is critical.
 func (e *evictor) hurry(ctx context.Context, kind supplyKind, folder string, stop func()) {
 	for pause := hastyTime; backoff.Sleep(ctx, pause) == nil; pause = glance {
 		if e.supplies(folder)[kind].critical() {
@@ -73,7 +73,7 @@ func (e *evictor) hurry(ctx context.Context, kind supplyKind, folder string, sto
 	}
 }
 
-// users returns all users, and the user of each container by the container's ID.
+// users returns all users, and a map from each container's ID to its user.
 func (e *evictor) users() (all []*user, byID map[string]*user) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -118,7 +118,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	}
 }
 
-// keptRemains returns the sandboxes that the agent should have deleted by now, for a container's ended children without a disk request.
+// keptRemains returns the sandboxes of c's ended children that are overdue for deletion. It skips children that had their own disk request.
 func (e *evictor) keptRemains(c *container) (folders []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -167,8 +167,8 @@ func userOf(process string, byID map[string]*user) (found *user) {
 	return found
 }
 
-// deletedFile stats an open file, if the file is deleted and on the given disk. A file in an image has its own device
-// number, so deletedFile recognizes the disk by the size of the file system.
+// deletedFile stats an open file, and reports whether the file is deleted and on the given disk. It recognizes the disk
+// by the file system's size, because a file in an image has a different device number than the disk.
 func deletedFile(link string, disk *unix.Statfs_t) (file unix.Stat_t, ok bool) {
 	if target, err := os.Readlink(link); err == nil && !strings.HasSuffix(target, " (deleted)") {
 		return file, false

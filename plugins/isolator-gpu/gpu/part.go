@@ -15,16 +15,15 @@ import (
 )
 
 const (
-	// holderTimeout is how long a part waits for a holder that was launched with it. The holder may itself be waiting for a GPU.
+	// holderTimeout is how long a task that uses part of a GPU waits for the GPU's holder task, which may itself be waiting for a GPU.
 	holderTimeout = awaitTimeout + 5*time.Second
-	// partsTimeout is how long the clean-up of a holder waits for the clean-up of its parts. After that, the GPU counts as abandoned.
+	// partsTimeout is how long a holder's cleanup waits for the tasks that share its GPU. After that, the GPU counts as abandoned.
 	partsTimeout = 5 * time.Second
 )
 
-// isMIG reports whether a GPU is a MIG device.
 func (g GPU) isMIG() bool { return strings.HasPrefix(g.UUID, "MIG-") }
 
-// nameOf returns the holderName of a task that has the same principal, framework and role as the container s.
+// nameOf returns the holderName for a task ID. It takes the principal, framework and role from the container's spec.
 func nameOf(task string, s isolator.Spec) holderName {
 	name := holderName{Principal: s.Principal, Framework: s.Framework, Task: task}
 	for r := range s.Resources.All() {
@@ -49,7 +48,6 @@ func (i *Isolator) acquire(ctx context.Context, s isolator.Spec) (gpus []GPU, h 
 	return gpus, h, err
 }
 
-// acquireToShare is acquire for a holder.
 func (i *Isolator) acquireToShare(ctx context.Context, s isolator.Spec) ([]GPU, handle, error) {
 	if !s.CommandTask || amount(s.Resources) != 1 {
 		return nil, handle{}, sdk.Errorf(sdk.InvalidArgument, "the label %s needs exactly 1 GPU, and no executor", gpupart.SharedLabel)
@@ -61,7 +59,7 @@ func (i *Isolator) acquireToShare(ctx context.Context, s isolator.Spec) ([]GPU, 
 	return gpus, handle{Shares: new(nameOf(s.Task, s))}, err
 }
 
-// awaitHolder gives a part the GPU of the holder that it names. The agent launches tasks concurrently, so the part can arrive first.
+// awaitHolder gives a task part of its holder's GPU. It may have to wait for the holder, because the agent launches tasks concurrently.
 func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	fraction, err := strconv.ParseFloat(s.Labels[gpupart.FractionLabel], 64)
 	switch valid := err == nil && fraction > 0 && fraction < 1; {
@@ -79,8 +77,8 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	return nil
 }
 
-// apportion turns the measurements of a shared GPU into those of one part. The driver measures only the whole GPU, so
-// each part is charged in proportion to its fraction. The sum argument is the total of all parts' fractions.
+// apportion returns one part's share of a GPU's usage. The driver measures only the whole GPU, so each part is charged
+// in proportion to its fraction. The sum argument is the total of all parts' fractions.
 func (p part) apportion(u isolator.GPUUsage, sum float64) isolator.GPUUsage {
 	share := p.Fraction / max(sum, p.Fraction) // the sum lacks a part that has just been cleaned up
 	if u.Utilization != nil {

@@ -2,10 +2,10 @@
 
 package gpu
 
-// This file has the ledger's records of shared GPUs; package gpupart explains the terms. The ledger lists a shared GPU under the holder
-// and under each part, so the GPU is only free when all of them are cleaned up.
+// This file tracks shared GPUs in the ledger. A holder is the task that's allocated a GPU, and parts are the tasks that use it;
+// see package gpupart. The ledger lists the GPU under all of these tasks, so the GPU isn't free until they're all cleaned up.
 
-// holderName identifies a holder. A part chooses only the task. The agent supplies the rest, so a part can't name another team's holder.
+// holderName identifies a holder. Only Task comes from a part's label. The agent fills in the rest, so parts can't use other teams' GPUs.
 type holderName struct {
 	Principal string `json:"principal"`
 	Framework string `json:"framework"`
@@ -22,7 +22,7 @@ type part struct {
 	Nested bool `json:"nested,omitempty"`
 }
 
-// restoreSharing adds the holders and parts in the containers' handles. Call it after restore.
+// restoreSharing rebuilds the ledger's holders and parts from the containers' handles. Call it after restore.
 func (l *ledger) restoreSharing(handles map[string]handle) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,7 +37,7 @@ func (l *ledger) restoreSharing(handles map[string]handle) {
 	l.endOrphans()
 }
 
-// endOrphans marks the parts whose holders have ended.
+// endOrphans marks each part as ended if its holder has ended.
 func (l *ledger) endOrphans() {
 	for container, p := range l.parts {
 		if l.holders[p.Holder] == nil {
@@ -81,7 +81,7 @@ func (l *ledger) sharing(container string) (isHolder bool, p *part) {
 	return l.holders[container] != nil, l.parts[container]
 }
 
-// sumFractions returns how much of a holder's GPU its parts have.
+// sumFractions returns the total fraction of a holder's GPU that its parts use.
 func (l *ledger) sumFractions(holder string) (sum float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

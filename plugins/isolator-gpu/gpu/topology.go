@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// Topology says how close each pair of GPUs is, by their UUIDs. Higher is closer, and the scores of several pairs can
-// be added. It's nil if the driver can't tell.
+// Topology holds a closeness score for each pair of GPUs, keyed by their UUIDs. Higher means closer, and scores can be
+// added up. A Topology is nil if the driver can't provide the scores.
 type Topology map[string]map[string]int
 
 // mostCompared is the largest number of GPUs for which closest tries all combinations.
 const mostCompared = 16
 
-// closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the set with the
-// weakest ties to the other free GPUs, which keeps groups whole for larger tasks. If sets are still equal, the first wins.
+// closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the set with the weakest ties to
+// the other free GPUs. That leaves well-connected groups of GPUs whole for larger tasks. If sets are still equal, the first wins.
 //
-// The policy of go-gpuallocator isn't used, for three reasons. It tries all partitions of the free GPUs, and 16 GPUs have millions. It
-// can return nil in place of a GPU if the number of GPUs isn't a multiple of n. And it splits a whole group while a split group has room.
+// We don't use go-gpuallocator's policy, for three reasons. It tries all partitions of the free GPUs, and 16 GPUs have
+// millions. It can return nil in place of a GPU if the number of GPUs isn't a multiple of n. And it breaks up a whole
+// group even if a partly used group has room.
 func (t Topology) closest(free []string, n int) []string {
 	if t == nil {
 		return free[:n]
@@ -44,7 +45,7 @@ func (t Topology) closest(free []string, n int) []string {
 	return best
 }
 
-// narrow drops the GPU with the weakest ties to the others until at most n are left. Among equals, it drops the last.
+// narrow returns at most n of the GPUs, by repeatedly dropping the one with the weakest ties. Among equals, it drops the last.
 func (t Topology) narrow(gpus []string, n int) []string {
 	gpus = slices.Clone(gpus)
 	for len(gpus) > n {
@@ -76,7 +77,7 @@ func (t Topology) to(gpu string, others []string) (sum int) {
 	return sum
 }
 
-// learnTopology asks the driver in the background, because the driver can hang. The channel is closed when the driver has answered.
+// learnTopology reads the GPU topology in the background, because the driver can hang. The returned channel is closed when it's done.
 func (i *Isolator) learnTopology() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {

@@ -12,8 +12,8 @@ import (
 
 const watchInterval = 250 * time.Millisecond
 
-// Watch has the agent kill a container when one of its GPUs fails, or when the container is a part whose holder has ended. A program
-// often crashes before the monitor notices the GPU's failure, so Watch also reports a failure that is only found during Cleanup.
+// Watch tells the agent to kill a container if one of its GPUs fails, or if the holder of its shared GPU has ended.
+// Watch checks once more at Cleanup, because a program often crashes before the monitor notices that its GPU has failed.
 func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func(isolator.Limitation) error) error {
 	cleaned, _ := i.cleanups.LoadOrStore(r.Container.ID, make(chan struct{}))
 	gpus := i.ledger.of(r.Container.ID)

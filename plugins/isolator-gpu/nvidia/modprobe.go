@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// modprobeTimeout is how long nvidia-modprobe may take. It's shorter than a GPU check's timeout, so that the check can name the cause.
+// modprobeTimeout limits nvidia-modprobe. It's shorter than a GPU check's timeout, so that the check can report that the program hung.
 const modprobeTimeout = 10 * time.Second
 
-// programFolders are where a driver can have nvidia-modprobe.
+// programFolders lists the folders to search for nvidia-modprobe, relative to the driver's root.
 var programFolders = []string{"/usr/bin", "/usr/sbin", "/bin", "/sbin", "/usr/local/bin"}
 
 // modprobeCommand returns the shell command that is equivalent to d.modprobe(args).
@@ -62,7 +62,7 @@ func (d *Driver) runModprobe(args []string) error {
 	return err
 }
 
-// firstBytes keeps as much of a program's output as fits into a message.
+// firstBytes is a writer that keeps only the start of a program's output, for use in an error message.
 type firstBytes []byte
 
 func (b *firstBytes) Write(p []byte) (int, error) {

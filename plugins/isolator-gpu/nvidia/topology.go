@@ -17,7 +17,7 @@ import (
 // topologyFunctions are the functions that old versions of NVML lack. Calling a missing one would crash the process.
 var topologyFunctions = []string{"nvmlDeviceGetTopologyCommonAncestor", "nvmlDeviceGetNvLinkState", "nvmlDeviceGetNvLinkRemotePciInfo_v2"}
 
-// nvlinkWeight makes one more NVLink count for more than the PCIe paths of all pairs among 16 GPUs.
+// nvlinkWeight is so large that a single NVLink outweighs the PCIe scores of all pairs among 16 GPUs.
 const nvlinkWeight = 1000
 
 // Topology implements gpu.Driver. NVLinks to an NVSwitch don't count, because they connect all GPUs equally well.
@@ -48,7 +48,7 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 		t[from.UUID] = map[string]int{}
 		for _, links := range from.Links {
 			for _, link := range links {
-				// The library doesn't export its types of links. It numbers them from far to close: PCIe paths, then counts of NVLinks.
+				// The library doesn't export its link types, but their numbers grow with closeness: first PCIe paths, then NVLink counts.
 				closeness := int(link.Type) //nolint:gosec // there are 24
 				if strings.Contains(link.Type.String(), "NVLINK") {
 					closeness *= nvlinkWeight

@@ -25,9 +25,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A guest is a nested container without its own mezzo-init. The root container's mezzo-init (the host) starts it; see
-// initproto.Host. Only a child of the host can be in the root's PID namespace and still leave an exit status. Guests
-// also avoid the cost of starting a Go program for each task in a group.
+// A guest is a nested container without its own mezzo-init. It's started by the root container's mezzo-init, called the host;
+// see initproto.Host. The host has to start it, because only the host's children can run in the root container's PID namespace
+// and still have their exit status recorded. Guests also avoid the cost of starting a Go program for each task in a group.
 
 type guest struct {
 	system  *system
@@ -35,7 +35,7 @@ type guest struct {
 	command *proc.Process // nil if it ended before this runtime started
 }
 
-// StartGuest has the root container's mezzo-init start a process, which sets everything up and waits.
+// StartGuest asks the host to start a guest's process. That process sets up the container, and then waits.
 func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclient.Process, *os.File, error) {
 	ours, theirs, err := proc.SocketPair()
 	if err != nil {
@@ -46,10 +46,11 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	rest := l.Plan.Note
 	l.Plan.Note = ""
 	message := initproto.AppendPlan(nil, l.Plan)
-	// A host that an earlier runtime started may come from another release, and may be unable to read the plan.
+	// The host may only parse the plan itself if this runtime started it. Any other host may be from a different release.
 	if root.Own() && closesRanges() && isSimple(l) && len(message) <= maxForked {
 		request.Program, rest, message = "", string(message)+rest, nil
-		// Processes that share memory also share their oom_score_adj, and the kernel kills them together.
+		// Processes that share memory also share their oom_score_adj, and the kernel kills them together. So only let a
+		// guest share its host's memory if it also shares the cgroups.
 		if l.Request.Spec.ShareCgroups && l.Parent == root && staysUndumpable() {
 			request.Flags |= unix.CLONE_VM
 		}
@@ -73,27 +74,28 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	return &guest{system: s, c: l.Container, command: p}, ours, nil
 }
 
-// maxForked is the size of the largest plan that a host reads. The plan uses the root container's memory, which may be small.
+// maxForked limits the size of a plan that the host parses itself, because the root container may have little memory.
 const maxForked = 64 << 10
 
 // closesRanges reports whether the kernel has close_range, which came with Linux 5.9.
 var closesRanges = sync.OnceValue(func() bool { return unix.CloseRange(math.MaxInt32, math.MaxInt32, 0) == nil })
 
-// isSimple reports whether a guest is simple enough for its host to set up. A host can't mount /proc for another PID namespace.
-// Volumes and hooks could block the host, and the blocked thread couldn't be killed without ending the host's other guests.
+// isSimple reports whether the host can set up a guest by itself. The guest must share the host's PID namespace,
+// because the host can't mount /proc for another namespace. The guest also can't have volumes or hooks, because setting
+// those up could block one of the host's threads. Killing that thread would end the host's other guests.
 func isSimple(l *initclient.Launch) bool {
 	p := l.Plan
 	return l.Heritage.Hosts && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !hasNamespace(l, isolator.CgroupNamespace)
 }
 
-// staysUndumpable reports whether the kernel keeps a user from tracing a process that has just switched to that user.
-// Otherwise, a task could write to the memory that a guest shares with its host, which runs as root.
+// staysUndumpable reports whether a process stays safe from tracing after it switches to another user. If it doesn't, a guest
+// must not share memory with its host. The host runs as root, and a task could write to that memory by tracing the guest.
 func staysUndumpable() bool {
 	setting, err := os.ReadFile("/proc/sys/fs/suid_dumpable")
 	return err == nil && string(setting) != "1\n"
 }
 
-// askHost asks the host to start a guest. It attaches the files to the request, and then sends the text in rest.
+// askHost asks the host to start a guest. It attaches the files to the request, and sends the rest argument after the request.
 func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, rest string, files []*os.File) error {
 	for _, path := range []string{"/proc/self/ns/mnt", l.Heritage.Sandbox, l.Cgroup} {
 		if path == "" {
@@ -123,7 +125,7 @@ func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, r
 	})
 }
 
-// findGuest returns the process at the other end of a start socket.
+// findGuest reads a new guest's PID from its socket, and returns the process.
 func findGuest(socket *os.File) (*proc.Process, error) {
 	hello, err := initclient.ReadReply(socket)
 	if err != nil {
@@ -174,7 +176,7 @@ func (g *guest) Signal(_ context.Context, s syscall.Signal) error {
 	return nil
 }
 
-// Stop has the host start the grace period. Older hosts don't support that, so Stop then sends the signal itself.
+// Stop asks the host to start the grace period. If the host is too old to support that, Stop sends the signal itself.
 func (g *guest) Stop(ctx context.Context, s initproto.Stopping) error {
 	if s.Guest = g.c.ID; g.c.Root().Ask(ctx, initproto.StopRequest(s)) == nil || s.Told {
 		return nil

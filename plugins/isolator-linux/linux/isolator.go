@@ -24,7 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Config is the plugin's configuration. An agent that loads the plugin by itself sets all of it.
+// Config is the plugin's configuration. When the agent loads this plugin automatically, the agent sets every field.
 type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
@@ -38,18 +38,17 @@ var Abilities = append([]isolator.Ability{
 	isolator.CanKeepFilesPrivate,
 }, initclient.Abilities...)
 
-// Isolator starts containers, and keeps the images for all runtimes.
+// Isolator starts containers. It also stores images on behalf of all runtimes.
 type Isolator struct {
 	*initclient.Runtime
 	*image.Service
 	system *system
 	names  *resolver.Service
-	// masters is used to build the resolvers that a 0.1.0 agent asks for.
+	// masters lists the agent's masters. It's needed to set up a resolver when the launch comes from a 0.1.0 agent.
 	masters  []string
 	programs string // the folder of mezzo-init and mezzo-sshd
 }
 
-// system implements initclient.System.
 type system struct {
 	runtime *initclient.Runtime
 
@@ -81,7 +80,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	}, initclient.Final(err)
 }
 
-// Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.
+// Prepare claims the container. If the agent has loaded this plugin automatically, the agent doesn't call Prepare.
 func (*Isolator) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: true, Passive: true}, nil
 }
@@ -106,8 +105,8 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	return i.names.Remove(r.Container.ID)
 }
 
-// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise that score for a
-// container that can exceed its request. If the new process kept a lower score, the kernel would kill other containers' processes first.
+// Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise that
+// score for containers that can exceed their request. Without the copy, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
 	if c.Guest && c.Parent == c.Root() { // it already has its host's score
 		return nil

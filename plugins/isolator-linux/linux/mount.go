@@ -27,8 +27,8 @@ var mountFlags = map[string]uint64{
 	"rprivate": unix.MS_PRIVATE | unix.MS_REC, "rslave": unix.MS_SLAVE | unix.MS_REC, "rshared": unix.MS_SHARED | unix.MS_REC,
 }
 
-// hideControl hides the control sockets' folder from the container. Otherwise, tasks that run as root could connect to other
-// containers' sockets. If the container has its own root filesystem, that filesystem is assembled on top of the folder, which hides it.
+// hideControl hides the folder of control sockets, so that tasks that run as root can't connect to other containers' sockets. If
+// the container has its own root filesystem, no extra mount is needed, because that filesystem is assembled on top of the folder.
 func hideControl(p *initproto.Plan, folder string) {
 	if p.Root != nil {
 		p.Root.At = folder
@@ -40,8 +40,8 @@ func hideControl(p *initproto.Plan, folder string) {
 	}
 }
 
-// hideFolders mounts an empty, read-only folder over each of the given host folders. They share one tmpfs, which is
-// cheaper. The mount that hides the sandboxes can't be reused here, because volumes must not be mounted on it.
+// hideFolders mounts an empty, read-only folder over each of the given folders. To save resources, they all share one
+// tmpfs. They can't share the mount that hides the sandboxes, because volumes must not be mounted on that mount.
 func hideFolders(p *initproto.Plan, folders []string) {
 	if len(folders) == 0 {
 		return
@@ -61,9 +61,9 @@ func hideSockets(p *initproto.Plan, sockets []string) {
 	}
 }
 
-// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. That's
-// only needed on older kernels, which let any user register for the hierarchy's events. They don't charge anyone for a
-// registration, so a task could use up the machine's memory.
+// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. Older
+// kernels let any user register for the hierarchy's events, and don't charge anyone for the memory that a registration
+// takes. So without this protection, a task could use up the machine's memory.
 func protectCgroups(p *initproto.Plan, hierarchy string) {
 	if !p.SwitchUser || p.Root != nil {
 		return
@@ -125,7 +125,6 @@ func addMounts(l *initclient.Launch) (err error) {
 
 var deviceTypes = map[string]uint32{"c": unix.S_IFCHR, "u": unix.S_IFCHR, "b": unix.S_IFBLK, "p": unix.S_IFIFO}
 
-// addRoot adds the container's own root filesystem, if it has one.
 func addRoot(l *initclient.Launch) error {
 	r, c := l.Request, &l.Request.Confinement
 	if len(r.Plan.RootFS) == 0 {
@@ -155,7 +154,7 @@ func addRoot(l *initclient.Launch) error {
 	return nil
 }
 
-// addCovers hides what the container must not see. A folder that contains the sandbox is hidden differently from the other folders.
+// addCovers hides what the container must not see. The folder that contains the sandbox is hidden separately, through Plan.Sandboxes.
 func addCovers(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	p.Sandboxes, p.Hidden = c.Sandboxes, c.HiddenInVolumes
@@ -179,8 +178,8 @@ func addCovers(l *initclient.Launch) error {
 	return nil
 }
 
-// limitCoreDumps turns off core dumps for a user that several teams share, because the machine's dump collector would let every team read
-// the dumps. The limit is 1 because any other limit, even 0, makes Linux pipe the dump to the collector. A task can set its own limit.
+// limitCoreDumps turns off core dumps if several teams share the task's user, because they could all read the collected dumps. It
+// sets the limit to 1, because Linux pipes dumps to the machine's collector at any other limit, even 0. A task can set its own limit.
 func limitCoreDumps(l *initclient.Launch) error {
 	var own unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &own); err != nil || !l.Plan.ReadOnlyMachine {

@@ -12,13 +12,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Recover also resumes serving the resolvers of running containers; see isolator.Cleaner.
+// Recover implements isolator.Cleaner. It also makes sure that running containers still have a DNS forwarder.
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Runtime.Recover(ctx, r)
 }
 
-// launchWithNames creates a container, which can resolve the names of jobs if its scheduler has asked for that.
+// launchWithNames creates a container. If the container's scheduler asked for it, the container also gets a resolver for job names.
 func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest) (int, error) {
 	if r.Resolver == nil && r.Command != nil { // an agent of 0.1.0 leaves it in the environment
 		command := *r.Command

@@ -50,8 +50,8 @@ func (s *system) Complete(l *initclient.Launch) (err error) {
 	return nil
 }
 
-// addNamespaces adds the new namespaces, and the existing ones that mezzo-init has to join. Containers always have their own pid and
-// mount namespaces, so those can't be joined.
+// addNamespaces decides which namespaces to create, and which existing ones mezzo-init must join. It returns an error
+// if the plan asks to join a PID or mount namespace.
 func addNamespaces(l *initclient.Launch) error {
 	if l.Flags = ownNamespaces; l.Plan.SharedIPC {
 		l.Flags &^= unix.CLONE_NEWIPC
@@ -89,7 +89,7 @@ func addNesting(l *initclient.Launch) error {
 		return nil
 	}
 	asked := c.PIDNamespace == isolator.ParentPID
-	// A user namespace, input and a terminal each need a mezzo-init of the container's own, which a guest doesn't have.
+	// A guest has no mezzo-init of its own. So a container that needs a user namespace, input or a terminal can't be a guest.
 	l.Guest = l.Root().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
 	l.Guest = l.Guest && (!c.Apart || asked) // its host's /proc shows a guest, even one with its own pid namespace
 	possible := l.Guest && l.Parent.Heritage.Hosts && !c.Traces
@@ -133,7 +133,7 @@ func (*system) Join(session *initclient.Container, p *initproto.Plan) error {
 	return joinParent(session, p, append(kinds, isolator.MountNamespace)...)
 }
 
-// joinParent adds namespaces of a container's parent to its plan.
+// joinParent makes a container join the given kinds of namespaces of its parent.
 func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.NamespaceType) error {
 	folder := namespaceFolder(c.Parent)
 	for _, kind := range kinds {
@@ -146,14 +146,13 @@ func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.Na
 	return nil
 }
 
-// namespaceFiles are the namespaces whose names in /proc differ from their OCI names.
+// namespaceFiles maps a namespace type to its file name in /proc, where that differs from the OCI name.
 var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
 
-// namespaceFolder returns the folder in /proc that shows a container's namespaces. For a guest, that's the folder of
-// any live thread of its command, because the first thread may have exited.
+// namespaceFolder returns the folder in /proc that shows a container's namespaces.
 //
-// For mezzo-init, it only uses the first thread, because the other threads can be outside the container. That matters for guests
-// too: a guest runs mezzo-init until its command starts, and if it's killed, its first thread can exit just before the others.
+// For a guest's command, it uses any live thread, because the first thread may have exited. For mezzo-init, it uses the
+// first thread, because the others can be outside the container. A guest counts as mezzo-init until its command starts.
 func namespaceFolder(r *initclient.Container) string {
 	if r.Guest {
 		thread := kernel.ProcFolder(r.Pid)
@@ -168,7 +167,6 @@ func openNamespace(c *initclient.Container, kind isolator.NamespaceType) (*os.Fi
 	return openIn(namespaceFolder(c), c, kind)
 }
 
-// openIn is openNamespace for a caller that has the container's namespaceFolder.
 func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
 	f, err := proc.OpenUnpolled(folder+"/ns/"+cmp.Or(namespaceFiles[kind], string(kind)), os.O_RDONLY, 0)
 	if err == nil && !c.Heritage.Idle { // only a command could have made namespaces of its own
@@ -186,8 +184,8 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 	return nil, err
 }
 
-// keepUsers returns a path to the user namespace of a session's parent, which the parent's mezzo-init keeps open. With an older
-// mezzo-init, the path is empty. Call joinParent afterward, because it checks that the parent's pid wasn't reused meanwhile.
+// keepUsers returns a path to the user namespace of a session's parent, or "" if the parent's mezzo-init is too old to
+// keep that namespace open. Call joinParent afterward, because joinParent checks that the parent's PID hasn't been reused.
 func keepUsers(session *initclient.Container) string {
 	folder := fmt.Sprintf("/proc/%d/fd/", session.Parent.Pid)
 	all, _ := os.ReadDir(folder)
@@ -202,8 +200,8 @@ func keepUsers(session *initclient.Container) string {
 	return ""
 }
 
-// checkOwner returns an error if a task created the namespace inside its own user namespace, where its mounts could
-// mislead setuid programs.
+// checkOwner returns an error if a namespace is owned by a user namespace that a task created. Entering it would be
+// unsafe, because the task controls the mounts there and could use them to mislead setuid programs.
 func checkOwner(namespace *os.File) error {
 	owner, err := unix.IoctlRetInt(int(namespace.Fd()), unix.NS_GET_USERNS)
 	if errors.Is(err, unix.EPERM) { // it's above ours

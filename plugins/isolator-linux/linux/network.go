@@ -35,7 +35,7 @@ func openNetwork(c *initclient.Container, at isolator.NetworkProcess) (*os.File,
 }
 
 // MoveSocket replaces a new TCP socket with a socket in a container's network namespace. A socket stays in the
-// namespace where it was created, so no thread has to block there.
+// namespace where it was created, so a thread only has to enter the namespace briefly.
 func (*system) MoveSocket(socket syscall.RawConn, c *initclient.Container, at isolator.NetworkProcess) error {
 	namespace, err := openNetwork(c, at)
 	if err != nil {
@@ -85,8 +85,8 @@ func inNetwork(namespace *os.File, f func() error) error {
 	return <-done
 }
 
-// OpenNetwork lets every user in a container's own network ping, as Docker does. With r.LowPorts, it also lets them bind ports below 1024.
-// In a user namespace, even root needs these settings, because its capabilities don't apply to a network namespace that the machine owns.
+// OpenNetwork allows ping for all users in a container's own network, as Docker does. With r.LowPorts, it also allows ports below 1024.
+// Even root needs these settings in a user namespace, because its capabilities don't apply to a network namespace that the machine owns.
 func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest) error {
 	c, _ := i.Find(r.Container.ID) // nil if another launcher has it
 	namespace, err := openNetwork(c, r.Network)
@@ -108,7 +108,7 @@ func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest)
 	}))
 }
 
-// replaceSysctl changes a setting of this thread's network, unless a CNI plugin has replaced the kernel's default.
+// replaceSysctl sets a sysctl in this thread's network, but only if it still has its default value. A CNI plugin may have changed it.
 func replaceSysctl(name, usual, value string) error {
 	path := "/proc/sys/net/ipv4/" + name
 	now, err := os.ReadFile(path)

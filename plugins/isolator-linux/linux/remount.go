@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// ChangeMount mounts or unmounts a volume in a running container; see isolator.Mounter. It can't ask mezzo-init, which may lack the rights.
+// ChangeMount implements isolator.Mounter. It mounts or unmounts the volume itself, because mezzo-init may lack the privileges.
 func (i *Isolator) ChangeMount(_ context.Context, r isolator.ChangeMountRequest) error {
 	c, err := i.Find(r.Container.ID)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// ReplaceFiles has a new mezzo-init replace the files in the container's namespaces and cgroups; see
-// isolator.FileReplacer. The container's own mezzo-init takes no part, so it can be of any release.
+// ReplaceFiles implements isolator.FileReplacer. It starts a new mezzo-init in the container's namespaces and cgroups
+// to do the work. The container's own mezzo-init isn't involved, so it can be from any release.
 func (i *Isolator) ReplaceFiles(ctx context.Context, r isolator.ReplaceFilesRequest) (unhandled string, err error) {
 	command := isolator.Command{Path: initproto.ReplaceFiles, Args: jobproto.ReplaceArguments(r.Signals)}
 	for _, f := range r.Files {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 )
 
-// Store puts a program on a read-only file system. With only memfd seals, root in an image could still break the program with chmod.
+// Store puts a program on a read-only file system. A sealed memfd isn't enough, because root in a container could still chmod it.
 func (*system) Store(program []byte) (int, error) {
 	return openOnOwnMount(initclient.InitName, unix.O_RDONLY, func(top int) error {
 		fd, err := unix.Openat(top, initclient.InitName, unix.O_WRONLY|unix.O_CREAT|unix.O_CLOEXEC, 0o600)
@@ -50,7 +50,7 @@ func openOnOwnMount(path string, flags int, fill func(top int) error) (int, erro
 	if err := fill(top); err != nil {
 		return -1, err
 	}
-	// A child that was forked during fill keeps the new files open until it calls exec, which makes the mount busy. So retry.
+	// Retry while the mount is busy. A child process that was forked while the fill function ran keeps the files open until exec.
 	const patience = 10 * time.Second
 	for begun := time.Now(); ; time.Sleep(time.Millisecond) {
 		err := unix.MountSetattr(top, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})

@@ -15,18 +15,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// The kernel waits for a container's first process to close its files before it kills the rest of the container. The rest can block that
-// forever, because splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime kills the rest itself.
+// The kernel kills a container's other processes only after the first process has closed its files. But closing a pipe
+// can block forever if another process holds the pipe's lock while waiting in splice. So if the first process survives
+// SIGKILL, the runtime kills the other processes itself.
 
-// scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most
-// are gone before their turn comes.
+// scanning lets only one goroutine at a time read the machine's process table. That saves work when many containers are
+// slow to end: most of them are gone by the time their goroutine gets the lock, and need no scan.
 var scanning sync.Mutex
 
 // longestSweepPause is the maximum time between sweeps. It's long because an executor can keep hundreds of other
 // containers from ending. Sweeps don't help then, and each sweep uses CPU time that nobody is charged for.
 const longestSweepPause = 5 * time.Minute
 
-// Sweep waits for a killed container's first process to end. Until then, it keeps killing the container's remaining processes.
+// Sweep is called after a container's first process is killed. It keeps killing the rest in the background until that process ends.
 func (s *system) Sweep(c *initclient.Container, first *proc.Process) {
 	s.sweepAfter(initclient.Patience, c, first)
 }
@@ -52,7 +53,8 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	for _, child := range s.runtime.Children(c) {
 		child.Kill()
 	}
-	// Don't enter a container that can use ptrace, since it could take over our process. For that reason, it has no sessions or checks.
+	// Don't enter a container that can use ptrace, because it could take over our process. Such a container has no
+	// sessions or checks to clean up after anyway.
 	if c.Heritage.Sandbox != "" && !c.Heritage.Traces {
 		if err := s.emptyNamespace(first); err != nil && !proc.IsGone(err) {
 			s.runtime.Log.Warn("could not kill the remaining processes of a container", "container", c.ID, "error", err)
@@ -63,7 +65,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	}
 }
 
-// emptyNamespace kills every process in a pid namespace except process 1. It does nothing unless first is that process 1.
+// emptyNamespace kills all other processes in the given process's PID namespace. It does nothing unless that process is PID 1 there.
 func (s *system) emptyNamespace(first *proc.Process) error {
 	folder := fmt.Sprint("/proc/", first.PID)
 	status, err := os.ReadFile(folder + "/status")

@@ -21,7 +21,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// addUsers adds the container's user namespace, if it gets one.
 func (s *system) addUsers(l *initclient.Launch) error {
 	u := l.Request.Confinement.Users
 	if u == nil {
@@ -37,7 +36,7 @@ func (s *system) addUsers(l *initclient.Launch) error {
 	return err
 }
 
-// mapping returns a user namespace that maps the ID range starting at first, for ID-mapped mounts. It caches the result.
+// mapping returns a cached user namespace for ID-mapped mounts. Its ID range starts at the given ID on the machine.
 func (s *system) mapping(first uint32) (*os.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,8 +56,8 @@ func (i *Isolator) MapsIDs(_ context.Context, r isolator.MapsIDsRequest) (bool, 
 	return err == nil && canMapIDs(r.Path, mapping), initclient.Final(err)
 }
 
-// newUserNamespace makes a user namespace without processes. Only a new process can create a namespace, so it starts a
-// mezzo-init that never gets a plan.
+// newUserNamespace returns a user namespace that has no processes in it. Creating the namespace requires a new process,
+// so this function starts a mezzo-init, opens its namespace, and then kills the process.
 func (s *system) newUserNamespace(first uint32) (*os.File, error) {
 	ours, theirs, err := proc.SocketPair()
 	if err != nil {
@@ -68,7 +67,7 @@ func (s *system) newUserNamespace(first uint32) (*os.File, error) {
 	defer theirs.Close() //nolint:errcheck // as above
 	ids := []syscall.SysProcIDMap{{HostID: int(first), Size: initproto.UserIDs}}
 	holder := &exec.Cmd{
-		// From the new namespace, our own file descriptor for the program is out of reach.
+		// The child can't reach our file descriptors from the new namespace, so pass it the program as descriptor 4.
 		Path: "/proc/self/fd/4", Args: []string{initclient.InitName}, Env: initclient.InitEnv, ExtraFiles: []*os.File{theirs, s.runtime.Program},
 		SysProcAttr: &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids},
 	}
@@ -125,11 +124,11 @@ func (i *Isolator) readUsers(id string, into *isolator.Inspection) error {
 	return nil
 }
 
-// maxUserList is how many bytes of each file an isolator.Inspection can have.
+// maxUserList is the size limit for /etc/passwd and /etc/group in an isolator.Inspection, in bytes.
 const maxUserList = 1 << 20
 
-// readInRoot reads a user or group file that a container controls. Opening a pipe or a device can hang or have side effects, so it
-// checks the file's type first, and then opens it by file descriptor. Files in /proc have size 0, so it reads nothing from them.
+// readInRoot reads a user or group file that a container controls. Opening a pipe or a device can hang or have side effects,
+// so readInRoot checks the file's type first. It reads only up to the file's size, so it gets nothing from files in /proc.
 func readInRoot(top int, path string) ([]byte, error) {
 	found, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
 	if err != nil {

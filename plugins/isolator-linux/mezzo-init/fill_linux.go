@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 )
 
-// prepareFolders sets up the image's folders that become volumes, as Docker does. Call it while only the image is mounted in r.
+// prepareFolders fills new volumes and creates the image's VOLUME folders, as Docker does. Call it while only the image is mounted in r.
 func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	for i, v := range plan.Volumes {
 		if i > 0 && plan.Volumes[i-1].Target == v.Target && strings.HasPrefix(plan.Volumes[i-1].Source, plan.Dir+"/") {
@@ -32,8 +32,8 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	return nil
 }
 
-// seedVolume fills volume i from its seed, which is the sandbox folder or file that the volume covers. If the seed is a
-// file, it must be the only file in its folder, and the container gets only the volume's copy of that file.
+// seedVolume fills volume i from its seed: the sandbox folder or file that's mounted at the same target, just before the volume. A
+// seed file must be the only file in its folder. The container then gets the volume's copy of that file instead of the whole volume.
 func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	seed, v := plan.Volumes[i-1], plan.Volumes[i]
 	isFolder, err := volumes[i-1].isFolder()
@@ -99,7 +99,7 @@ func (r root) keepFolder(path string, ownMount bool) error {
 	return same.attach(folder)
 }
 
-// fill gives an empty volume the content, the owner and the mode of the image's folder at path.
+// fill initializes an empty volume from the image's folder at path. It copies the folder's content, owner and mode.
 func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
 	folder := -1
 	if fd, err := r.open(path); err == nil {

@@ -42,8 +42,8 @@ type pipeMaker func(stream int) (r, w int, err error)
 
 func anonymousPipe(int) (r, w int, err error) { return newPipe() }
 
-// divert replaces the file descriptors of a sandbox's stdout and stderr with pipes that are copied to those files. If
-// the files have a size limit, the sandbox descriptor must stay open until release has returned.
+// divert replaces the given descriptors for a sandbox's stdout and stderr files with pipes, and starts copying from the
+// pipes to the files. If the files have a size limit, the sandbox descriptor must stay open until release has returned.
 func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
 	for i, name := range [...]string{"stdout", "stderr"} {
 		r, w, err := pipe(i + 1)
@@ -102,7 +102,7 @@ func (c *copier) flush() {
 	})
 }
 
-// do calls f on the copier's thread, if there is one, and waits for it.
+// do calls f on the copier's thread, and waits for f to return. It does nothing if the copier hasn't started.
 func (c *copier) do(f func()) {
 	if !c.started.Load() {
 		return
@@ -113,8 +113,8 @@ func (c *copier) do(f func()) {
 	<-done
 }
 
-// run copies until mezzo-init exits. It runs as the owner of the file behind the owned descriptor. The copy loop
-// allocates nothing, because the garbage collector is off.
+// run copies output until mezzo-init exits. Its thread acts as the owner of the file that the last argument refers to.
+// The loop allocates nothing, because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()
@@ -144,8 +144,7 @@ func (c *copier) run(woken, owned int) {
 	}
 }
 
-// copySome copies at most one buffer, and returns the byte count. It drops what it can't write, so a full disk doesn't
-// stop the command.
+// copySome copies at most one buffer, and returns the bytes read. It ignores write errors, so a full disk doesn't stop the command.
 func (c *copier) copySome(l *logFile) int {
 	n, err := unix.Read(l.pipe, c.buffer)
 	if l.closed = n == 0; err != nil || l.closed {

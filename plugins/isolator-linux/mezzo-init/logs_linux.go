@@ -24,10 +24,10 @@ func obeyQuotas() {
 	}
 }
 
-// divertOwn diverts the output of mezzo-init's own container.
+// divertOwn sends the output of mezzo-init's own container through pipes to the sandbox's files.
 //
-// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's file
-// descriptors. So /proc/1/fd is covered with a folder that has only two named pipes.
+// Some images log by writing to /proc/1/fd/1, but a container mustn't see mezzo-init's file descriptors. So divertOwn
+// covers /proc/1/fd with a folder that holds only two named pipes.
 func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
 	folder, err := coverDescriptors(plan)
 	if err != nil { // the command can run without /proc/1/fd
@@ -71,8 +71,8 @@ func coverDescriptors(plan *initproto.Plan) (tree, error) {
 	return folder, nil
 }
 
-// isProcCovered reports whether a mount already covers part of /proc. If not, don't add such a mount: it would keep the
-// container from mounting its own /proc in a user namespace.
+// isProcCovered reports whether a mount already covers part of /proc. Once any mount does, the container can't mount
+// its own /proc in a user namespace. So the caller shouldn't be the first to add such a mount.
 func isProcCovered() bool {
 	var s unix.Stat_t
 	return unix.Stat("/proc/locks", &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFCHR

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/replace"
 )
 
-// replaceFiles carries out initproto.ReplaceFiles. It runs in a mezzo-init that visits the container.
+// replaceFiles carries out initproto.ReplaceFiles. It runs in a separate mezzo-init that has entered the container.
 func replaceFiles(plan *initproto.Plan) error {
 	if len(plan.Args)%2 != 0 || len(plan.Args) < 4 || len(plan.Env) != 2 {
 		return errors.New("the arguments must be the signals, and the path and the content of each file")

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 )
 
-// rotator writes to a file in the sandbox, and rotates the file when it's full. The sandbox may be -1 if there's no limit.
+// rotator writes to a file in the sandbox, and rotates the file when it's full. Without a size limit, the Sandbox descriptor may be -1.
 type rotator struct{ rotate.Writer }
 
 func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {

@@ -43,7 +43,8 @@ func (g *grace) cut() {
 	g.late, g.killed = true, nil
 }
 
-// commandEnded returns a function that waits for the remaining processes, or nil outside a grace period. See stopping.Stop.Await for look.
+// commandEnded records that the command has ended. During a grace period, it returns a function that waits for the
+// remaining processes. Otherwise, it returns nil. For the look argument, see stopping.Stop.Await.
 func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,7 +70,6 @@ func (s *server) stop(body []byte) error {
 	return nil
 }
 
-// reporter is a callback for a child's exit.
 type reporter func(pid int, status syscall.WaitStatus)
 
 // await waits for the command. In a grace period, it also waits for the remaining processes, and passes their exits to the reporter.

@@ -40,7 +40,7 @@ func (all *guests) cut(id string) {
 	}
 }
 
-// among returns the given processes that are in the guest's mount namespace.
+// among filters a list of processes, keeping those in the guest's mount namespace.
 func (g *guest) among(processes []int) []int {
 	var own unix.Stat_t
 	if unix.Fstat(g.mounts, &own) != nil {
@@ -49,8 +49,8 @@ func (g *guest) among(processes []int) []int {
 	return slices.DeleteFunc(processes, func(pid int) bool { return mountsInode(strconv.Itoa(pid)) != own.Ino })
 }
 
-// remaining returns a function that lists the processes that a guest's command left behind. If there are any, the
-// function records that in the status file, so that the agent waits for them.
+// remaining returns a function that lists the processes left behind by a guest's command. When that function first
+// finds any, it writes initproto.Reaped to the status file, so that the agent waits for them.
 func (all *guests) remaining(g *guest) func() ([]int, bool) {
 	tell := sync.OnceFunc(func() { record(g.status, initproto.Reaped, 0) })
 	return func() (orphans []int, left bool) {

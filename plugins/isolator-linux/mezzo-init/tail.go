@@ -21,7 +21,7 @@ type tail struct {
 	last []byte
 }
 
-// newTail returns a tail and the pipe that leads to it, which the caller has to close. Unless quiet is set, the output also goes to stderr.
+// newTail returns a tail and a pipe that writes to it. The caller must close the pipe. Unless quiet is set, output also goes to stderr.
 func newTail(quiet bool) (*tail, *os.File, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -49,7 +49,7 @@ func (t *tail) read(pipe *os.File, quiet bool) {
 	}
 }
 
-// add reuses the buffer, because the garbage collector is off.
+// add appends output to the tail. It reuses the buffer, because the garbage collector is off.
 func (t *tail) add(b []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

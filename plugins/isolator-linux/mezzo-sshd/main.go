@@ -1,8 +1,8 @@
 //go:build linux
 
-// Command mezzo-sshd serves one SSH connection on its standard input and output, inside a container. The ProxyCommand that
-// `mezzo workspace ssh-config` writes starts the server through `mezzo exec`, which has already authenticated both sides. So the
-// server asks for no credentials, has a new host key each time, and runs everything as its own user.
+// Command mezzo-sshd runs inside a container, and serves one SSH connection on its standard input and output. SSH starts it
+// through `mezzo exec`, using a ProxyCommand from `mezzo workspace ssh-config`. Because `mezzo exec` has already authenticated
+// both sides, the server asks for no credentials, generates a new host key each time, and runs everything as its own user.
 package main
 
 import (
@@ -19,7 +19,8 @@ import (
 )
 
 func main() {
-	// When its client goes away, exec kills the command's process group. The server must survive that to hang up on its own commands.
+	// When the client goes away, `mezzo exec` kills this server's process group. Leave the group, so that the server
+	// survives and can hang up on the commands that it started.
 	_, _ = unix.Setsid()
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // commands would inherit signal.Ignore
 	_ = os.Chdir(os.Getenv("HOME"))                      // without a home, commands start where exec does

@@ -15,7 +15,7 @@ import (
 // terminal is a session's pseudoterminal.
 type terminal struct {
 	master, slave *os.File
-	// fd is the master's descriptor. Calling master.Fd again would make reads block, and ignore deadlines.
+	// fd caches the master's descriptor, because calling master.Fd again would make reads block and ignore deadlines.
 	fd int
 }
 
@@ -28,7 +28,6 @@ func openTerminal() (*terminal, error) {
 	return t, unix.SetNonblock(t.fd, true)
 }
 
-// resize applies the size that a request has.
 func (t *terminal) resize(payload []byte) error {
 	var size struct {
 		Columns, Rows uint32

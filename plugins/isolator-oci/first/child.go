@@ -17,7 +17,7 @@ import (
 // EndOfFile is Ctrl-D, which ends a terminal's input.
 const EndOfFile = "\x04"
 
-// child is a command and its streams. The command gets pipes or a terminal rather than sockets, which can't be opened as /dev/stdout.
+// child is a command and its streams. The streams are pipes or a terminal, because a socket can't be opened as /dev/stdout.
 type child struct {
 	pid      int // 0 if it didn't start
 	visiting bool
@@ -29,7 +29,6 @@ type child struct {
 	out      output
 }
 
-// newChild returns a command with the streams of this process.
 func newChild() *child {
 	return &child{ended: make(chan syscall.WaitStatus, 1), streams: [3]uintptr{0, 1, 2}}
 }
@@ -44,7 +43,7 @@ func (c *child) refuse(p Program, err error, stderr io.Writer) {
 	c.ended <- failedStatus << 8
 }
 
-// connectVisit creates a visit's streams, and returns the writer for its errors.
+// connectVisit creates the streams for a Visit's command. It returns the writer to use for error messages.
 func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err error) {
 	switch {
 	case v.Quiet:
@@ -60,7 +59,7 @@ func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err err
 	return files[1], c.connect(nil, append(files, nil)[2], files[0], files[1])
 }
 
-// connect creates the streams. The input may be nil. If stderr and size are both nil, the command inherits this process's output.
+// connect creates the command's streams. The input may be nil. If stderr and size are both nil, the command inherits our output.
 func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io.Writer) error {
 	if size != nil {
 		return c.connectTerminal(size, input, stdout)
@@ -98,7 +97,7 @@ func (c *child) give(pipe *os.File, stream int) {
 	c.streams[stream], c.theirs = pipe.Fd(), append(c.theirs, pipe)
 }
 
-// connectTerminal makes a terminal in the container's own /dev/pts. It belongs to the user who opens it.
+// connectTerminal creates a terminal in the container's own /dev/pts. The terminal is owned by the user who opens it.
 func (c *child) connectTerminal(size *isolator.Terminal, input Socket, stdout io.Writer) error {
 	const flags = unix.O_RDWR | unix.O_NOCTTY
 	master, err := os.OpenFile("/dev/pts/ptmx", flags, 0)

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// children starts commands, and reaps them and the container's orphans. It's safe for concurrent use.
+// children starts and reaps commands. It also reaps the container's orphaned processes. It's safe for concurrent use.
 type children struct {
 	mu      sync.Mutex
 	running map[int]*child
@@ -107,7 +107,7 @@ func (all *children) remaining() (orphans []int, left bool) {
 	return slices.DeleteFunc(stopping.Children(os.Getpid()), func(pid int) bool { return all.running[pid] != nil }), left
 }
 
-// serve runs the visits that the holder asks for, and passes the holder's other messages to the returned channel.
+// serve reads messages from the holder process. It runs each Visit, and passes all other messages to the returned channel.
 func (all *children) serve(holder *Conn) <-chan Message {
 	others := make(chan Message, 1)
 	go func() {
@@ -129,7 +129,8 @@ func (all *children) serve(holder *Conn) <-chan Message {
 
 var errNoFiles = errors.New("the container's first process got no streams: raise RLIMIT_NOFILE, or use a runtime that passes open files")
 
-// visit runs a command until it has ended and its output is written. If failed isn't nil, visit reports that error instead.
+// visit runs a command, and waits until it has ended and its output is written. If the failed argument holds an error,
+// visit runs nothing and reports that error.
 func (all *children) visit(v Visit, files []Socket, failed error) {
 	defer Close(files...)
 	if len(files) == 0 {

@@ -26,7 +26,7 @@ type Conn struct {
 	sending sync.Mutex
 }
 
-// mostFiles is how many files can come with a message.
+// mostFiles is the maximum number of files attached to one message.
 const mostFiles = 8
 
 // Send sends a message and copies of files.
@@ -66,8 +66,8 @@ func (c *Conn) sendFiles(frame []byte, files []Socket) (sent int, err error) {
 	return sent, errors.Join(closed, err)
 }
 
-// Receive reads a message of at most limit bytes, and returns its files. Some files are missing if this process has run
-// out of file descriptors.
+// Receive reads a message of at most limit bytes, and returns the attached files. If this process has run out of file
+// descriptors, some of the files will be missing.
 func (c *Conn) Receive(message any, limit uint32) (files []Socket, err error) {
 	var header [4]byte
 	n, files := c.receiveFiles(header[:])
@@ -85,7 +85,8 @@ func (c *Conn) Receive(message any, limit uint32) (files []Socket, err error) {
 	return files, nil
 }
 
-// receiveFiles reads the start of a header and any attached files. It ignores errors, in case a runtime has replaced the socket.
+// receiveFiles reads the start of a header and any attached files. It ignores errors, because a runtime may have
+// replaced the socket with another kind of file. The caller then falls back to a plain read.
 func (c *Conn) receiveFiles(header []byte) (n int, files []Socket) {
 	rights, size := make([]byte, unix.CmsgSpace(4*mostFiles)), 0
 	if raw, err := c.SyscallConn(); err == nil {
@@ -104,7 +105,7 @@ func (c *Conn) receiveFiles(header []byte) (n int, files []Socket) {
 	return max(n, 0), files
 }
 
-// control calls do with f's file descriptor. Unlike the Fd method, it doesn't put the file in blocking mode.
+// control calls the given function with f's file descriptor. Unlike the Fd method, it doesn't put the file in blocking mode.
 func control(f syscall.Conn, do func(fd int) error) error {
 	raw, err := f.SyscallConn()
 	if err != nil {

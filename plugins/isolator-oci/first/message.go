@@ -27,19 +27,19 @@ type Command struct {
 	Rotation isolator.Rotation
 	Sandbox  string // the sandbox's path inside the container
 
-	// Rlimits are set here, because a runtime would apply them to its own setup too. The keys are names such as RLIMIT_CORE.
+	// Rlimits are keyed by names like RLIMIT_CORE. The first process sets them, so that they don't apply to the runtime's own setup.
 	Rlimits map[string]syscall.Rlimit
 
-	// Idle says that there is no command. Any signal ends the process.
+	// Idle means that there's no command to run. The first process then exits on any signal.
 	Idle bool
 	// GuessGrace is for agents that don't say which signal starts a grace period. If it's set, the grace period starts on
 	// SIGTERM, or on any signal that kills the command.
 	GuessGrace bool
-	// Visit is set if the runtime has started this process in a running container, only for that visit.
+	// Visit is set if the runtime started this process in an already running container, just to run this Visit.
 	Visit *Visit
 }
 
-// Message is any message after the first, for the container's command or for a visit's command.
+// Message is any message after the initial Command. It applies to the container's command or to a visit's command.
 type Message struct {
 	Visit       *Visit
 	Size        *isolator.Terminal
@@ -47,9 +47,9 @@ type Message struct {
 	Grace, Told bool // see isolator.SignalRequest
 }
 
-// Visit is an additional command in a running container. The attached files are a connection, then stdout and stderr
-// (except for a check), then stdin (if Input is set). The command takes messages from the connection, and an [Answer]
-// is sent when it starts and when it ends. Closing the connection kills the command.
+// Visit is an additional command in a running container. Its attached files are, in order: a control connection, stdout
+// and stderr (except for a check), and stdin (if Input is set). The caller can send a Message over the connection, and
+// gets an [Answer] when the command starts and when it ends. Closing the connection kills the command.
 type Visit struct {
 	Program Program
 	Input   bool
@@ -67,7 +67,7 @@ type Answer struct {
 // Program is a command whose JSON encoding preserves bytes that aren't UTF-8.
 type Program isolator.Command
 
-// MarshalJSON returns the path, the arguments and the variables as three lists.
+// MarshalJSON encodes the path, the arguments and the environment as three lists.
 func (p Program) MarshalJSON() ([]byte, error) {
 	var lists [3][][]byte
 	for i, list := range [][]string{{p.Path}, p.Args, p.Env} {

@@ -16,13 +16,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// output copies the command's output through pipes. If the command wrote directly to a file, reopening /dev/stdout would truncate it.
+// output copies the command's output through pipes. Without pipes, a command that reopens /dev/stdout would truncate its log file.
 type output struct {
 	readers []*os.File
 	copying sync.WaitGroup
 }
 
-// open replaces stdout and stderr by pipes, and starts to copy.
+// open replaces stdout and stderr with pipes, and starts copying from the pipes to the original files.
 func (o *output) open(limit isolator.Rotation, sandbox string) error {
 	folder := -1 // without a folder, full files are truncated
 	if limit.Size > 0 {

@@ -18,8 +18,8 @@ import (
 
 // Abilities returns the abilities that the isolator declares.
 //
-// The isolator can't deny root its capabilities, because OCI has no securebits. It creates no user namespaces: the runtime would
-// own them, and only new runtimes support ID-mapped mounts. For every other ability that is missing here, the agent has a fallback.
+// The isolator can't deny root its capabilities, because OCI has no securebits. It doesn't create user namespaces, because the
+// runtime would own them and only new runtimes support ID-mapped mounts. The agent has a fallback for every other missing ability.
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
@@ -31,7 +31,6 @@ func Abilities() []isolator.Ability {
 // maxAnswer limits the size of a first process's answers, because the container may control that process.
 const maxAnswer = 4 << 10
 
-// ask returns a holder's reply to a request.
 func (i *Isolator) ask(ctx context.Context, c isolator.Container, r request) (reply, error) {
 	folder, err := i.Folder(c)
 	if err != nil {
@@ -92,7 +91,7 @@ func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	return i.Keeper.Signal(ctx, r)
 }
 
-// ChangeMount mounts a folder in a running container, or unmounts it. That fails if the container has its own kernel.
+// ChangeMount mounts or unmounts a folder in a running container. It fails if the container has its own kernel.
 func (i *Isolator) ChangeMount(ctx context.Context, r isolator.ChangeMountRequest) error {
 	_, err := i.ask(ctx, r.Container, request{Mount: &r})
 	return err
@@ -146,7 +145,7 @@ func (i *Isolator) Check(ctx context.Context, r isolator.CheckRequest) (isolator
 	})
 }
 
-// run runs a command in a container. If the connection closes, as when the plugin exits, the container's first process kills the command.
+// run runs a command in a container. The command is killed if the connection to the container closes, for example when the plugin exits.
 func (i *Isolator) run(ctx context.Context, c isolator.Container, v visit, files []first.Socket, started func(*call)) (isolator.ExitStatus, error) {
 	folder, err := i.Folder(c)
 	if err != nil {
@@ -176,7 +175,7 @@ type session struct {
 	size *isolator.Terminal // from a Resize that came before the start
 }
 
-// sessions are the commands that Enter runs. It's safe for concurrent use.
+// sessions tracks the commands that Enter runs. It's safe for concurrent use.
 type sessions struct {
 	mu  sync.Mutex
 	all map[sessionID]session
@@ -194,7 +193,7 @@ func (s *sessions) resize(id sessionID, size *isolator.Terminal) {
 	s.change(id, func(one *session) { one.size = size })
 }
 
-// change applies do to a session, and sends the terminal's size to the session's command.
+// change updates a session with the given function. It then sends the terminal size, if known, to the session's command.
 func (s *sessions) change(id sessionID, do func(*session)) {
 	s.mu.Lock()
 	one := s.all[id]

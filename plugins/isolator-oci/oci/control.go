@@ -23,7 +23,7 @@ import (
 // controlFile is the name of the holder's socket in a bundle. The holder answers one request per connection.
 const controlFile = "control"
 
-// request asks a holder for one thing. A newer plugin talks to older holders, so only add fields to requests and replies.
+// request is a request to a holder. A newer plugin may talk to older holders, so only add fields to requests and replies.
 type request struct {
 	Input   *isolator.InputRequest        `json:",omitempty"`
 	Tell    *first.Message                `json:",omitempty"` // passed on to the first process
@@ -42,7 +42,7 @@ type reply struct {
 	Unhandled  string               `json:",omitempty"` // a signal of Replace
 }
 
-// atShortPath calls use with an alias of path that is short enough for a Unix socket address.
+// atShortPath calls the given function with an alias of path that's short enough for a Unix socket address.
 func atShortPath[T any](path string, use func(string) (T, error)) (none T, err error) {
 	folder, err := os.OpenFile(filepath.Dir(path), unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
@@ -63,7 +63,7 @@ func dial(path string) (*net.UnixConn, error) {
 // errNoControl means that a container's holder is from an older release, and doesn't support the request.
 var errNoControl = sdk.Errorf(sdk.FailedPrecondition, "an older isolator-oci has started the container, and can't do that; restart the task")
 
-// call is a request that has been sent to a holder. It's closed when its context ends.
+// call is an open connection to a holder on which a request has been sent. It's closed when its context ends.
 type call struct {
 	*first.Conn
 	stop func() bool
@@ -192,7 +192,7 @@ func (c *Container) write(r isolator.InputRequest) error {
 	return nil
 }
 
-// socketPair returns the two ends of a connection. Neither blocks a thread.
+// socketPair returns a connected pair of non-blocking sockets.
 func socketPair() (ours, theirs *os.File, err error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

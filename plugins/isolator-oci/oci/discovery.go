@@ -34,7 +34,7 @@ const (
 	joinedNetwork                       // a namespace that an isolator set up
 )
 
-// joinedFile is a marker in the bundle of a container with a joinedNetwork. Its nested containers check for it.
+// joinedFile is a file that marks the bundle of a container with a joinedNetwork. Nested containers look for it in their parent's bundle.
 const joinedFile = "joined-network"
 
 // noteNetwork returns the kind of the container's network, and writes joinedFile if needed.
@@ -54,8 +54,8 @@ func (c *Container) noteNetwork(p isolator.Plan) (networkKind, error) {
 	return joinedNetwork, os.WriteFile(filepath.Join(c.Folder, joinedFile), nil, 0o600)
 }
 
-// serveNames starts the DNS resolver of a created container. A container with its own kernel has its own loopback, so
-// it keeps its usual DNS servers.
+// serveNames starts serving DNS for a newly created container. It skips a container that has its own kernel, because
+// such a container also has its own loopback interface. That container keeps its usual DNS servers.
 func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network networkKind, record *resolver.Record) {
 	if network == emptyNetwork || !sharesKernel(pid) {
 		return
@@ -75,8 +75,8 @@ func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network n
 	i.names.Serve(ctx, id, record)
 }
 
-// sharesKernel reports whether a container's first process runs on the machine's kernel. Otherwise, the process is a sandbox or a
-// hypervisor, whose root folder isn't the container's.
+// sharesKernel reports whether a container's first process runs on the machine's kernel. If it doesn't, pid belongs to
+// a sandbox or a hypervisor, whose root folder doesn't contain firstPath.
 func sharesKernel(pid int) bool {
 	_, err := os.Lstat(fmt.Sprintf("/proc/%d/root%s", pid, firstPath))
 	return err == nil

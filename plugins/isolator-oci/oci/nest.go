@@ -33,13 +33,13 @@ type heritage struct {
 	Traces   bool
 }
 
-// namespaceFiles are the namespaces that a holder keeps open, in order, with their names in /proc.
+// namespaceFiles lists the namespaces that a holder keeps open, with their names in /proc. Container.namespaces uses the same order.
 var namespaceFiles = []struct {
 	kind specs.LinuxNamespaceType
 	name string
 }{{specs.MountNamespace, "mnt"}, {specs.NetworkNamespace, "net"}, {specs.UTSNamespace, "uts"}, {specs.IPCNamespace, "ipc"}, {specs.PIDNamespace, "pid"}}
 
-// parentOf returns the runtime of a nested container's parent, or "" if this plugin didn't start the parent.
+// parentOf returns the runtime and folder of a nested container's parent. Both are empty if this plugin didn't start the parent.
 func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err error) {
 	if c.Parent == "" {
 		return r, "", nil
@@ -51,7 +51,7 @@ func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err
 	return r, folder, err
 }
 
-// nestedRuntime returns the runtime of a nested container. The name argument is the runtime that the configuration chose, or "".
+// nestedRuntime returns the runtime of a nested container's parent. It fails if the name argument is set and names a different runtime.
 func (i *Isolator) nestedRuntime(c isolator.Container, name string) (runtime, error) {
 	r, folder, err := i.parentOf(c)
 	if parent := filepath.Base(r.Root); err == nil && name != "" && (folder == "" || name != parent) {
@@ -81,7 +81,7 @@ func (c *Container) dropNamespace(kind specs.LinuxNamespaceType) {
 	c.Spec.Linux.Namespaces = slices.DeleteFunc(c.Spec.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == kind })
 }
 
-// openNamespaces opens the container's namespaces, before its command could change anything.
+// openNamespaces opens the container's namespaces. Call it before the command starts, because the command could switch namespaces.
 func (c *Container) openNamespaces() error {
 	for _, n := range namespaceFiles {
 		f, err := os.Open(fmt.Sprintf("/proc/%d/ns/%s", c.first, n.name))
@@ -100,8 +100,8 @@ func (c *Container) bequeath(nested *first.Conn) {
 	}
 }
 
-// joinParent adds the parent's namespaces to the bundle. It returns the parent's mount namespace, and a connection that
-// ends with the parent.
+// joinParent adds the parent's namespaces to the bundle. It returns a connection that closes when the parent ends, and
+// the parent's mount namespace.
 func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	ctx := context.Background()
 	if parent, err = send(ctx, c.Parent, request{Nest: true}); err != nil {
@@ -128,7 +128,7 @@ func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	return parent, mounts, nil
 }
 
-// shareMemory gives the container the /dev/shm that is in a mount namespace.
+// shareMemory makes the container use the /dev/shm of the given mount namespace, which is its parent's.
 func (c *Container) shareMemory(mounts *os.File) error {
 	const shm = "/dev/shm"
 	tree := -1

@@ -16,15 +16,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// seed is a folder of the sandbox that fills a volume.
+// seed is a folder in the sandbox that provides a volume's initial content.
 type seed struct {
 	Folder isolator.Mount
 	IsFile bool // the folder has one file, and the container gets only that
 	Syncs  bool // see fill.User
 }
 
-// noteSeed checks whether the last of the earlier mounts comes from the sandbox and has the same destination as the
-// volume. If so, it records that mount as the volume's seed. It returns the mount to use for the volume.
+// noteSeed records a volume's seed, if it has one, and returns the mount to use for the volume. The seed is the mount
+// just before the volume, if that mount comes from the sandbox and has the same destination.
 func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, syncs bool) isolator.Mount {
 	last := len(earlier) - 1
 	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {

@@ -27,15 +27,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// visit asks a holder for a session or a check. Its Program lists only additional environment variables.
+// visit asks a holder to run a session or a check. The variables in Program.Env are added to the container's own environment.
 type visit struct {
 	first.Visit
 	Index    uint32 // of the check
 	Identity *isolator.Identity
 }
 
-// visit starts an additional command with the given files; see [first.Visit]. The container's first process starts the
-// command if both need the same rights. Otherwise, the runtime does.
+// visit starts an additional command with the given files; see [first.Visit]. If the command needs the same rights as
+// the container's first process, that process starts it. Otherwise, the runtime starts it.
 func (c *Container) visit(v visit, files []first.Socket) error {
 	if v.Check {
 		if int(v.Index) >= len(c.Checks) || c.Checks[v.Index].Path == "" {
@@ -65,7 +65,6 @@ func (c *Container) visit(v visit, files []first.Socket) error {
 	return c.visitAs(process, v, files)
 }
 
-// withVariables returns an environment in which some variables are added or replaced.
 func withVariables(env, added []string) []string {
 	names := map[string]bool{}
 	for _, v := range added {
@@ -82,7 +81,7 @@ func sameRights(a, b *specs.Process) bool {
 	return slices.Equal(one, other)
 }
 
-// visitAs runs a visit with different rights, by asking the runtime to start another first process.
+// visitAs runs a visit whose rights differ from the container's. It has the runtime start another first process with those rights.
 func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
 	if v.Check && !v.Quiet { // run it as a session, because a runtime would chown its own stderr to the user
 		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
@@ -118,7 +117,7 @@ func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket
 	return nil
 }
 
-// firstInside returns the ID of the first process in its own PID namespace.
+// firstInside returns the first process's PID as seen from inside the container.
 func (c *Container) firstInside() uint64 {
 	if p, err := procfs.NewProc(c.first); err == nil && c.SharedPID {
 		if status, err := p.NewStatus(); err == nil && len(status.NSpids) > 0 {
@@ -128,7 +127,7 @@ func (c *Container) firstInside() uint64 {
 	return 1
 }
 
-// exec calls the runtime. The runtime's exit status may be lost, because Wait reaps all children.
+// exec runs the runtime's exec command. It tolerates a lost exit status, because Wait may reap the runtime's process first.
 func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfilter.Calls) error {
 	const patience = 10 * time.Second // the runtime reads /etc/passwd, which the container can replace with a pipe
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -162,7 +161,7 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	}
 }
 
-// inspect reads the container's lists of users and groups. The holder's view of the root filesystem has no /dev, /proc and /sys.
+// inspect reads the container's /etc/passwd and /etc/group. It uses the holder's view of the root, which has no /dev, /proc or /sys.
 func (c *Container) inspect() *isolator.Inspection {
 	found := &isolator.Inspection{Memo: c.Memo}
 	if c.files == nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// addVolumes returns the mounts of the task's volumes, and notes what the holder has to do for them.
+// addVolumes returns the mounts for the task's volumes. It records in c.Root what the holder must prepare for them.
 func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Mount, err error) {
 	c.Root.KeepOwners = r.Confinement.KeepOwners
 	c.Root.Seeds, c.Root.Owners = map[string]seed{}, map[string][]uint32{}
@@ -32,7 +32,7 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 		}
 		var syncs bool
 		syncs, m.Options = jobproto.CutSync(m.Options)
-		// Hiding a folder inside a volume would take kernel-locked mounts, so refuse such volumes.
+		// Refuse a volume that contains a folder that must be hidden. Hiding the folder would require mounts that the kernel has locked.
 		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
 			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
 		}) {
@@ -64,7 +64,7 @@ func (r *root) ownerAt(destination string) (uid, gid int) {
 	return int(r.UID), int(r.GID)
 }
 
-// prepareVolumes does the work that must precede the mounts. Call it while only the image is mounted at the root.
+// prepareVolumes writes secrets, fills volumes and creates VOLUME folders. Call it while only the image is mounted at the root.
 func (r *root) prepareVolumes(at string) error {
 	for _, s := range r.Secrets {
 		if err := r.makeSecret(s); err != nil {
@@ -130,8 +130,8 @@ func (r *root) addFolders(at string) error {
 	return nil
 }
 
-// open clones the source of a bind mount. It follows symlinks only within the container's or its parent's sandbox,
-// where it also creates missing folders for the sandbox's user.
+// open clones the source of a bind mount. If the source is in the container's sandbox or its parent's, open follows
+// symlinks within that sandbox and creates any missing folders. Anywhere else, it refuses symlinks.
 func (r *root) open(m isolator.Mount) (int, error) {
 	below, inSandbox := strings.CutPrefix(m.Source, r.Sandbox+"/")
 	if p := r.Parent; !inSandbox && p.Sandbox != "" && strings.HasPrefix(m.Source, p.Sandbox+"/") {

@@ -1,4 +1,4 @@
-// Package jobs is the container runtime of Windows. A container is a job object. The runtime starts two processes: the
-// suspended command inside the job, and a mezzo-init outside it (see initproto.Keep). Neither process waits for the
+// Package jobs is the container runtime for Windows, where a container is a job object. The runtime starts the command
+// suspended inside the job, and starts a mezzo-init outside the job (see initproto.Keep). Neither process waits for the
 // other. On other systems, the package is empty.
 package jobs

@@ -40,7 +40,8 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 	})
 }
 
-// run runs a command in a new job, nested in the container's job. Only the plugin has a handle to the new job, so the two end together.
+// run runs a command in a new job, nested in the container's job. Only the plugin has a handle to the new job, so the
+// job ends if the plugin exits.
 func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, request isolator.EnterRequest, files [3]*os.File, started func(int)) (none isolator.ExitStatus, err error) {
 	s := &container{instance: c.instance, id: request.ID, parent: c}
 	s.Job.Nested = true
@@ -73,7 +74,7 @@ func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, req
 	return s.exitOf(code), nil
 }
 
-// recall returns a running container, and the note that its mezzo-init holds.
+// recall returns a running container and its initclient.Note, which it reads from the container's mezzo-init.
 func (r *Runtime) recall(id string) (c *container, n *initclient.Note, err error) {
 	if c, err = r.running(id); err != nil {
 		return nil, nil, err
@@ -138,7 +139,8 @@ func pipeToStderr(c *container) (*os.File, error) {
 	return to, nil
 }
 
-// Input writes to a copy of the pipe that mezzo-init holds, so the command doesn't notice when the runtime goes away; see isolator.Attacher.
+// Input writes to the command's input; see isolator.Attacher. mezzo-init holds the pipe open and Input only borrows a
+// copy, so the command doesn't notice when the runtime exits.
 func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) error {
 	c, err := r.running(request.Container.ID)
 	if err != nil {
@@ -156,8 +158,8 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return err
 }
 
-// borrowInput duplicates the handle of the command's input. If last is set, it also closes mezzo-init's handle. It
-// first marks the input as ended in the status file, because mezzo-init may reuse the handle's number once it's closed.
+// borrowInput duplicates the handle of the command's input. If last is set, it also closes mezzo-init's handle. A
+// closed handle's number can be reused, so borrowInput first records in the status file that the input has ended.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()
 	defer c.input.Unlock()

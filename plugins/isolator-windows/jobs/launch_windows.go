@@ -84,7 +84,7 @@ type start struct {
 	request *isolator.LaunchRequest
 	keep    initproto.Keep
 	desktop winjob.Desktop
-	// mezzo-init inherits the files in kept, and the command inherits those in given. The runtime closes its copies.
+	// kept holds the files that mezzo-init inherits, and given holds those that the command inherits. The runtime closes its copies.
 	kept, given []*os.File
 	err         error // the first error from creating a pipe
 }
@@ -96,8 +96,8 @@ func (s *start) start() error {
 		from, to := s.pipe(&s.given, &s.kept)
 		streams[0], c.Job.Input = from, uintptr(to)
 	}
-	// A command always gets pipes, never files. Cygwin and MSYS programs refuse an append-only handle, and any other
-	// file handle would overwrite the output of checks.
+	// The command always writes its output to pipes, never directly to files. Cygwin and MSYS programs refuse an
+	// append-only file handle, and with an ordinary handle, the command would overwrite the output of checks.
 	s.keep.Size, s.keep.Files = r.Rotation.Size, uint64(r.Rotation.Files)
 	for i, kept := range []*uint64{&s.keep.Stdout, &s.keep.Stderr} {
 		from, to := s.pipe(&s.kept, &s.given)

@@ -28,7 +28,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Config is the plugin's configuration. An agent that loads the plugin by itself sets both.
+// Config is the plugin's configuration. When an agent loads the plugin automatically, the agent sets both fields.
 type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init.exe. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files. By default, that's the plugin's data folder."`
@@ -61,13 +61,13 @@ type record struct {
 	Job   struct {
 		// Command is the id of the command's process.
 		Command int `json:"command,omitempty"`
-		// Thread, Input and Note are handles that mezzo-init holds: the command's first thread, the pipe to its input, and memory with
-		// a note of NoteSize bytes.
+		// Thread is the command's first thread, and Input is the pipe to the command's input. Note is shared memory
+		// that holds an initclient.Note of NoteSize bytes. All three are handles in the mezzo-init process.
 		Thread   uintptr `json:"thread,omitempty"`
 		Input    uintptr `json:"input,omitempty"`
 		Note     uintptr `json:"note,omitempty"`
 		NoteSize int     `json:"note_size,omitempty"`
-		// Nested says that the job is inside its parent's, whose limits it shares.
+		// Nested is set if the job is inside the parent container's job, and so shares the parent's limits.
 		Nested bool `json:"nested,omitempty"`
 	} `json:"job"`
 	Heritage struct {
@@ -76,7 +76,7 @@ type record struct {
 	} `json:"heritage"`
 }
 
-// container is a job object with its mezzo-init, or a session's job without one.
+// container is a job object and its mezzo-init process. An extra command in a container gets one too, without a mezzo-init.
 type container struct {
 	record
 	instance, id string
@@ -85,7 +85,7 @@ type container struct {
 	job          winjob.Job
 	init         *winjob.Process // nil if the container ended before this runtime started
 	killed       atomic.Bool
-	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C starts a process, and clients can ask for any number of them.
+	// interrupting allows only one Ctrl-C at a time, because each Ctrl-C starts a process and clients can ask for any number.
 	interrupting atomic.Bool
 	input        sync.Mutex // guards the end of the input
 }
@@ -104,7 +104,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Runtime, error) {
 	}, err
 }
 
-// Prepare claims a container without an image. An agent that loaded the plugin automatically doesn't call it.
+// Prepare claims any container that has no image. If the agent loaded the plugin automatically, it doesn't call Prepare.
 func (*Runtime) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: s.Image == nil, Passive: true}, nil
 }
@@ -143,7 +143,6 @@ func (r *Runtime) running(id string) (*container, error) {
 	return c, err
 }
 
-// set adds a container, or removes it if c is nil. It returns the container that had the ID before.
 func (r *Runtime) set(id string, c *container) (before *container) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -208,8 +207,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: 1, Data: data}
 }
 
-// State reports each container's launch progress; see isolator.Stater. It also resumes released commands, in case the
-// previous runtime died after recording a release but before resuming the command.
+// State reports each container's launch progress; see isolator.Stater. If Start has recorded that a command was
+// released, State also resumes the command, because the previous runtime may have died before resuming it.
 func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]isolator.State, error) {
 	states := make([]isolator.State, len(request.Containers))
 	for i, known := range request.Containers {
@@ -330,7 +329,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 	return nil
 }
 
-// Cleanup ends a container, and removes its status file. It retries until mezzo-init has closed the file.
+// Cleanup ends a container and removes its status file. If mezzo-init still has the file open, Cleanup retries the removal.
 func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) error {
 	c := cmp.Or(r.set(request.Container.ID, nil), r.newContainer(request.Container))
 	if job, err := winjob.Open(c.jobName()); err == nil {

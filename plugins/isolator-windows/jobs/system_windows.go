@@ -50,7 +50,8 @@ func (r *Runtime) ownProgram(args ...string) winjob.Command {
 	}
 }
 
-// outlive is the flag that takes a new process out of the plugin's own job object, which the host kills along with the plugin.
+// outlive is the flag that lets a new process outlive the plugin. Without it, the process would stay in the plugin's
+// job object, which the host kills along with the plugin.
 const outlive = windows.CREATE_BREAKAWAY_FROM_JOB
 
 // final adds the code FailedPrecondition to an error that has none, so that the agent reports the error instead of retrying.
@@ -63,14 +64,13 @@ func final(err error) error {
 
 func handleOf(f *os.File) windows.Handle { return windows.Handle(f.Fd()) }
 
-// closeFiles closes pipes and other handles, which may be nil.
 func closeFiles(all ...*os.File) {
 	for _, f := range all {
 		_ = f.Close()
 	}
 }
 
-// storeNote puts a note into shared memory, which exists as long as some process holds its handle.
+// storeNote puts an encoded initclient.Note into shared memory. The memory exists as long as any process holds a handle to it.
 func storeNote(text string) (*os.File, error) {
 	data := []byte(text + "\n") // never empty
 	memory, err := windows.CreateFileMapping(windows.InvalidHandle, nil, windows.PAGE_READWRITE, 0, uint32(len(data)), nil)

@@ -27,7 +27,7 @@ type Config struct {
 	OmitInstanceID bool `config:"omit_instance_id" doc:"Leaves out the attribute service.instance.id. Set it for Loki, where each task would otherwise use up one of a limited number of streams."`
 }
 
-// requestTimeout is the default of OpenTelemetry's exporters.
+// requestTimeout matches the default timeout of OpenTelemetry's exporters.
 const requestTimeout = 10 * time.Second
 
 // newExporter returns an exporter that doesn't retry, because the agent does.

@@ -99,10 +99,10 @@ func (l *Logger) file(c logger.Container, stream string) string {
 // errTooLarge means that the receiver may accept the lines in smaller requests.
 var errTooLarge = errors.New("the request is too large")
 
-// send returns nil if the lines were accepted or must not be retried.
+// send exports a batch. It returns nil if the receiver accepted the lines, or rejected them because of their content.
 //
-// OTLP also forbids retrying after a status such as 401, 404 or 500, but send returns an error, so the agent retries anyway.
-// Those statuses aren't the lines' fault. Without retries, an expired token would lose all output until somebody noticed.
+// A status such as 401, 404 or 500 isn't the lines' fault, so send returns an error and the agent retries. OTLP forbids
+// such retries, but without them, an expired token would lose all output until somebody noticed.
 func (l *Logger) send(ctx context.Context, b batch) error {
 	if len(b.lines) == 0 {
 		return nil

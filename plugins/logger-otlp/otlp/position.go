@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// A task decides how long its lines are, and how many it prints. These limits keep that from using up the plugin's memory.
+// These limits keep a task from using up the plugin's memory by printing very long lines, or very many.
 const (
 	// maxLine is the length at which a line is split. Loki refuses lines over 256 KiB.
 	maxLine = 64 << 10
@@ -20,7 +20,8 @@ const (
 	maxLines = 1000
 )
 
-// maxTimeAge is how long a retried request keeps its timestamps. Loki refuses lines an hour older than their stream's newest line.
+// maxTimeAge is how long a retried request keeps its original timestamps. The limit exists because Loki refuses lines
+// that are an hour older than the newest line in their stream.
 const maxTimeAge = 30 * time.Minute
 
 // position says how much of a stream has been handled. Like the output itself, it survives a plugin restart, but
@@ -28,9 +29,9 @@ const maxTimeAge = 30 * time.Minute
 type position struct {
 	// Offset is the offset of the next byte that the plugin expects.
 	Offset int64 `json:"offset"`
-	// Unsent is the beginning of a line, and ends at Offset.
+	// Unsent holds an incomplete line that hasn't been sent yet. Its bytes come right before Offset.
 	Unsent []byte `json:"unsent,omitempty"`
-	// Tried is the timestamp of the next lines, if a request with them has failed.
+	// Tried is the timestamp that a failed request gave its lines. It's zero unless those lines still have to be retried.
 	Tried time.Time `json:"tried,omitzero"`
 }
 
@@ -63,8 +64,8 @@ func loadPosition(file string) (position, error) {
 	return p, nil
 }
 
-// saveAfter calls send, and saves the position if that succeeds. It writes a temporary file before sending, and renames
-// the file afterward, so that a full disk can't make the plugin resend lines forever.
+// saveAfter calls send, and saves the position if send succeeds. It writes the position to a temporary file first, so
+// that a full disk causes an error before anything is sent. Otherwise, the plugin could resend the same lines forever.
 func (p *position) saveAfter(file string, send func() error) error {
 	data, err := json.Marshal(p)
 	next := file + ".new"
@@ -99,7 +100,7 @@ func (p *position) advance(data []byte, limit int) (lines []string, rest []byte)
 		}
 		lines, text = append(lines, string(line)), after
 	}
-	// Unsent is less than a line, so text is now a part of data.
+	// The first line included all of Unsent, because Unsent never holds a complete line. So text is now a suffix of data.
 	p.Offset, p.Unsent = p.Offset+int64(len(data)-len(text)), nil
 	return lines, text
 }

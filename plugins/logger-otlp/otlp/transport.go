@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// maxRetryAfter keeps one mistaken answer from stopping all output for days.
+// maxRetryAfter caps the pause that a Retry-After header can ask for, so that one bad response can't stop all output for days.
 const maxRetryAfter = 10 * time.Minute
 
 // transport captures the parts of a response that OpenTelemetry's exporter doesn't expose: the status and Retry-After.
@@ -22,7 +22,6 @@ type transport struct {
 
 type statusKey struct{}
 
-// withStatus returns a context that makes RoundTrip store the response's status code in *status.
 func withStatus(ctx context.Context, status *int) context.Context {
 	return context.WithValue(ctx, statusKey{}, status)
 }
@@ -60,7 +59,7 @@ func (t *transport) pause(d time.Duration) {
 	}
 }
 
-// retryAfter parses the header, which has seconds or a date. It returns 0 for anything else.
+// retryAfter parses a Retry-After header, which is a number of seconds or a date. It returns 0 for anything else.
 func retryAfter(header string) time.Duration {
 	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
 		return time.Duration(seconds) * time.Second

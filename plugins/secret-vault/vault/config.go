@@ -34,7 +34,6 @@ type Config struct {
 	RequestTimeout time.Duration `config:"request_timeout" default:"3s" doc:"How long to wait for each answer. A secret takes three requests, which must fit into the plugin's timeout. The agent tries again until its launch_timeout."`
 }
 
-// validate returns all problems of the settings.
 func (c Config) validate() error {
 	var problems []error
 	require := func(ok bool, setting, text string) {
@@ -68,7 +67,7 @@ func (c Config) validateAddress() error {
 	return nil
 }
 
-// maxPath is far more than any path that people choose.
+// maxPath limits a path's length in bytes. Real paths are far shorter.
 const maxPath = 1024
 
 // isPlainPath reports whether a relative path stays below its prefix, even if a proxy decodes or cleans the URL.
@@ -88,15 +87,15 @@ func (c Config) newClient() (*api.Client, error) {
 	if err := clearEnvironment(); err != nil {
 		return nil, err
 	}
-	// Vault's client follows a standby's redirect itself, and refuses a redirect from https to http.
+	// Leave redirects to Vault's client, which follows a standby server's redirect but refuses to go from https to http.
 	keepRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return api.NewClient(&api.Config{
 		Address: c.Address, Timeout: c.RequestTimeout, HttpClient: &http.Client{Transport: transport, CheckRedirect: keepRedirect},
 	})
 }
 
-// clearEnvironment unsets the VAULT_ variables, because no option stops Vault's client from reading them. With
-// VAULT_TOKEN, every task could act with the rights of whoever started the agent.
+// clearEnvironment unsets the VAULT_ variables, because no option stops Vault's client from reading them. If
+// VAULT_TOKEN stayed set, every task could act with the rights of whoever started the agent.
 func clearEnvironment() error {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(strings.ToUpper(name), "VAULT_") {

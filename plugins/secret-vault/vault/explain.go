@@ -58,7 +58,7 @@ func diagnoseRefusal(e *api.ResponseError) (sdk.Code, string) {
 	case e.StatusCode >= http.StatusInternalServerError, e.StatusCode == http.StatusTooManyRequests, e.StatusCode == http.StatusPreconditionFailed:
 		return sdk.Unavailable, text // 412 is from a standby that hasn't caught up
 	case strings.Contains(reason, "signature"):
-		// Vault also reports a bad signature if it can't fetch the keys because the master is down.
+		// This may be temporary: Vault also reports a bad signature when the master is down and Vault can't fetch the signing keys.
 		return sdk.Unavailable, text + "; check that Vault can reach the masters"
 	case e.StatusCode == http.StatusForbidden:
 		return sdk.FailedPrecondition, text + "; check auth_path, namespace and the role"

@@ -28,7 +28,7 @@ type Resolver struct {
 
 // New checks the settings. It doesn't contact Vault, so an agent starts while Vault is down.
 func New(_ context.Context, h sdk.Host, c Config) (*Resolver, error) {
-	// Vault's own commands show these paths with a slash at the end.
+	// Accept trailing slashes, because Vault's own commands print these paths that way.
 	c.AuthPath, c.Mount, c.Namespace = strings.Trim(c.AuthPath, "/"), strings.Trim(c.Mount, "/"), strings.Trim(c.Namespace, "/")
 	if err := c.validate(); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (s *session) signIn(ctx context.Context) error {
 	return nil
 }
 
-// signOut revokes the session's token, so that Vault needn't store it until it expires. Vault doesn't store batch tokens.
+// signOut revokes the session's token, so that Vault can stop storing it. It skips batch tokens, because Vault never stores them.
 func (s *session) signOut(ctx context.Context) {
 	if token := s.client.Token(); strings.HasPrefix(token, "hvb.") || strings.HasPrefix(token, "b.") {
 		return

@@ -90,7 +90,7 @@ type aclEntry struct {
 	ID          uint32
 }
 
-// aclTags are the tags of entries without an ID. For an entry that names a user or a group, the tag's value is doubled.
+// aclTags holds Linux's tag values for ACL entries without an ID. An entry that names a user or group uses twice the value.
 var aclTags = map[string]uint16{"user": 0x01, "group": 0x04, "mask": 0x10, "other": 0x20}
 
 // encodeACL converts an ACL from the text that GNU tar and bsdtar write to the value of an extended attribute.
@@ -108,7 +108,7 @@ func encodeACL(text string) ([]byte, error) {
 	return binary.Append(binary.LittleEndian.AppendUint32(nil, version), binary.LittleEndian, entries)
 }
 
-// parseACLEntry reads TAG:WHO:RIGHTS. bsdtar adds :ID if WHO is a name.
+// parseACLEntry parses an entry of the form TAG:WHO:RIGHTS. If WHO is a name, bsdtar appends the numeric ID as a fourth field.
 func parseACLEntry(line string) (entry aclEntry, _ error) {
 	fields := strings.Split(line, ":")
 	if entry.Tag = aclTags[fields[0]]; entry.Tag == 0 || len(fields) < 3 || len(fields[2]) < 3 {

@@ -30,7 +30,7 @@ func CopySparse(ctx context.Context, to *os.File, offset int64, from io.Reader, 
 	return ctx.Err()
 }
 
-// writeSparse writes each run of blocks that aren't zeros.
+// writeSparse writes data at offset, but skips blocks that contain only zeros.
 func writeSparse(to *os.File, offset int64, data []byte, room Room) error {
 	for start := 0; start < len(data); start += block {
 		end := start

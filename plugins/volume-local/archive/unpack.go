@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unpack puts the files of an archive into the folder top, which nobody else may use meanwhile. The archive may be compressed with gzip.
-// It leaves out device nodes. It returns nil only if the archive was complete.
+// Unpack extracts a tar archive, which may be gzipped, into the given folder. Nothing else may use the folder until
+// Unpack returns. Device nodes are skipped. Unpack returns nil only if the archive was complete.
 func Unpack(ctx context.Context, top *os.File, from io.Reader, room Room) error {
 	plain, err := decompress(ctx, from)
 	if err != nil {
@@ -58,7 +58,7 @@ func explainEnd(err error) error {
 	return err
 }
 
-// checkRest returns an error unless only padding follows an archive. Otherwise, a disk image would pass for an empty archive.
+// checkRest checks that only zeros follow the archive's end. Without this check, a disk image could pass for an empty archive.
 func checkRest(ctx context.Context, rest io.Reader) error {
 	buffer := make([]byte, 32<<10)
 	for ctx.Err() == nil {
@@ -81,7 +81,7 @@ type unpacker struct {
 	room Room
 }
 
-// inside returns a path of an archive relative to the top folder. Like tar, it drops a leading slash.
+// inside converts an archive entry's name to a path relative to the top folder. Like tar, it drops a leading slash.
 func inside(name string) (string, error) {
 	if len(name) > maxPath+1 || slices.Contains(strings.Split(name, "/"), "..") {
 		return "", fmt.Errorf("a path must not contain .., or have more than %d bytes", maxPath)
@@ -109,7 +109,7 @@ func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
 	if err := u.create(ctx, folder, path.Base(name), h); err != nil {
 		return err
 	}
-	// Creating an entry changes its folder's mtime. Restoring that after each entry needs no bookkeeping, and works for entries in any order.
+	// Creating the entry changed the folder's mtime, so restore it. Doing so after each entry works no matter how the entries are ordered.
 	if err := setTime(folder, ".", before.Mtim); err != nil || h.Typeflag == tar.TypeLink {
 		return err
 	}
@@ -142,7 +142,7 @@ func (u *unpacker) openFolder(name string) (*os.File, error) {
 	return folder, err
 }
 
-// create makes an entry in a folder. As with tar, it replaces an earlier entry of that name, unless that's a folder.
+// create makes an entry in a folder. Like tar, it replaces an existing entry with the same name, but it never replaces a folder.
 func (u *unpacker) create(ctx context.Context, folder *os.File, name string, h *tar.Header) error {
 	if err := u.room(2 * block); err != nil { // for the inode, its name and its attributes
 		return err

@@ -21,15 +21,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// unfinished is the name prefix of volumes that are being created or deleted. Recover removes them. Tasks can't use such a name.
+// unfinished is the name prefix of drafts, which are volumes that are being created or deleted. Recover removes
+// leftover drafts. Tasks can't use a name with this prefix.
 const unfinished = "@new-"
 
 var errTaken = errors.New("a volume with the new name exists already")
 
-// newDraft returns a temporary path for a new volume. An image there counts toward the limits like any other image.
+// newDraft returns a temporary path for a new volume. A disk image at that path already counts toward the size limits.
 func (v *Volumes) newDraft() string { return filepath.Join(v.folder, unfinished+rand.Text()) }
 
-// makeEmpty creates an empty volume at the path draft, owned by the task's user. Size 0 means the default size.
+// makeEmpty creates an empty draft volume that the task's user owns. If size is 0, the volume gets the default size.
 func (v *Volumes) makeEmpty(ctx context.Context, draft string, size int64, r volume.MountRequest) error {
 	user := v.config.payer(r)
 	done, err := v.waiting.Take(ctx, strconv.FormatInt(user, 10), 1)
@@ -79,7 +80,7 @@ func (v *Volumes) checkFree(name string) error {
 	return cmp.Or(err, errTaken)
 }
 
-// seal gives a finished draft its ID, and syncs both to disk.
+// seal gives a finished draft its ID, and syncs the draft to disk.
 func seal(draft string) (id string, _ error) {
 	file, err := os.Open(draft)
 	if err != nil {
@@ -121,7 +122,7 @@ func (v *Volumes) move(from, name string) error {
 // headroom returns how many bytes of a disk a copy must leave free, so that the volumes on the disk keep working.
 func headroom(disk int64) int64 { return min(disk/20, 1<<30) }
 
-// checkDisk returns an error unless the disk has room for the given bytes, besides its headroom.
+// checkDisk returns an error if writing this many bytes would leave less than the headroom free on the disk.
 func (v *Volumes) checkDisk(bytes int64) error {
 	disk, free, err := space(v.folder)
 	if err == nil && free-bytes < headroom(disk) {
@@ -131,8 +132,8 @@ func (v *Volumes) checkDisk(bytes int64) error {
 	return err
 }
 
-// watchDisk returns a function that stops a copy before it fills the disk. If the copy goes into an image, pass any file inside the
-// image. The function then syncs the image before it measures, because writes there take up disk space only once they're synced.
+// watchDisk returns a function that stops a copy before the disk fills up. Writes into an image take up disk space only after a sync.
+// So if the copy goes into an image, set inImage to any file in that image, and the function will sync before each measurement.
 func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	var allowed int64 // until the next check
 	return func(bytes int64) error {
@@ -150,7 +151,6 @@ func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	}
 }
 
-// syncAll syncs the whole file system that a file is on.
 func syncAll(file *os.File) error {
 	if err := unix.Syncfs(int(file.Fd())); err != nil { //nolint:gosec // a descriptor
 		return fmt.Errorf("write to the disk: %w", err)

@@ -20,8 +20,8 @@ import (
 // These are the ioctls FIFREEZE and FITHAW.
 const freezeRequest, thawRequest = 0xc0045877, 0xc0045878
 
-// whileFrozen freezes an image's file system, calls do, and returns how long the freeze lasted. Pass the image's top
-// folder as top. Never pass a volume that is a plain folder: that would freeze the machine's disk.
+// whileFrozen runs the callback while an image's file system is frozen, and returns how long the freeze lasted. The file must be
+// the top folder of a mounted image. Never pass a volume that is a plain folder, because that would freeze the machine's disk.
 func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused time.Duration, _ error) {
 	dismiss, err := startGuard(ctx, top)
 	if err != nil {
@@ -41,7 +41,7 @@ func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused tim
 
 func thaw(top *os.File) error { return unix.IoctlSetInt(int(top.Fd()), thawRequest, 0) } //nolint:gosec // a descriptor
 
-// startGuard starts a process that thaws a file system as soon as the plugin ends. The kernel would leave it frozen.
+// startGuard starts a process that thaws the file system if the plugin dies. Without this guard, the file system would stay frozen.
 func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 	fsfreeze, err := command(ctx, "fsfreeze")
 	if err != nil {
@@ -65,8 +65,8 @@ func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 	}, nil
 }
 
-// moveToAgentsCgroups moves a process from the plugin's cgroups to the agent's, because the agent kills everything in the
-// plugin's cgroups when the plugin ends. It ignores errors: if the guard does get killed, the next Recover thaws the volume.
+// moveToAgentsCgroups moves the guard process to the agent's cgroups, because the agent kills everything in the plugin's
+// cgroups when the plugin ends. Errors are ignored, because the next Recover thaws the volume if the guard gets killed.
 func moveToAgentsCgroups(pid int) {
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	agents, _ := os.ReadFile("/proc/" + strconv.Itoa(os.Getppid()) + "/cgroup")
@@ -89,7 +89,7 @@ func moveToAgentsCgroups(pid int) {
 // copyOf is an extended attribute of a draft. It names the volume that is being copied, which may be frozen.
 const copyOf = "trusted.mezzo.copy_of"
 
-// thawOriginal thaws the volume that an earlier plugin process was copying to a draft, in case the guard was killed along with it.
+// thawOriginal thaws the volume that a leftover draft was copied from, in case the guard process died along with the plugin.
 func (v *Volumes) thawOriginal(ctx context.Context, draft string) {
 	name := attribute(draft, copyOf)
 	image := filepath.Join(v.folder, name)

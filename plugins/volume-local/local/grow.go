@@ -21,7 +21,6 @@ import (
 // growing is an extended attribute that is set while an image file is larger than its file system. It holds the previous size.
 const growing = "trusted.mezzo.growing"
 
-// sizeOf returns how large an image's file system is.
 func sizeOf(image string, info os.FileInfo) int64 {
 	if size, err := strconv.ParseInt(attribute(image, growing), 10, 64); err == nil {
 		return size
@@ -119,7 +118,7 @@ func resizeOffline(ctx context.Context, image string) error {
 	return finish("resize2fs", image)
 }
 
-// runDetached collects a command's output in a file. With a pipe, the command would die of SIGPIPE after the plugin has ended.
+// runDetached runs cmd and collects its output in a file. With a pipe, the command would die of SIGPIPE if the plugin exited first.
 func runDetached(cmd *exec.Cmd) error {
 	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC)
 	if err != nil {

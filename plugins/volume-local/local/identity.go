@@ -53,13 +53,13 @@ func formatUUID(b []byte) string {
 
 // renewID gives a copied image a new ID.
 func renewID(ctx context.Context, image string) error {
-	// Without metadata_csum_seed, checksums depend on the UUID, so changing the UUID takes a full check. The error is
-	// ignored, because a file system without checksums refuses that feature.
+	// Turn on metadata_csum_seed first. Without it, checksums depend on the UUID, so changing the UUID needs a full
+	// file system check. Ignore the error, because a file system without checksums refuses the feature.
 	_ = run(ctx, "tune2fs", "-O", "metadata_csum_seed", image)
 	return run(ctx, "tune2fs", "-U", "random", image)
 }
 
-// find stats a volume. It returns an error if the volume is missing, or if wanted is set and differs from the volume's ID.
+// find returns a volume's file info, or errMissing. If an ID is given, find also checks that the volume has that ID.
 func find(path, wanted string) (os.FileInfo, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -73,7 +73,6 @@ func find(path, wanted string) (os.FileInfo, error) {
 	return info, nil
 }
 
-// refusal gives an error the code FailedPrecondition, unless it's nil or has a code.
 func refusal(err error) error {
 	if err == nil || sdk.CodeOf(err) != sdk.Unknown {
 		return err

@@ -55,7 +55,7 @@ func used(image, at string) uint64 {
 	if err != nil {
 		return 0
 	}
-	// These are offsets in ext4's superblock, whose numbers are exact while the file system isn't mounted.
+	// These are field offsets in ext4's superblock. Its block counts are exact as long as the file system isn't mounted.
 	const blocksLow, freeLow, logBlockSize, blocksHigh, freeHigh, overhead = 0x4, 0xc, 0x18, 0x150, 0x158, 0x248
 	field := func(offset int) uint64 { return uint64(binary.LittleEndian.Uint32(super[offset:])) }
 	taken := (field(blocksHigh)<<32 | field(blocksLow)) - (field(freeHigh)<<32 | field(freeLow))
@@ -110,7 +110,8 @@ func (v *Volumes) DeleteVolume(ctx context.Context, r volume.DeleteVolumeRequest
 	return refusal(v.remove(ctx, r))
 }
 
-// remove renames a folder before deleting it. If the process dies halfway, no task gets a partial volume, and Recover deletes the rest.
+// remove deletes a volume. A folder is first renamed to a draft, so that a crash can't leave a half-deleted volume for
+// tasks to mount. Recover deletes any draft that remains.
 func (v *Volumes) remove(ctx context.Context, r volume.DeleteVolumeRequest) error {
 	path := filepath.Join(v.folder, r.Volume)
 	info, err := find(path, r.ID)

@@ -28,7 +28,7 @@ const rationInterval = 250 * time.Millisecond
 // overhead returns the maximum size of an image's journal and inodes. ext4's reserve doesn't limit those.
 func overhead(size int64) int64 { return size / 32 }
 
-// account is the disk usage of one payer's volumes.
+// account is the disk usage of one payer's volumes. A payer is the user or principal that a volume counts against.
 type account struct {
 	taken     int64 // what counts against the share
 	data      int64 // their actual data. Only this reduces others' shares, or empty volumes could use those up.
@@ -36,7 +36,7 @@ type account struct {
 	mounts    []*claim
 }
 
-// claim is a request for space, and how much of it is granted.
+// claim records how much disk space a payer or a volume wants, and how much it's given.
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
@@ -85,11 +85,11 @@ func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
 
-// leftFree returns how many bytes of a disk the volumes must leave free for other programs, such as a master. That's
-// less than copies and isolator-disk leave free, so copies and sandboxes run out of space before a volume does.
+// leftFree returns how many bytes volumes must leave free on a disk for other programs, such as a master. Volume copies
+// and isolator-disk both have a larger margin, so copies and sandboxes run out of space before volumes do.
 func leftFree(disk int64) int64 { return headroom(disk) / 2 }
 
-// checkShare returns an error if more bytes would put a payer's volumes over its share.
+// checkShare returns an error if the extra bytes would put a payer over its team_share, or if the disk is already too full.
 func (v *Volumes) checkShare(payer string, more int64) error {
 	if v.config.TeamShare == 0 {
 		return nil
@@ -158,7 +158,7 @@ func (v *Volumes) ration() error {
 	return err
 }
 
-// divide gives all claims equal parts of the room. What small claims don't need goes to the others.
+// divide splits room evenly among the claims. If a claim wants less than its part, the others share what's left over.
 func divide(room int64, claims []*claim) {
 	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(a.wanted, b.wanted) })
 	for n, c := range claims {
@@ -167,7 +167,8 @@ func divide(room int64, claims []*claim) {
 	}
 }
 
-// withhold has ext4 reserve the part of a volume's free space that the claim wasn't given. Even root can't use it until the next unmount.
+// withhold limits a volume's free space to c.given bytes by having ext4 reserve the rest. Not even root can use the
+// reserved space. Unmounting the volume resets the reserve.
 func (c *claim) withhold() error {
 	top, err := unix.Open(filepath.Join(c.at, contents), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -61,7 +61,6 @@ func (c Config) defaultSize(disk int64) int64 {
 	return max(size&^(1<<20-1), leastSize)
 }
 
-// space returns the total and free bytes of the file system that contains path.
 func space(path string) (all, free int64, err error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(path, &fs); err != nil {

@@ -103,7 +103,7 @@ func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, dra
 	return paused, renewID(ctx, draft)
 }
 
-// prepareCopy checks for room, and returns the quickest function that copies an image.
+// prepareCopy checks that there's room for a copy of an image. It returns a function that makes the copy in the fastest way available.
 func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData func() error, _ error) {
 	source, target := int(from.Fd()), int(to.Fd()) //nolint:gosec // descriptors
 	var file unix.Stat_t
@@ -128,7 +128,7 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	return func() error { return copyExtents(ctx, from, to, v.watchDisk(nil)) }, v.checkDisk(file.Blocks * 512)
 }
 
-// claimRoom gives a draft the size and the owner of an image, if the limits allow that.
+// claimRoom makes a draft count toward the size limits by giving it the original image's size and payer. It fails if a limit is exceeded.
 func (v *Volumes) claimRoom(image string, draft *os.File, size int64) error {
 	v.creating.Lock()
 	defer v.creating.Unlock()

@@ -91,7 +91,6 @@ func (v *Volumes) prepareImport(ctx context.Context, t volume.Target, draft stri
 	return nil
 }
 
-// fill unpacks an archive into a draft, and syncs it.
 func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) error {
 	info, err := os.Stat(draft)
 	if err != nil {
@@ -117,7 +116,7 @@ func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) error 
 	return syncAll(top)
 }
 
-// readBack returns the SHA-256 hash of a draft's export, read from the disk.
+// readBack exports a draft and returns the archive's SHA-256 hash. An image is read from the disk, not from the page cache.
 func (v *Volumes) readBack(ctx context.Context, draft string) (string, error) {
 	if err := dropCache(ctx, draft); err != nil {
 		return "", err

@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// lock locks a volume's name against other calls.
 func (v *Volumes) lock(ctx context.Context, name string) (unlock func(), _ error) {
 	return v.names.Take(ctx, name, 1)
 }
@@ -82,8 +81,8 @@ func (e *exports) of(name string) exportState {
 	return state
 }
 
-// open returns the top folder of a volume or a draft. An image stays mounted, without a path, until the folder is
-// closed or the process ends. If tasks have mounted the image, too, both mounts share one file system.
+// open opens the top folder of a volume or a draft. For an image, it makes a detached mount that lasts until the folder
+// is closed or the process ends. If the image is also mounted for tasks, both mounts share one file system.
 func (v *Volumes) open(ctx context.Context, path string) (*os.File, error) {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -19,7 +19,6 @@ func NewHostProvider() zk.HostProvider {
 	return &hostProvider{lookUp: net.DefaultResolver.LookupHost}
 }
 
-// hostProvider implements zk.HostProvider.
 type hostProvider struct {
 	lookUp  func(ctx context.Context, host string) ([]string, error)
 	servers []string

@@ -1,5 +1,5 @@
 // Package zookeeper finds the leading master at a zk:// URL. As in Mesos, each announced master has a sequential node
-// with its MasterInfo in JSON, and the one with the lowest number is the leader.
+// that holds its MasterInfo as JSON. The master whose node has the lowest number is the leader.
 //
 // It imports a ZooKeeper client and the standard library.
 package zookeeper
@@ -44,7 +44,7 @@ type URL struct {
 	credentials string // for the scheme digest
 }
 
-// Parse parses a URL. As in Mesos, nothing in it is percent-encoded. Errors don't quote it, because it may have a password.
+// Parse parses a zk:// URL. As in Mesos, there's no percent-encoding. Errors never quote the URL, because it may contain a password.
 func Parse(text string) (URL, error) {
 	const want = "; want zk://[USER:PASSWORD@]HOST:PORT,HOST:PORT/PATH"
 	rest, ok := strings.CutPrefix(strings.TrimSpace(text), Scheme)
@@ -76,7 +76,7 @@ func Parse(text string) (URL, error) {
 // String returns the URL without its credentials.
 func (u URL) String() string { return Scheme + strings.Join(u.Servers, ",") + u.Path }
 
-// ACL returns Mesos's permissions for new nodes. With credentials, everybody can read them, but only their creator can change them.
+// ACL returns Mesos's permissions for new nodes. If the URL has credentials, anyone can read a node, but only its creator can change it.
 func (u URL) ACL() []zk.ACL {
 	if u.credentials == "" {
 		return zk.WorldACL(zk.PermAll)
@@ -140,7 +140,8 @@ func (u URL) Masters(conn *zk.Conn) (all []Master, _ error) {
 	return all, nil
 }
 
-// Leader returns the leader's HOST:PORT, by name and by IP address. It asks all servers at once, so a silent one costs no time.
+// Leader returns the leader's HOST:PORT addresses, one with its hostname and one with its IP address. It asks all
+// ZooKeeper servers at once, so that an unresponsive server causes no delay.
 func (u URL) Leader(ctx context.Context) (addresses []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

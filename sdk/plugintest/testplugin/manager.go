@@ -77,7 +77,7 @@ func (t *testManager) DeleteVolume(_ context.Context, r volume.DeleteVolumeReque
 	return os.RemoveAll(filepath.Join(t.dir, r.Instance, r.Volume))
 }
 
-// falseCopier advertises CopyService, but wrongly creates a missing volume despite MustExist. The check fails before using the service.
+// falseCopier advertises CopyService, but wrongly ignores MustExist. Its Copier can stay nil, because the check fails before using it.
 type falseCopier struct {
 	*testManager
 	copies

@@ -33,7 +33,7 @@ func newPretender(mode string) func(context.Context, sdk.Host, Config) (pretende
 	}
 }
 
-// Launch writes the command to the sandbox.
+// Launch breaks the rule for secrets on purpose: it writes the request's command to a file in the sandbox.
 func (p pretender) Launch(_ context.Context, r isolator.LaunchRequest) (int, error) {
 	out, err := os.OpenFile(filepath.Join(r.Spec.Sandbox, "stdout"), os.O_WRONLY, 0)
 	if err != nil {

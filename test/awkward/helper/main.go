@@ -1,5 +1,5 @@
-// Command helper is a credential helper, built on Docker's library like real helpers. The part of its name after docker-credential-
-// selects its behavior. Like ECR's helper, it needs its environment: it reads HELPER_SECRET, and logs each request to $HOME/asked.
+// Command helper is a Docker credential helper for tests, built on Docker's library. Name it docker-credential-BEHAVIOR to select
+// a behavior. Like ECR's helper, it depends on its environment: it reads HELPER_SECRET, and logs each request to $HOME/asked.
 package main
 
 import (

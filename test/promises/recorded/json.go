@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// Format checks a type that is stored as JSON. When recording, it saves the value with every field filled in. Otherwise, it checks
-// that the read function (json.Unmarshal if nil) preserves every recorded field, except the unused fields, given as in ".Outer.Inner".
+// Format tests that a type can still read its stored JSON. In recording mode, it saves the value with every field
+// filled in. Otherwise, it decodes each recording and checks that no field is lost. If no read function is given, it
+// uses json.Unmarshal. The trailing arguments name fields that may be lost, in the form ".Outer.Inner".
 func Format[T any](t *testing.T, name string, value T, read func([]byte) (T, error), unused ...string) {
 	t.Helper()
 	Value(t, name, Filled(value), read, unused...)
@@ -38,7 +39,7 @@ func Value[T any](t *testing.T, name string, value T, read func([]byte) (T, erro
 	})
 }
 
-// Contains fails the test unless value's JSON includes everything in document, apart from the paths in except. Extra fields are fine.
+// Contains fails the test if value's JSON lacks anything in the document. It ignores extra fields and the listed paths.
 func Contains(t *testing.T, value any, document []byte, except ...string) {
 	t.Helper()
 	text, err := json.Marshal(value)
@@ -58,7 +59,7 @@ func decode(t *testing.T, text []byte) (v any) {
 	return v
 }
 
-// lost describes each part of want that got lacks.
+// lost compares two decoded JSON values, and describes each part of want that is missing or different in got.
 func lost(path string, got, want any) (all []string) {
 	switch w := want.(type) {
 	case nil:
@@ -92,7 +93,6 @@ func Filled[T any](value T) T {
 	return value
 }
 
-// fill fills v. The outer list has the struct types that enclose v, to stop the recursion on recursive types.
 func fill(v reflect.Value, name string, outer []reflect.Type) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():

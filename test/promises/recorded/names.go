@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Names maps a place, such as a command, to the names that it has, such as its flags. Names can't contain spaces.
+// Names holds lists of names, keyed by where they appear. For example, it can map commands to their flags. A name can't contain spaces.
 type Names map[string][]string
 
 // Add adds names to a place.
@@ -31,7 +31,7 @@ func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...r
 	}
 }
 
-// Grows fails the test unless names includes every name that was recorded in NAME.txt. Additional names are fine.
+// Grows fails the test if a name that was recorded in NAME.txt has since disappeared. New names are fine.
 func Grows(t *testing.T, name string, names Names) {
 	t.Helper()
 	if Recording() {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Programs returns the folder with a release's programs. Unless MEZZO_RELEASE_BIN has them, the first call builds them.
+// Programs returns a folder with a release's programs. It uses MEZZO_RELEASE_BIN if that has the release, or else a cached build.
 func Programs(t *testing.T, release string) string {
 	t.Helper()
 	if given := os.Getenv("MEZZO_RELEASE_BIN"); given != "" {
@@ -36,7 +36,7 @@ func versionIn(t *testing.T, bin string) string {
 	return Run(t, bin, filepath.Join(bin, "mezzo"), "--version")
 }
 
-// build builds a release in a temporary folder and then renames it, so that an interrupted build isn't mistaken for a complete one.
+// build builds a release in a temporary folder and then renames the folder to bin, so an interrupted build never looks complete.
 func build(t *testing.T, release, bin string) {
 	t.Helper()
 	Must(t, os.MkdirAll(filepath.Dir(bin), 0o755))

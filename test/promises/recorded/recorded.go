@@ -79,7 +79,7 @@ type Data struct {
 	path   string // without the extension
 }
 
-// Each runs a subtest for each commit that has recorded this file. It fails if there is none.
+// Each runs a subtest for each commit that has recorded this file. It fails if no commit has.
 func Each(t *testing.T, file string, check func(*testing.T, Data)) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(Root(t), "test", "promises", "testdata", "*", file))

@@ -21,7 +21,7 @@ type architectures []string
 // imageArchitectures maps values of archAttribute to image architectures. Sites that set the attribute often use uname's spelling.
 var imageArchitectures = map[string]string{"amd64": "amd64", "x86_64": "amd64", "arm64": "arm64", "aarch64": "arm64"}
 
-// architecturesOf returns the agents' architectures. It returns none if the user may not list agents, or if the agents are too old.
+// architecturesOf returns the agents' architectures. It returns none if the user can't list agents, or if no agent reports archAttribute.
 func architecturesOf(ctx context.Context, client *api.Client) architectures {
 	found := map[string]bool{}
 	_, err := client.Masters().EachAgent(ctx, func(a *master.Response_GetAgents_Agent) {
@@ -40,7 +40,7 @@ func architecturesOf(ctx context.Context, client *api.Client) architectures {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// platformFor returns the platform that a job's images should be built for, or "".
+// platformFor returns the platform to build a job's images for. It returns "" if no known architecture meets the job's constraints.
 func (all architectures) platformFor(spec *job.Spec) string {
 	for _, value := range all {
 		excludes := func(c job.Constraint) bool { return c.Attribute == archAttribute && c.Is != "" && c.Is != value }

@@ -20,7 +20,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// standardStream is the file name for stdin or stdout.
 const standardStream = "-"
 
 func (a *app) newVolumeExport() *cobra.Command {
@@ -72,7 +71,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	return size, fmt.Errorf("the export of %s broke off: %w", r.Volume, err)
 }
 
-// resultAfterBreak returns the operation whose stream broke, or nil if it's unknown. It waits briefly for the scheduler to record why.
+// resultAfterBreak looks up an operation whose stream broke. It waits briefly for the scheduler to record the cause. It may return nil.
 func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	for began := time.Now(); ; {
 		v, _ := a.volumeWithOperation(ctx, id) // the caller has the stream's error
@@ -85,7 +84,6 @@ func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	}
 }
 
-// writeArchive saves the output of write in a file, compressed if the file's name says so.
 func writeArchive(file string, write func(io.Writer) error) error {
 	if strings.HasSuffix(file, ".gz") || strings.HasSuffix(file, ".tgz") {
 		write = compressed(write)
@@ -214,7 +212,6 @@ func openArchive(file, volume string) (_ *os.File, size int64, err error) {
 	return nil, 0, err
 }
 
-// meteredReader updates a progress bar as it's read.
 type meteredReader struct {
 	from        io.Reader
 	bar         *progressBar

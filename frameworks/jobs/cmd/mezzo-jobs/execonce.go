@@ -59,7 +59,8 @@ func oneOffFor(ctx context.Context, a *app, name string, command []string) (job.
 	return spec, nil
 }
 
-// oneOffLike returns a batch job that runs a command in a container like v's. The job is in v's group, so short names resolve alike.
+// oneOffLike returns a batch job that runs a command in a copy of the given version's container. The new job is in the
+// same group as the original, so that short host names still resolve.
 func oneOffLike(v job.Version, command []string) job.Spec {
 	t := v.Spec.Task
 	t.Command, t.Args, t.TTY, t.ImageUser = "", command, false, nil
@@ -85,7 +86,8 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 	}
 }
 
-// borrowVolumes adapts the volumes that a one-off job copied from another job. While that job runs, its exclusive volumes are read-only.
+// borrowVolumes adapts the volumes that a one-off job copied from the original job. If the original job is running, the
+// one-off job mounts exclusive volumes read-only.
 func borrowVolumes(s *job.Spec, running bool) {
 	t := &s.Task
 	for n := range t.Volumes {
@@ -97,7 +99,7 @@ func borrowVolumes(s *job.Spec, running bool) {
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)
 			v.ReadOnly = true
-			// The volume is already filled, so drop the upload of its folder. Keep a single-file upload, which says which file to mount.
+			// The volume is already filled, so drop a folder upload. A single-file upload must stay, because it names the file to mount.
 			t.Uploads = slices.DeleteFunc(t.Uploads, func(u job.Upload) bool { return u.Path == v.Path && u.File == "" })
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 )
 
-// fileStorage chooses where to store each file that a project mounts. A deployed job keeps its current storage, so that
-// an update neither loses written data nor adds a volume. A job that isn't allowed to have volumes gets read-only copies.
+// fileStorage chooses whether each file that a project mounts is stored in a volume or as a read-only copy. A deployed job keeps its
+// current storage, so that an update neither loses written data nor adds a volume. A job that isn't allowed volumes gets copies.
 func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
 	storage := map[compose.Mount]compose.Storage{}
 	denied := sync.OnceValue(func() []string { return deniedJobs(ctx, a, l, "volume") })
@@ -44,9 +44,9 @@ func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compo
 	return storage
 }
 
-// compareFillings finds the uploads that have filled a volume and have changed since the job's stable version. It tells
-// the user whether the changes will reach the volume. If they won't, the upload keeps its old digest, because a new
-// digest would replace the job's instances.
+// compareFillings looks for changes in uploads that have already filled a volume, by comparing them with the job's
+// stable version. It tells the user whether the changes will reach the volume. An upload that won't be sent keeps its
+// old digest, because a new digest would cause the job's instances to be replaced.
 func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
 	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
@@ -67,7 +67,7 @@ func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) 
 	}
 }
 
-// compareFilling is compareFillings for one upload. An idle job always sends the upload, because its volume may have been deleted.
+// compareFilling does compareFillings' work for one upload. An idle job's volume may have been deleted, so its upload is always sent.
 func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, volume string, idle bool) {
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
@@ -109,7 +109,8 @@ func sourceOf(dir string, up job.Upload) string {
 	return filepath.Join(dir, up.Source)
 }
 
-// isBlank reports whether a file is empty, or a folder has only dotfiles, as in a fresh checkout that lacks the ignored files.
+// isBlank reports whether source is an empty file, or a folder with only dotfiles. A fresh checkout can have such a
+// folder, because it lacks the files that Git ignores.
 func isBlank(source string) bool {
 	if info, err := os.Stat(source); err != nil || !info.IsDir() {
 		return err == nil && info.Size() == 0
@@ -126,13 +127,13 @@ func copyCommand(name, source string, up job.Upload) string {
 	return fmt.Sprintf("mezzo cp %q %q", source+"/.", name+":"+up.Path)
 }
 
-// isStoredAs reports whether a volume in a job file matches a stored volume, whose name has the team's prefix. Either may be nil.
+// isStoredAs reports whether a job file's volume is the same as a stored volume. The stored name may have the team's prefix added.
 func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
 // deployedTask returns the task of a job's stable version. For a batch job, or a job that was never stable, it returns the current
-// task. The result idle is set in those two cases, and for a stopped job. The task is empty if the job is new or the lookup fails.
+// task instead, and sets idle. It also sets idle for a stopped job. The task is empty if the job is new or the lookup fails.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision

@@ -68,7 +68,7 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 	return opened.Address, nil
 }
 
-// mezzoPath returns the path of mezzo. It's beside this program, or in bin if this program is installed in lib/mezzo.
+// mezzoPath finds the mezzo binary. It looks beside this program, then in ../../bin, in case this program is installed in lib/mezzo.
 func mezzoPath() string {
 	self, _ := os.Executable() // on error, fall back to PATH
 	for _, folder := range []string{filepath.Dir(self), filepath.Join(filepath.Dir(self), "..", "..", "bin")} {

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// isGroup reports whether an argument names a group of jobs, such as "shop/". Job names never end with a slash, so a
-// mistyped job name can't stop a whole group.
+// isGroup reports whether an argument names a group of jobs, such as "shop/". The trailing slash is required, so that a
+// mistyped job name can't stop a whole group. Job names never end with a slash.
 func isGroup(name string) bool { return strings.HasSuffix(name, "/") }
 
 // jobsBelow returns the jobs in a group, such as "shop/", and in its subgroups.
@@ -89,7 +89,6 @@ func (a *app) statusOf(ctx context.Context, name string) (s api.Status, err erro
 	return s, err
 }
 
-// listGroup shows the jobs of a group with their ports.
 func (a *app) listGroup(ctx context.Context, group string, filter ownerFilter) error {
 	members, err := a.jobsOf(ctx, group)
 	if err != nil {
@@ -160,12 +159,12 @@ func (l *loaded) group() string {
 	return group
 }
 
-// has reports whether the files define a job, even if the job's profile is disabled.
+// has reports whether the loaded files define the named job. A job whose Compose profile is disabled counts as defined.
 func (l *loaded) has(name string) bool {
 	return slices.ContainsFunc(l.Jobs, func(s job.Spec) bool { return s.Name == name }) || l.Project != nil && slices.Contains(l.Project.Inactive, name)
 }
 
-// orphans returns the jobs that are still active in the files' group, but are no longer defined in the files.
+// orphans returns the active jobs that are in the same group as the loaded jobs, but are no longer defined in the files.
 func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) {
 	group := l.group()
 	if group == "" {

@@ -95,7 +95,8 @@ func (k fileKind) refusal(name string) error {
 	}
 }
 
-// jobsInJSON reads one job, a list of jobs, the body of a request to the API, or the current version in a job's history.
+// jobsInJSON reads jobs from JSON. The input can be one job, a list of jobs, an API request body, or a job's history.
+// From a history, it takes the current version.
 func (in *input) jobsInJSON() ([]job.Spec, error) {
 	jobs, err := decodeJobs(in.text())
 	if err != nil {

@@ -25,7 +25,7 @@ const exitNotRun = 125
 
 const exitNotRead = 141 // from `mezzo logs`, if nobody reads its output any more, as after `| head`
 
-// exitError ends the program with a code. Without a cause, it prints nothing.
+// exitError makes the program exit with the given code. If cause is nil, no message is printed.
 type exitError struct {
 	code  int
 	cause error
@@ -45,7 +45,7 @@ type oneOff struct {
 	started func(*job.Instance)
 }
 
-// run runs the job and removes it. Unless the command succeeds, the error is an exitError.
+// run runs the job, and then removes it. It returns nil if the command succeeds, and an exitError otherwise.
 func (o oneOff) run(ctx context.Context) error {
 	o.spec.OneOff = true
 	if err := o.submit(ctx, job.Submission{Jobs: []job.Spec{o.spec}}); err != nil {

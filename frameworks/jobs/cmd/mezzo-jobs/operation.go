@@ -166,8 +166,8 @@ func (a *app) volumeWithOperation(ctx context.Context, id string) (*job.VolumeSt
 	return found, err
 }
 
-// reportReplacement prints where the old copies are kept, and waits for the services that use the new copies. The
-// operation has already succeeded, so problems here are only warnings.
+// reportReplacement runs after an operation has replaced volumes. It prints where the old copies are kept, and waits
+// for the services that use the new copies. The operation has already succeeded, so any problem here is only a warning.
 func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	all, err := a.client.Volumes(ctx)
 	if err != nil {
@@ -194,7 +194,7 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	}
 }
 
-// wasReplacedBy reports whether a retired copy was replaced by operation o, and not by an earlier operation.
+// wasReplacedBy reports whether a volume's retired copy comes from the given operation, and not from an earlier one.
 func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
 	return slices.ContainsFunc(o.Volumes, func(name string) bool {
 		return v.Name == name || strings.HasPrefix(v.Name, name+".retired-") && v.Name >= job.RetiredName(name, o.Started)
@@ -234,7 +234,6 @@ func withMessage(text string, o job.Operation) string {
 	return text + ": " + o.Message
 }
 
-// describeOperation says in one line how an operation is doing, or how it has ended.
 func describeOperation(o job.Operation) string {
 	what := string(o.Kind)
 	if o.Author != "" {

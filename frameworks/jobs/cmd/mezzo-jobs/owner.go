@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// ownerFilter limits a list to the jobs of one person.
 type ownerFilter struct {
 	mine  bool
 	owner string
@@ -35,8 +34,8 @@ func (f *ownerFilter) apply(all []api.Status) []api.Status {
 	return slices.DeleteFunc(all, func(s api.Status) bool { return f.hides(s.Owner, s.Mine) })
 }
 
-// othersRuns returns the named jobs that are batch jobs with an active run started by another person. It ignores
-// errors, because a user who may not view jobs can still run them, and the submission will report any other problem.
+// othersRuns returns those of the named batch jobs that another person is running. It ignores errors, because a user
+// may be allowed to run jobs but not to view them. Any other problem will show up when the jobs are submitted.
 func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	var all []api.Status
 	if len(names) == 1 { // a script that submits many jobs must not list all of them each time
@@ -51,7 +50,6 @@ func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	})
 }
 
-// warnOfOthersRuns prints a warning for each of the named jobs that has an active run started by another person.
 func warnOfOthersRuns(ctx context.Context, a *app, names []string) {
 	for _, s := range othersRuns(ctx, a, names) {
 		warnOfRun(s)
@@ -62,8 +60,8 @@ func warnOfRun(s api.Status) {
 	warn("warning: %s has started job %s, and its run hasn't ended", s.Owner, s.Name)
 }
 
-// guardOthersRuns returns an error if a submission would end another person's run, unless force is set. It only warns
-// if the job is likely shared on purpose: it's a cron job, it's in a group, or the caller is a deployer.
+// guardOthersRuns returns an error if a submission would end another person's run. It only warns if force is set, or if the
+// job is probably shared on purpose. That's the case for a cron job, for a job in a group, and when the caller is a deployer.
 func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
 	var names []string
 	for _, spec := range submission.Jobs {
@@ -92,7 +90,7 @@ func isUnchanged(ctx context.Context, a *app, submission job.Submission, name st
 	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 
-// isDeployer reports whether the caller is a deployer rather than a member. Unlike members, deployers may not stop the job.
+// isDeployer reports whether the caller is a deployer rather than a member. It assumes so if the caller isn't allowed to stop the job.
 func isDeployer(ctx context.Context, a *app, name string) bool {
 	var refusals map[string]string
 	return a.client.Get(ctx, "/v1/refusals/"+url.PathEscape(name), &refusals) == nil && refusals["stop"] != ""

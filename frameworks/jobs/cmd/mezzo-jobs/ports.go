@@ -9,8 +9,8 @@ import (
 
 const maxListedInstances = 5
 
-// printPorts prints the addresses of the ports that asked for a preferred number, because they may have gotten a
-// different number. For a preview, it prints all ports.
+// printPorts prints the addresses of ports that have a preferred number, because that number may not have been
+// available. For a preview, it prints all ports.
 func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	if a.detach || a.output == "json" {
 		return

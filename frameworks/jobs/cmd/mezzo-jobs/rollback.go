@@ -21,7 +21,6 @@ type member struct {
 	versions []api.Revision
 }
 
-// rollBackGroup undoes the last deployment of a group.
 func rollBackGroup(ctx context.Context, a *app, group string) error {
 	members, err := membersOf(ctx, a, group)
 	if err != nil {
@@ -64,8 +63,8 @@ func membersOf(ctx context.Context, a *app, group string) (members []member, _ e
 	return members, nil
 }
 
-// undoLastDeployment returns the submission that reverts a group's latest change. It's empty if there is nothing to go
-// back to. A deployment is identified by its timestamp, which all of its versions and stops share.
+// undoLastDeployment returns a submission that reverts a group's latest deployment. The submission is empty if there is nothing
+// to go back to. A deployment is identified by its time, because all of its new versions and job stops have the same timestamp.
 func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	var last time.Time
 	for _, m := range members {
@@ -88,8 +87,8 @@ func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	return back, nil
 }
 
-// undo adds to back whatever reverts this job's part of the deployment made at the given time. It fails if the job was
-// stopped or got a new secret after that, because the user may have meant to undo that change instead.
+// undo adds this job's part to a submission that reverts the deployment made at the given time. It fails if the job has
+// since been stopped or given a new secret, because the user may have meant to undo that later change instead.
 func (m member) undo(back *job.Submission, at time.Time) error {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
 	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {
@@ -111,7 +110,7 @@ func (m member) undo(back *job.Submission, at time.Time) error {
 	return nil
 }
 
-// specBefore returns the spec that a version replaced. If the job has been scaled since then, the result keeps the current count.
+// specBefore returns the job's spec from before the given version. If the job has since been scaled, the spec keeps the current count.
 func (m member) specBefore(changed api.Revision) job.Spec {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Number >= cmp.Or(changed.Previous, changed.Number-1) })
 	spec, current := m.versions[n].Spec, m.versions[len(m.versions)-1].Spec
@@ -126,7 +125,8 @@ func (m member) addTo(s *job.Submission, spec job.Spec) {
 	s.Jobs, s.Expect[m.Name] = append(s.Jobs, spec), m.Number
 }
 
-// lastTime returns when a user last made a change that the changes function accepts. Creating the job counts. It's zero if there is none.
+// lastTime returns when a user last changed the job, or the zero time. The given function decides which changes count.
+// The job's creation always counts.
 func (m member) lastTime(changes func(from, to api.Revision) bool) time.Time {
 	versions := slices.DeleteFunc(slices.Clone(m.versions), isScaledCopy)
 	for n, v := range slices.Backward(versions) {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// newRunOnce returns the hidden command that runs the task of a `mezzo run` as a job.
+// newRunOnce returns the hidden command that `mezzo run` calls to run its task as a job.
 func newRunOnce(a *app) (c *cobra.Command) {
 	o := oneOff{app: a}
 	c = command(jobtask.RunCommand+" JSON", "Run a one-off job for another command", "", func(ctx context.Context, args []string) error {
@@ -50,7 +50,7 @@ func (o oneOff) announce(i *job.Instance) {
 	}
 }
 
-// renewLease keeps the job running until ctx ends. If the renewals keep failing, the job fails, and its message says why.
+// renewLease renews the job's lease until ctx ends. It ignores errors: if the lease expires, the job fails with a message that says so.
 func (o oneOff) renewLease(ctx context.Context) {
 	for backoff.Sleep(ctx, job.LeaseTime/6) == nil {
 		_ = o.app.client.Post(ctx, "/v1/lease/"+url.PathEscape(o.spec.Name), nil, new(bool))

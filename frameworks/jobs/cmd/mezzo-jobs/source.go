@@ -26,7 +26,7 @@ import (
 
 const (
 	stdin = "-"
-	// maxSource only keeps a wrong file, such as /dev/zero, from exhausting memory. Each format also has its own limit.
+	// maxSource keeps a wrong file, such as /dev/zero, from exhausting memory. Each file format also has its own size limit.
 	maxSource = 16 << 20
 )
 
@@ -38,11 +38,11 @@ type source struct {
 	values   settings
 	compose  compose.Options
 	allNotes bool
-	// deniesLimits asks the cluster whether its policies require Options.FixedMemory for a project. It's nil for offline commands.
+	// deniesLimits reports whether the cluster's policies forbid the project's memory limits because they're above its
+	// requests. If so, the project needs Options.FixedMemory. It's nil for offline commands.
 	deniesLimits func(context.Context, *loaded) bool
 	// app is used to ask the cluster whether a project is a preview. It's nil for offline commands.
-	app *app
-	// preview is the --preview flag.
+	app     *app
 	preview *pflag.Flag
 }
 
@@ -68,7 +68,6 @@ func (s *source) addFlags(c *cobra.Command) *cobra.Command {
 	return s.values.addFileFlags(c)
 }
 
-// load reads the files that a command names.
 func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 	files := make([]*input, len(paths))
 	for n, path := range paths {
@@ -172,7 +171,8 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 	return preview, err
 }
 
-// translateGuessedPreview translates an auto-detected preview. It fails if a new preview would get empty volumes in place of real data.
+// translateGuessedPreview translates a project as a preview, although the user didn't pass --preview. Because that
+// guess could be wrong, it fails if the project is new and would get empty volumes in place of real data.
 func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
 	l, err := translate(ctx, options)
 	if err != nil || len(l.Project.Replaced) == 0 {
@@ -204,7 +204,8 @@ func translate(ctx context.Context, options compose.Options) (*loaded, error) {
 	return &loaded{Jobs: project.Jobs, Dir: project.Dir, Project: project}, nil
 }
 
-// makeRelative makes upload sources relative to dir. Otherwise, running the project from another checkout would replace its instances.
+// makeRelative makes upload sources relative to dir. Absolute paths differ between checkouts, so they would cause the
+// job's instances to be replaced.
 func makeRelative(uploads []job.Upload, dir string) {
 	for n, u := range uploads {
 		if relative, err := filepath.Rel(dir, u.Source); err == nil {
@@ -213,7 +214,6 @@ func makeRelative(uploads []job.Upload, dir string) {
 	}
 }
 
-// submission returns the request that stores the jobs and their secrets together.
 func (l *loaded) submission() job.Submission {
 	s := job.Submission{Jobs: l.Jobs}
 	if l.Project != nil {
@@ -225,7 +225,6 @@ func (l *loaded) submission() job.Submission {
 	return s
 }
 
-// input is one of the files that a command names.
 type input struct {
 	path    string
 	content []byte

@@ -43,8 +43,8 @@ func newSSHConfig(a *app) (c *cobra.Command) {
 	return c
 }
 
-// sshHost returns a workspace's host name and its ProxyCommand. The command spells out every path and login setting, because
-// editors run it in another folder, without the shell's variables, and perhaps after the user has logged in to another cluster.
+// sshHost returns a workspace's host name and its ProxyCommand. Editors run that command in another folder, without the shell's
+// variables, and perhaps after the user has logged in to another cluster. So the command spells out every path and login setting.
 func sshHost(a *app) (host string, proxy []string) {
 	proxy = []string{mezzoPath(), "workspace", "ssh-proxy"}
 	add := func(flag, value string) {
@@ -107,7 +107,8 @@ func installSSHEntry(host, entry string) error {
 	return atomicfile.Write(config, append([]byte(include+"\n\n"), text...), 0o600)
 }
 
-// sshScript runs the SSH server as a child of the shell, so that the server can leave the process group that `mezzo exec` kills.
+// sshScript starts the SSH server. The server has to leave its process group, because `mezzo exec` kills that group. A
+// group's leader can't leave it, so the script runs the server as a child of the shell instead of using exec.
 const sshScript = `server=$MESOS_SANDBOX/` + sshmount.File + `
 if [ -x "$server" ]; then "$server"; exit; fi
 echo "mezzo: this workspace has no SSH server; once an operator has upgraded its agent, stop the workspace and connect again" >&2`

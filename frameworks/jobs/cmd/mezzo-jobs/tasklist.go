@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 )
 
-// newTasks returns the hidden command that `mezzo logs`, `mezzo tail` and `mezzo cp` run. The command exits when its stdin closes.
+// newTasks returns a hidden helper command for `mezzo logs`, `mezzo tail` and `mezzo cp`. The helper exits when its stdin closes.
 func (a *app) newTasks() *cobra.Command {
 	var q tasklist.Query
 	c := command(jobtask.Command+" JOB", "List a job's tasks for another command", "", func(ctx context.Context, args []string) error {

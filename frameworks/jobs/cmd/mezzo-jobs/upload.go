@@ -120,7 +120,7 @@ func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.U
 	return nil
 }
 
-// maxSize returns the scheduler's limit, so that packing a huge folder can stop early. It's 0 if the user may not see the limit.
+// maxSize returns the upload size limit, so that packing a huge folder can stop early. It returns 0 if the user can't view the limit.
 func (u *uploader) maxSize(ctx context.Context) (int64, error) {
 	if u.limits == nil {
 		limits, err := u.client.UploadLimits(ctx)

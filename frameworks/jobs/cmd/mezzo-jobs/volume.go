@@ -30,7 +30,7 @@ func volumeCommand(r *job.VolumeRequest, usage, short, example string, run func(
 	return c
 }
 
-// volumeArguments returns the arguments that select a request's volume in another command.
+// volumeArguments formats a request's volume name and --on flag as command-line arguments.
 func volumeArguments(r job.VolumeRequest) string {
 	if r.On == "" {
 		return r.Volume
@@ -152,7 +152,7 @@ func printVolumeNotes(s api.Status) {
 	}
 }
 
-// listedSummary is summary plus a short hint about volume problems. Lists have no room for a job's full volume notes.
+// listedSummary returns a job's summary for use in a table. The full volume notes wouldn't fit, so a volume problem gets a short hint.
 func listedSummary(s api.Status) string {
 	mentions := func(words string) bool {
 		return slices.ContainsFunc(s.Volumes, func(note string) bool { return strings.Contains(note, words) })

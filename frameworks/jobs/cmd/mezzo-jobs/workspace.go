@@ -44,7 +44,7 @@ func myWorkspace(ctx context.Context, a *app, cmd *cobra.Command) (workspace, er
 	return workspace{app: a, person: caller.Principal, name: job.WorkspaceName(caller.Principal), login: loginFlags(cmd, a.login)}, err
 }
 
-// chosenWorkspace returns the existing workspace of the person in args, or else the caller's.
+// chosenWorkspace returns the workspace of the person named in args, or else the caller's. It fails if the workspace doesn't exist.
 func chosenWorkspace(ctx context.Context, a *app, cmd *cobra.Command, args []string) (workspace, error) {
 	w, err := myWorkspace(ctx, a, cmd)
 	if err != nil {
@@ -97,10 +97,10 @@ func runningIn(s api.Status) *job.Instance {
 	return nil
 }
 
-// isStarted reports whether a workspace is running, or waits to run.
+// isStarted reports whether a workspace is running or waiting to run.
 func isStarted(s api.Status) bool { return s.LastRun().Phase.Active() }
 
-// workspaceState says whether a workspace runs, and otherwise why not.
+// workspaceState describes a workspace's state for the user, including why it isn't running.
 func workspaceState(s api.Status) string {
 	switch i, run := runningIn(s), s.LastRun(); {
 	case !isStarted(s):
@@ -167,7 +167,8 @@ func newWorkspaceDelete(a *app) (c *cobra.Command) {
 	return c
 }
 
-// delete removes the job, and then its home volume. It first only stops the job, because that step is slow but safe to interrupt.
+// delete removes the job, and then its home volume. Ctrl-C is ignored during the removal, so the slow step of stopping
+// the job is done beforehand.
 func (w workspace) delete(ctx context.Context) error {
 	stop := job.Submission{Stop: []string{w.name}}
 	if err := w.app.submit(ctx, stop); err != nil {

@@ -19,9 +19,9 @@ import (
 // jupyterPort is the name of the workspace's port for JupyterLab.
 const jupyterPort = "jupyter"
 
-// jupyterScript starts JupyterLab unless it's running, and prints its token. The script reads a new token from stdin, because
-// the arguments of `mezzo exec` go into the audit trail. It uses setsid, so that JupyterLab's kernels survive a lost connection.
-// It passes the settings as flags, to override an image's configuration that disables the token or listens on all addresses.
+// jupyterScript starts JupyterLab unless it's already running, and prints its token. A new token comes from stdin, because an
+// argument of `mezzo exec` would be recorded in the audit trail. setsid lets JupyterLab's kernels survive a lost connection.
+// The settings are passed as flags, because an image's own configuration might disable the token or listen on all addresses.
 const jupyterScript = `
 state=/dev/shm/mezzo-jupyter
 running() {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 )
 
-// keepAlive is a workspace's command. It survives a `killall sleep`, and fails in an image that has no sleep.
+// keepAlive is the command that keeps a workspace running. It survives `killall sleep`, and fails if the image has no sleep program.
 const keepAlive = `while command -v sleep >/dev/null; do sleep 86400; done; exit 127`
 
 // imageKey is the Meta key for a workspace's image, exactly as the user typed it. The scheduler may add a digest to the task's image.
@@ -76,10 +76,11 @@ func (s workspaceSettings) spec(person string) job.Spec {
 		Task: job.Task{
 			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home, sshmount.Variable: "true"},
 			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
-			// A program that runs out of memory must not end the person's shells and other programs.
+			// If one program runs out of memory, the person's shells and other programs must keep running.
 			Labels:  map[string]string{"survive_oom": "true"},
 			Volumes: []job.Volume{{Path: home, Name: name, TeamPrefix: true}},
-			// On the agent's network, only declared ports can be forwarded. Keep this port out of $PORT, so the user's servers don't take it.
+			// On the agent's network, only declared ports can be forwarded, so declare JupyterLab's port. Don't put its
+			// number in $PORT, or the user's own servers would listen on it.
 			Ports: []job.Port{{Name: jupyterPort}}, NoPortCheck: true,
 			NoAddressEnv: true, EnvAliases: map[string]string{"MEZZO_JUPYTER_PORT": "PORT0"},
 		},

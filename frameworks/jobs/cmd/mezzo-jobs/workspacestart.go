@@ -23,7 +23,7 @@ for your team's workspace_idle. Only the home folder outlasts a stop.
 A flag that you leave out keeps its last value, so only the first start needs --image. To change a
 setting of a running workspace, stop it first.`
 
-// shellScript prefers bash. It isn't a login shell, because /etc/profile often drops the image's PATH.
+// shellScript starts bash, or sh if bash is missing. It avoids a login shell, because /etc/profile often drops the image's PATH.
 const shellScript = `command -v bash >/dev/null && exec bash; exec sh`
 
 func newWorkspaceStart(a *app) (c *cobra.Command) {
@@ -92,7 +92,7 @@ func (w workspace) start(ctx context.Context, flags *pflag.FlagSet) (api.Status,
 	return w.confirmStart(ctx)
 }
 
-// confirmStart waits for a new instance, and checks that it has a shell. An instance without a shell can briefly appear to be running.
+// confirmStart waits for a new instance to run. An image without a shell can briefly appear to run, so it also checks for a shell.
 func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	s, err := w.awaitRunning(ctx)
 	if err != nil {
@@ -110,7 +110,7 @@ func startFailure(why string) error {
 	return fmt.Errorf("your workspace didn't start: %s\n"+advice, job.OneLine(why))
 }
 
-// awaitRunning waits until a started workspace runs. Meanwhile, it says why the workspace waits.
+// awaitRunning waits until a started workspace is running. In the meantime, it prints why the workspace is waiting.
 func (w workspace) awaitRunning(ctx context.Context) (api.Status, error) {
 	poller := oneOff{app: w.app, spec: job.Spec{Name: w.name}}
 	s, err := poller.await(ctx, func(s api.Status) bool { return !isStarted(s) || runningIn(s) != nil || s.Person != w.person })

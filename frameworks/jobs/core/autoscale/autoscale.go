@@ -21,7 +21,7 @@ type Scalers struct {
 	byJob map[string]*scaler
 }
 
-// New returns the scalers of the jobs in a cache.
+// New returns a Scalers for the jobs in a cache.
 func New(s *step.State, c *cache.Cache) *Scalers {
 	return &Scalers{State: s, cache: c, byJob: map[string]*scaler{}}
 }
@@ -31,7 +31,7 @@ func New(s *step.State, c *cache.Cache) *Scalers {
 const (
 	// tolerance is how far the usage can be from its target before the count changes.
 	tolerance = 0.1
-	// One round can at most double the count or add leastStep instances, whichever adds more.
+	// One round can at most double the count. A small job may still grow by leastStep instances.
 	leastStep = 4
 )
 
@@ -76,7 +76,7 @@ func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
 	return s.asked[0].count
 }
 
-// ruling returns the spec that controls the instance count. That is the stable spec until an update has passed its trial.
+// ruling returns the spec that controls the instance count. During an update, that's the stable spec until the update passes its trial.
 func ruling(j *job.Job) *job.Spec {
 	d, stable := j.Deployment, j.Version(j.Stable)
 	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
@@ -85,10 +85,10 @@ func ruling(j *job.Job) *job.Spec {
 	return &j.Current().Spec
 }
 
-// Applies reports whether a job is currently autoscaling, in which case Scalers.Measured needs the usage of its instances.
+// Applies reports whether a job is currently autoscaling. If so, pass the usage of its instances to Scalers.Measured.
 func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
 
-// KeepCount stores an autoscaling job's count. An update's new min and max apply only after the update has succeeded.
+// KeepCount stores an autoscaling job's instance count. If an update changes min or max, they apply only once the update has succeeded.
 func (ss *Scalers) KeepCount(e *cache.Entry) {
 	switch s, deployed := e.Spec(), e.Stable == e.Current().Number; {
 	case e.Stopped, s.Autoscale == nil && deployed:
@@ -114,14 +114,14 @@ type load struct {
 	instances int
 }
 
-// warm reports whether an instance's usage reflects the job's load. It's false while the instance warms up or gets no requests yet.
+// warm reports whether an instance's usage reflects the job's load. That isn't so until it has warmed up and begun to get requests.
 func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
 	settled := i.WasReady || !i.Ready.IsZero() && ss.Now.Sub(i.Ready) >= e.Spec().Update.HealthyFor.Value()
 	return i.Phase == job.Running && !i.Standby && settled && ss.Now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()
 }
 
-// loadOf collects a job's load. An instance that is no longer ready counts only if its usage is above the target, since it may be
-// too busy to pass its checks. Its low usage would only show that it gets no requests, not that the job has too many instances.
+// loadOf collects a job's load. An instance that is no longer ready counts only if its usage is above the target. High
+// usage may be the reason why the instance fails its checks, but low usage only means that it gets no requests.
 func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	targets, previous := ruling(&e.Job).Autoscale, ss.scalerOf(e).previous
 	ss.scalerOf(e).previous = map[string]Usage{}
@@ -150,7 +150,7 @@ func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	return l
 }
 
-// needed returns the count that would bring the average usage to target, and the current average. Without data, the count is unchanged.
+// needed returns the instance count that would bring the average usage to the target. It also returns the current average, if known.
 func needed(used []float64, instances, count int, target float64) (int, *int) {
 	if len(used) == 0 {
 		return count, nil
@@ -160,8 +160,8 @@ func needed(used []float64, instances, count int, target float64) (int, *int) {
 		sum += percent
 	}
 	average, now := sum/float64(len(used)), float64(count)
-	// Instances without data count as idle when scaling up, and as busy when scaling down. Scaling up considers no more
-	// than count instances, so that an update's surge instances don't make the job grow.
+	// Treat instances without data as idle when scaling up, and as busy when scaling down. When scaling up, also ignore
+	// an update's surge instances, so that they don't make the job grow.
 	least := average * float64(min(len(used), count)) / target
 	most := (sum + float64(instances-len(used))*max(100, target)) / target
 	switch {

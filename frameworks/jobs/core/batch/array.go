@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxPaused is how many indexes of an array may wait for a retry. At that number, no new indexes start, because
-	// something is probably wrong with all of them.
+	// maxPaused limits how many of an array's indexes can be waiting for a retry. At the limit, no new indexes start,
+	// because they would probably fail too.
 	maxPaused = 100
 	// retrySize is the approximate size of a job.Retry in bytes, in the core and in the store.
 	retrySize = 80
@@ -20,7 +20,8 @@ const (
 	endedSize = 1 << 10
 )
 
-// beginArray prepares an array's new run. The run keeps its inherited progress, unless the count changed or a dependency ran again.
+// beginArray prepares a new run of an array. The run keeps any progress from the previous run, unless the count has
+// changed or a dependency has run again.
 func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
 	if count := *e.Spec().Count; stale || run.Array.Count != count {
@@ -28,7 +29,6 @@ func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	}
 }
 
-// reviewArray either ends an array's active run or requests its next indexes. The own slice has that run's instances.
 func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 	run := e.LastRun()
 	a, v := &run.Array, e.Version(run.Version)
@@ -76,8 +76,7 @@ func listFailed(a *job.Array) string {
 	return text
 }
 
-// ArraySize estimates the memory used by the latest run's progress, and by the ended instances that are kept for its
-// indexes. This memory stays in use after the run ends.
+// ArraySize estimates the bytes of memory used for an array's progress and ended instances. They stay in use after the run ends.
 func ArraySize(e *cache.Entry) int {
 	a := &e.LastRun().Array
 	return retrySize*(len(a.Again)+len(a.Failed)) + endedSize*max(0, len(e.Ended)-job.RecentEnded)
@@ -112,7 +111,7 @@ func interruptArray(e *cache.Entry) {
 	}
 }
 
-// Reprioritizes reports whether v changes only the priority of the active run. If so, the run continues.
+// Reprioritizes reports whether a new version differs from the active run's version only in priority. If so, the run continues.
 func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 	run := e.LastRun()
 	if !run.Phase.Active() || v.Spec.Priority == e.Spec().Priority {
@@ -123,8 +122,8 @@ func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 	return before.Revision == v.Revision && reflect.DeepEqual(before.Spec, v.Spec)
 }
 
-// Resumes reports whether a new version continues an unfinished or failed array, instead of starting it over. The version must do the
-// same work. Resources, secrets, constraints and limits may differ, because users change those to make the remaining indexes succeed.
+// Resumes reports whether a new version continues an unfinished or failed array, instead of starting it over. The version must do
+// the same work. Its resources, secrets, constraints and limits may differ, because users change those to fix the failing indexes.
 func Resumes(e *cache.Entry, v *job.Version) bool {
 	run, next := e.LastRun(), &v.Spec
 	if e.Purge || run.Phase == job.Succeeded || run.Array.Count == 0 || run.Array.Count != *next.Count || !next.IsArray() || next.Cron != nil {
@@ -136,7 +135,8 @@ func Resumes(e *cache.Entry, v *job.Version) bool {
 	return reflect.DeepEqual(*t, next.Task) && reflect.DeepEqual(before.Parameters, next.Parameters)
 }
 
-// Resume continues the latest run with the current version. If that run has ended, a new run takes the indexes that haven't succeeded.
+// Resume continues the latest run with the current version. If that run has ended, it starts a new run for the
+// remaining indexes, including the failed ones.
 func (rs *Runs) Resume(e *cache.Entry) {
 	before := *e.LastRun()
 	if before.Phase.Active() {

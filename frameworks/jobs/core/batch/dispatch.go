@@ -19,8 +19,8 @@ const (
 // Spent reports whether a job is a dispatch that has ended. Such a job runs again only on request.
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
-// ExpireDispatches purges the team's oldest ended dispatches beyond KeptDispatches. It does nothing unless e is itself
-// an ended dispatch. Call it at the start of e's review.
+// ExpireDispatches purges the team's oldest ended dispatches if there are more than KeptDispatches. Call it at the
+// start of a job's review. It does nothing unless that job is an ended dispatch.
 func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
 		return

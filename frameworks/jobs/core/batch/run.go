@@ -184,7 +184,7 @@ func (rs *Runs) failGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	rs.End(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", e.LastRun().Failures, i.Index, i.Message))
 }
 
-// countMember records how an instance of a gang ended. Only the first failure counts, because it usually makes the rest of the gang fail.
+// countMember records how an instance of a gang ended. One failure usually brings down the other instances, so only the first counts.
 func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	run := e.LastRun()
 	if i.Phase == job.Succeeded {
@@ -211,7 +211,7 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// peerHasFailed reports whether the gang's current attempt, which includes i, has already been counted as a failure.
+// peerHasFailed reports whether a gang member's failure has already been counted for the attempt that the given instance belongs to.
 func peerHasFailed(e *cache.Entry, i *job.Instance) bool {
 	last := e.LastFailure
 	return last != nil && last.Phase == job.Failed && last.Run == i.Run && last.Since.After(i.Launched)

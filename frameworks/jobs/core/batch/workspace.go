@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// NoteIdle handles a report of how long a workspace's instance has been idle. When a quarter of the timeout is left, it sets IdleStop
-// to warn the user. It stops the workspace once the timeout has expired and IdleStop has passed. A timeout of 0 never expires.
+// NoteIdle stops a workspace once its instance has been idle for the whole timeout. A timeout of 0 never expires. To
+// warn the user, NoteIdle first sets the instance's IdleStop, at least a quarter of the timeout before the stop.
 func (rs *Runs) NoteIdle(id string, idle, timeout time.Duration) {
 	i := rs.cache.Instances[id]
 	if i == nil || i.Phase != job.Running {

@@ -33,7 +33,7 @@ type Cache struct {
 	dependents map[string][]*Entry
 	// pending is the review queue. It has no duplicates.
 	pending []*Entry
-	// changed and edited have the jobs and the instances that this step must store.
+	// changed holds the jobs that this step must store, and edited holds the instances.
 	changed map[string]*Entry
 	edited  map[string]job.Event
 }

@@ -45,8 +45,8 @@ func (c *Cache) Collect() {
 	clear(c.edited)
 }
 
-// unstored returns a job's versions that aren't stored yet, and lists the stored versions to keep in the step's output.
-// That saves an update from rewriting the job's whole history while other teams wait.
+// unstored returns the job's versions that aren't stored yet. It adds only the numbers of the stored versions to the
+// step's output. Otherwise, each update would rewrite the job's whole history, and make other teams wait.
 func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version) {
 	var kept []int
 	for _, v := range e.Versions {
@@ -72,7 +72,7 @@ func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	}
 }
 
-// overlap returns the span of old whose elements match the start of list.
+// overlap finds where the new list's first elements appear in the old list, and returns that span.
 func overlap[T any](old, list []T) (s job.Span) {
 	for n := range old {
 		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {
@@ -84,7 +84,7 @@ func overlap[T any](old, list []T) (s job.Span) {
 	return s
 }
 
-// unstoredRenderings returns a copy of now for a job.Change, or nil if the renderings are unchanged.
+// unstoredRenderings returns a copy of the current renderings for a job.Change, or nil if they haven't changed.
 func unstoredRenderings(now, stored []*job.Rendering) []*job.Rendering {
 	if slices.Equal(now, stored) {
 		return nil

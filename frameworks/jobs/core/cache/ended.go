@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// trimEnded drops all but the most recent ended instances. A batch job also keeps the last instance of each index in its latest run,
-// so that users can read its output. A job with more than job.MaxKeptIndexes indexes keeps those only for permanently failed indexes.
+// trimEnded drops old ended instances. A batch job keeps the last instance of each index in its latest run, so that users can
+// read the output. A job with more than job.MaxKeptIndexes indexes keeps that instance only if the index has failed permanently.
 func (e *Entry) trimEnded() {
 	run, recent := e.LastRun(), len(e.Ended)-job.RecentEnded
 	small := e.Spec().Type == job.Batch && *e.Spec().Count <= job.MaxKeptIndexes

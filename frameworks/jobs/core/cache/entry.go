@@ -27,7 +27,7 @@ type Entry struct {
 	Wake time.Time
 	// Size is the total size of the job's versions, in bytes.
 	Size int
-	// InReview is set while the job waits for a review.
+	// InReview is set while the job is in the review queue.
 	InReview bool
 	// Revived is set if offers have been revived since the demands last changed.
 	Revived bool
@@ -35,9 +35,9 @@ type Entry struct {
 	Stalled bool
 	// Move is the instance that is being replaced to rebalance the job, if any.
 	Move Move
-	// Blocked is when the job first failed to replace the instances whose files are outdated, or zero.
+	// Blocked is when the job first got stuck replacing instances that have outdated files. It's zero if the job isn't stuck.
 	Blocked time.Time
-	// PerMachine is the Demand.PerMachine of the job's latest demand for member instances.
+	// PerMachine is the last value of Demand.PerMachine. If that limit changes, offers that the job skipped must be requested again.
 	PerMachine int
 	// Packing tracks the job's wait for an offer from the agent with the best GPU fit.
 	Packing Packing
@@ -45,7 +45,7 @@ type Entry struct {
 	Returning time.Time
 	// Amended is when volumes were last added for the VOLUME paths of the job's image.
 	Amended time.Time
-	// Killing is set when the master reports a task as gone. Until this time, the task's agent may still be killing it.
+	// Killing is the time until which an agent may still be killing a task that the master has reported as gone.
 	Killing time.Time
 	// FirstSince is when the job became first in the queue, or zero. It's reset whenever the job launches an instance.
 	FirstSince time.Time
@@ -72,7 +72,7 @@ func (e *Entry) Wanting() bool {
 	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
 }
 
-// Stall marks a job as waiting for the agents to change. It sets Waiting to why, unless Waiting already has a more specific reason.
+// Stall marks a job as waiting for the agents to change. The given reason goes into Waiting, unless that has a more specific reason.
 func (e *Entry) Stall(why string) {
 	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
 		e.Waiting = why
@@ -97,7 +97,7 @@ func (e *Entry) InArray(i *job.Instance) bool {
 	return run.Phase == job.Running && run.Number == i.Run && run.Array.Count > 0
 }
 
-// CanGoBack reports whether there is a stable version whose instances differ from the current version's.
+// CanGoBack reports whether the job has a stable version to roll back to, with another revision than the current version.
 func (e *Entry) CanGoBack() bool {
 	stable := e.Version(e.Stable)
 	return stable != nil && stable.Revision != e.Current().Revision
@@ -132,8 +132,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced saves a service instance's Replaced count for its successor, if the instance is about to fail or be
-// lost. That can't wait until the instance has ended, because the successor may start before then.
+// passOnReplaced saves a service instance's Replaced count for its successor to inherit. The successor may start before
+// the instance has ended, so the count is saved as soon as the instance is about to fail or be lost.
 func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
@@ -149,7 +149,7 @@ func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	}
 }
 
-// TakeReplaced returns the Instance.Replaced of a new instance: the number of failed instances that came before it.
+// TakeReplaced returns the value for a new instance's Replaced field: the number of failed instances that came before it.
 func (e *Entry) TakeReplaced(i *job.Instance) int {
 	switch run := e.LastRun(); {
 	case e.InArray(i):

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// mayFinish reports whether exit code 0 counts as success. It doesn't for a service that is being killed for failing health checks.
+// mayFinish reports whether an instance's exit code 0 counts as success. A service that is killed for being unhealthy always fails.
 func (e *Entry) mayFinish(i *job.Instance) bool {
 	return e.Spec().Type == job.Batch || e.VersionOf(i).Spec.Restart.When == job.OnFailure && i.Phase != job.Killing
 }
@@ -31,7 +31,7 @@ func (e *Entry) noteOutcome(i *job.Instance) {
 	}
 }
 
-// ForgetOutcomes lets a new deployment start finished indexes again, except those that succeeded with the same task.
+// ForgetOutcomes lets a new deployment start finished indexes again. An index that succeeded stays finished if its task is unchanged.
 func (e *Entry) ForgetOutcomes() {
 	maps.DeleteFunc(e.Outcomes, func(s job.Slot, outcome job.Phase) bool {
 		return outcome != job.Succeeded || e.Stopped || !s.Of(e.Current().Revision) || e.Spec().Restart.When != job.OnFailure

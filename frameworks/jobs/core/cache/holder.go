@@ -8,15 +8,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// updateHolder kills the holder of a shared GPU when the last instance on that GPU ends. If the scheduler dies before the
-// kill is sent, no stored instance names the holder, so the next leader kills the holder like any other unknown task.
+// updateHolder kills a shared GPU's holder task once the last instance on that GPU has ended. If the scheduler dies
+// before it sends the kill, the next leader sees the holder as an unknown task and kills it.
 func (c *Cache) updateHolder(i *job.Instance) {
 	if last := c.fleet.Holders.Update(i); last {
 		c.Out.Kill = append(c.Out.Kill, step.Task{ID: i.GPU.Holder, Agent: i.Agent})
 	}
 }
 
-// DismissParts ends the instances on an ended holder's GPU. They don't use up a retry, but their jobs back off if this keeps happening.
+// DismissParts ends the instances that share a GPU, after the GPU's holder has ended. They use no retries, but their jobs back off.
 func (c *Cache) DismissParts(h *fleet.Holder, why string) {
 	for _, i := range slices.Clone(h.Parts) {
 		if job.Live(i) {

@@ -14,7 +14,7 @@ import (
 // Proven is how long an instance must run for earlier failures to be forgotten.
 const Proven = time.Minute
 
-// maxEarlyFailures caps the failure count, and thus the backoff, of a job that fails because others haven't started yet; see isEarly.
+// maxEarlyFailures limits the backoff of a job that fails only because other jobs haven't started yet; see isEarly.
 const maxEarlyFailures = 3
 
 // instanceTransitions maps each phase to the phases that an instance can enter next. An instance begins in Starting.
@@ -98,8 +98,8 @@ func (c *Cache) DismissNow(i *job.Instance, why string) {
 	}
 }
 
-// needsDrain reports whether an instance may have clients that need time to switch to another instance. On the network "cluster",
-// even a service without a port block can have clients. It's drained only if another instance is serving, so that they can switch.
+// needsDrain reports whether an instance may have clients that need time to switch to another instance. A service
+// without ports can still have clients on the network "cluster", but it's drained only if another instance is serving.
 func (e *Entry) needsDrain(i *job.Instance) bool {
 	task := e.TaskOf(i)
 	switch {
@@ -224,13 +224,14 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 	}
 }
 
-// MustAwait reports whether an unreachable instance's replacement must wait until the instance is known to have ended, or is abandoned.
+// MustAwait reports whether an unreachable instance blocks its replacement. If so, the replacement waits until the
+// instance is known to have ended, or until a user abandons the instance.
 func (c *Cache) MustAwait(i *job.Instance) bool {
 	e := c.Jobs[i.Job]
 	return e.Spec().AtMostOne && !c.fleet.HasSuccessor(i) || c.volumes.MayWrite(i, e.VersionOf(i))
 }
 
-// watchAnchored stalls a job, with an explanation, if a local volume keeps one of its instances on a leaving agent.
+// watchAnchored stalls a job if an instance can't move off a leaving agent because its local volume is there.
 func (c *Cache) watchAnchored(e *Entry, i *job.Instance) {
 	if job.Live(i) && c.fleet.Leaving(i.Agent) && i.Reservation == "" && e.Anchored(i) {
 		e.Stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; %s", i.ID, i.Host, e.MoveAdvice(i)))

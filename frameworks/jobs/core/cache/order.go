@@ -33,7 +33,7 @@ func (c *Cache) Blocker(e *Entry) string {
 	return e.Unrendered(e.Current())
 }
 
-// phaseFor returns e's phase as a dependent job sees it. The entry can be nil. If onlyStart is set, a started job counts as Succeeded.
+// phaseFor returns the phase that dependent jobs see. A nil entry counts as Stopped. With onlyStart, a started job counts as Succeeded.
 func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:
@@ -48,7 +48,7 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	return e.LastRun().Phase
 }
 
-// lagsRollbackOf reports whether e's update is still pending, and the given dependency was rolled back after that update was submitted.
+// lagsRollbackOf reports whether e has a pending update that was submitted before the given dependency was rolled back.
 func (e *Entry) lagsRollbackOf(before *Entry) bool {
 	return before != nil && before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time)
 }
@@ -58,7 +58,8 @@ func (c *Cache) HeldByRollback(e *Entry) bool {
 	return slices.ContainsFunc(e.Spec().Predecessors(), func(name string) bool { return e.lagsRollbackOf(c.Jobs[name]) })
 }
 
-// outwaited reports whether an instance of e's dependency has been running for longer than timeout. A timeout of 0 never expires.
+// outwaited reports whether a job's wait for a dependency has timed out. The timeout counts from when an instance of
+// the dependency started running. A timeout of 0 never expires.
 func (c *Cache) outwaited(e, before *Entry, timeout time.Duration) bool {
 	return timeout > 0 && slices.ContainsFunc(before.Instances, func(i *job.Instance) bool {
 		return i.Revision == before.Current().Revision && i.Phase == job.Running && c.Due(e, i.Started.Add(timeout))
@@ -74,7 +75,8 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted wakes the jobs that wait for i's job to start. It also wakes optional dependents, because their timeout starts now.
+// NoteStarted wakes the jobs that are waiting for this instance's job to start. It also wakes the jobs for which that
+// job is an optional dependency, because their timeout starts now.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
 		concerned := slices.Contains(o.Spec().AfterStart, i.Job) || o.Spec().DependencyOn(i.Job).Optional
@@ -85,8 +87,9 @@ func (c *Cache) NoteStarted(i *job.Instance) {
 	c.Look(len(c.dependents[i.Job]))
 }
 
-// isEarly reports whether a service's new instance started while another job in its group is still pulling its image. The instance may
-// then fail only because that job isn't up yet, so its failure doesn't count. Docker Compose avoids this by pulling all images first.
+// isEarly reports whether a service's new instance has started while another job in its group is still pulling an
+// image. If such an instance fails, the failure doesn't count, because the cause may be just that the other job isn't
+// up yet. Docker Compose avoids this problem by pulling all images first.
 func (c *Cache) isEarly(i *job.Instance) bool {
 	e, group := c.Jobs[i.Job], path.Dir(i.Job)
 	if group == "." || i.Started.IsZero() || e.Deployment.Phase != job.Running {

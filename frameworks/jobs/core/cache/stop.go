@@ -10,8 +10,8 @@ import (
 // stopMargin is how long an instance may take to end after its kill_timeout. After that, other jobs stop waiting for it.
 const stopMargin = 10 * time.Second
 
-// StopBlocker describes the dependent job that must end before e can stop, or returns "". Jobs stop in reverse start
-// order, so that, for example, a worker can still save its work to a database.
+// StopBlocker describes a dependent job that must end before this job can stop. It returns "" if there is none. Jobs
+// stop in the reverse of their start order so that, for example, a worker can still save its work to a database.
 func (c *Cache) StopBlocker(e *Entry) string {
 	stopping := c.stoppedDependents(e)
 	if slices.Contains(stopping, e) { // a rollback can make jobs depend on each other

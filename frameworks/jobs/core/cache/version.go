@@ -26,7 +26,6 @@ func (c *Cache) AddVersion(e *Entry, v *job.Version) {
 	c.Jobs[e.Name] = e
 }
 
-// remember adds a version to the history, and drops old ones that nothing needs.
 func (e *Entry) remember(v *job.Version) {
 	needed := map[int]bool{}
 	for _, i := range e.Instances {
@@ -59,7 +58,7 @@ func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.Touch(e)
 }
 
-// RevisionOf returns an existing revision whose instances already match v, or 0.
+// RevisionOf returns an existing revision whose instances could run the given version without being replaced, or 0 if there is none.
 func (e *Entry) RevisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task.WithoutBackups(), v.Spec.Task.WithoutBackups()) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
@@ -117,7 +116,8 @@ func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, e
 	return used, nil
 }
 
-// SizeOf estimates the versions' size in bytes. It stops counting past MaxHistory, because thousands of versions can repeat a big secret.
+// SizeOf estimates the versions' size in bytes. Thousands of versions can each repeat a big secret, so to save time it
+// stops counting once the size exceeds MaxHistory.
 func SizeOf(versions []*job.Version) (size int) {
 	for n := 0; n < len(versions) && size <= MaxHistory; n++ {
 		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded
@@ -126,7 +126,7 @@ func SizeOf(versions []*job.Version) (size int) {
 	return size
 }
 
-// overheadOf estimates the memory of all lists and maps in a value, without their text. It uses reflection so that no field is left out.
+// overheadOf estimates the memory used by a value's slices and maps, not counting string data. It uses reflection to cover every field.
 func overheadOf(v reflect.Value) (size int) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -160,7 +160,7 @@ func (c *Cache) Dependents(e *Entry) []*Entry {
 // HasDependents reports whether any job depends on e.
 func (c *Cache) HasDependents(e *Entry) bool { return len(c.dependents[e.Name]) > 0 }
 
-// TouchDependents touches the jobs that depend on e. One request can call it thousands of times, so it must not search all jobs.
+// TouchDependents calls Touch for the jobs that depend on e. One request can call it thousands of times, so it must not search all jobs.
 func (c *Cache) TouchDependents(e *Entry) {
 	var idle []*Entry
 	for _, o := range c.dependents[e.Name] {
@@ -174,7 +174,7 @@ func (c *Cache) TouchDependents(e *Entry) {
 	}
 }
 
-// link adds a job to two indexes: the dependents of the jobs that it depends on, and the users of its volumes.
+// link records a job as a dependent of its predecessors, and as a user of its volumes.
 func (c *Cache) link(e *Entry) {
 	c.volumes.AddUser(&e.Job)
 	before := e.Spec().Predecessors()

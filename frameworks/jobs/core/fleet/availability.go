@@ -13,7 +13,7 @@ const HeadStart = time.Hour
 
 // notice announces that an agent will be unavailable.
 type notice struct {
-	// offer is the inverse offer to accept when the agent is empty.
+	// offer is the ID of the inverse offer, which we accept once the agent has no instances.
 	offer      string
 	start, end time.Time
 	near       bool
@@ -33,8 +33,8 @@ func (fl *Fleet) Retract(offer string) {
 	}
 }
 
-// WatchNotices marks agents as leaving when their maintenance is near. Once such an agent has no instances, it accepts
-// the agent's inverse offer. It reports whether the set of leaving agents has changed.
+// WatchNotices marks agents as leaving when their maintenance is near, and reports whether the set of leaving agents
+// has changed. It accepts a leaving agent's inverse offer once the agent has no instances.
 func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool) {
 	if len(fl.notices) == 0 {
 		return false
@@ -53,7 +53,8 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 		case !near:
 			fl.WakeAt(n.start.Add(-HeadStart))
 		case n.offer != "" && !used[agent]:
-			// The master doesn't tell us if maintenance is canceled after we accept it. So let the notice expire unless offers renew it.
+			// Once we accept the inverse offer, the master won't tell us if the maintenance is canceled. So let the
+			// notice expire, unless later offers renew it.
 			fl.Out.Vacated, n.offer, n.end = append(fl.Out.Vacated, n.offer), "", step.Earlier(n.end, fl.Now.Add(step.Patience))
 		}
 		fl.WakeAt(n.end)
@@ -66,7 +67,6 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 // if both master and agent run 0.2.0 or later.
 const refusalTime = 30 * time.Second
 
-// refusal records why an agent refused a launch, and when it may get launches again.
 type refusal struct {
 	reason string
 	until  time.Time
@@ -83,7 +83,6 @@ func (fl *Fleet) Refuse(agent, reason string) {
 // HasRefused reports whether an agent has refused a launch recently.
 func (fl *Fleet) HasRefused(agent string) bool { return fl.refusals[agent].reason != "" }
 
-// applyRefusals copies recent refusals to a newly fetched agent list, and drops the expired refusals.
 func (fl *Fleet) applyRefusals() {
 	for id, r := range fl.refusals {
 		if a := fl.Agents[id]; a != nil && fl.Now.Before(r.until) {

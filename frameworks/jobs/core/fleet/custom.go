@@ -23,7 +23,6 @@ func customAmounts(amounts map[string]float64) (all []customAmount) {
 	return all
 }
 
-// addCustom adds amounts to the room, or subtracts them if sign is -1.
 func (r *Room) addCustom(amounts []customAmount, sign resource.Scalar) {
 	if len(amounts) == 0 {
 		return

@@ -22,7 +22,7 @@ type Agent struct {
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
-	// Pools holds the agent's other resource pools that jobs use, and its reservations with persistent volumes.
+	// Pools holds the pools that jobs use besides the default one in Total. That includes reservations with persistent volumes.
 	Pools map[Pool]Stock
 	// Closed agents take no new tasks. Draining agents also have their instances moved away.
 	Closed, Draining bool
@@ -48,7 +48,7 @@ type Offer struct {
 	Borrowed bool
 }
 
-// Fleet is the cluster's agents, as far as the team knows them.
+// Fleet is one team's view of the cluster's agents.
 type Fleet struct {
 	*step.State
 
@@ -64,7 +64,7 @@ type Fleet struct {
 	region string // of the masters
 	// machines indexes the listed agents by machine; see indexMachines.
 	machines map[Machine]*Agent
-	// clones is job.State.Clones.
+	// clones maps the IDs of agents that share a host and port to their host names; see job.State.Clones.
 	clones map[string]string
 	// draining is true if any agent may be draining.
 	draining bool
@@ -72,7 +72,7 @@ type Fleet struct {
 	refusals map[string]refusal
 	notices  map[string]*notice
 	patterns patterns
-	// held is nil until Holder needs it.
+	// held is the index of port holds. The Holder method builds it on demand.
 	held *holdIndex
 }
 
@@ -153,7 +153,8 @@ func (fl *Fleet) Usable(agent string) bool {
 	return a != nil && !a.Closed && a.Refusal == "" && !fl.Leaving(agent)
 }
 
-// Machine identifies an agent even after its ID changes. Agents can share a host name, but each has its own local volumes.
+// Machine identifies an agent even after its ID changes. It includes the port, because several agents can run on one
+// host, each with its own local volumes.
 type Machine struct {
 	Host string
 	Port int
@@ -164,12 +165,12 @@ type Machine struct {
 // Machine returns an identity for the agent that survives a change of ID.
 func (a *Agent) Machine() Machine { return Machine{a.Host, a.Port, a.clone} }
 
-// CompareMachines orders machines by their names.
+// CompareMachines orders machines by host name, and then by port.
 func CompareMachines(a, b Machine) int {
 	return cmp.Or(cmp.Compare(a.Host, b.Host), a.Port-b.Port, cmp.Compare(a.clone, b.clone))
 }
 
-// address returns the machine that a home names, even if no agent is running there.
+// address returns the Machine for the host and port that a job.Home records, even if no agent is running there.
 func (fl *Fleet) address(h job.Home) Machine {
 	if fl.clones[h.Agent] != "" {
 		return Machine{h.Host, h.Port, h.Agent}
@@ -177,7 +178,7 @@ func (fl *Fleet) address(h job.Home) Machine {
 	return Machine{Host: h.Host, Port: h.Port}
 }
 
-// noteClones marks the listed agents that share a host name and port as clones, and stores the marks. A mark is never removed.
+// noteClones finds listed agents that have the same host name and port, and permanently marks them as clones in the store.
 func (fl *Fleet) noteClones(agents []*Agent) {
 	listed, found := make(map[Machine]int, len(agents)), map[string]string{}
 	for _, a := range agents {
@@ -193,7 +194,7 @@ func (fl *Fleet) noteClones(agents []*Agent) {
 	fl.clones, fl.Out.Change.Clones = job.Merge(fl.clones, found), job.Merge(fl.Out.Change.Clones, found)
 }
 
-// Locate returns the machine that currently holds a home's data.
+// Locate returns the machine that currently holds the local volumes of the given job.Home.
 func (fl *Fleet) Locate(h job.Home) Machine {
 	if a := fl.Agents[h.Agent]; a != nil && a.Port != 0 {
 		return a.Machine()
@@ -204,13 +205,13 @@ func (fl *Fleet) Locate(h job.Home) Machine {
 	return fl.address(h)
 }
 
-// AgentAt returns the listed agent that currently holds a home's data, or nil.
+// AgentAt is like Locate, but returns the machine's agent. It returns nil if that agent isn't listed.
 func (fl *Fleet) AgentAt(h job.Home) *Agent { return fl.machines[fl.Locate(h)] }
 
 // AgentOf returns the listed agent of a machine, or nil.
 func (fl *Fleet) AgentOf(m Machine) *Agent { return fl.machines[m] }
 
-// HasSuccessor reports whether a new agent has replaced an instance's agent, which proves that the instance is gone.
+// HasSuccessor reports whether a new agent is running on an instance's machine in place of the old agent. If so, the instance is gone.
 func (fl *Fleet) HasSuccessor(i *job.Instance) bool {
 	successor := fl.machines[fl.address(i.Home())]
 	return i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent

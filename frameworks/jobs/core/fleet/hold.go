@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Hold reserves ports for a job even while none of its tasks uses them, so that the job's clients never reach another
-// job. Holds are derived from the store.
+// Hold reserves ports for a job, even while none of its tasks is using them. That keeps the job's clients from reaching
+// another job by mistake. Holds are computed from the stored state.
 type Hold struct {
 	Team, Job string
 
@@ -19,7 +19,7 @@ type Hold struct {
 	launched time.Time
 }
 
-// IsDoor reports whether the holder is a front door.
+// IsDoor reports whether the hold belongs to a front door.
 func (h *Hold) IsDoor() bool { return h.number == 0 }
 
 // HoldsOf returns the holds of a team's front doors and services.
@@ -44,7 +44,6 @@ func HoldsOf(team string, state *job.State) (holds []Hold) {
 	return holds
 }
 
-// holders returns a service's instances, plus the ended instances that haven't been replaced yet.
 func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	present := job.IndexesOf(instances)
 	wanted := *j.Spec().Count - j.CountOutcomes(job.Succeeded) - j.CountOutcomes(job.Failed)
@@ -56,8 +55,8 @@ func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	return instances
 }
 
-// keptBy returns the port numbers that an instance asked for and that its job still keeps. It goes by the instance's
-// spec, because an ended instance lists only its first port.
+// keptBy returns the port numbers that a job keeps reserved for an instance. An ended instance lists only its first
+// port, so the numbers come from the spec instead.
 func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 	v := j.VersionOf(i)
 	if v == nil {
@@ -121,7 +120,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 			slices.Sort(numbers)
 			index.doors = append(index.doors, doorHold{h, fl.RulesOf(h.spec), numbers})
 		} else if a := fl.AgentAt(h.home); a != nil {
-			// Two jobs can hold a port if one took it while the other was stopped. They would block each other, so the latest launch wins.
+			// If a job took a port while another was stopped, both hold the port and would block each other. So the latest launch wins.
 			at := agentPort{a.ID, h.number}
 			if rival := index.kept[at]; rival == nil || rival.launched.Before(h.launched) {
 				index.kept[at] = h
@@ -131,8 +130,8 @@ func (fl *Fleet) indexHolds() *holdIndex {
 	return index
 }
 
-// Holder returns another job's hold on an agent's port, or nil if the named job may use the port. A hold doesn't apply
-// on agents that no longer match its job's constraints.
+// Holder returns another job's hold on an agent's port, or nil if there is none. The named job's own holds are ignored.
+// A hold applies only if the agent still matches the constraints of the hold's job.
 func (fl *Fleet) Holder(name string, a *Agent, number int, protocol string) *Hold {
 	if fl.held == nil {
 		fl.held = fl.indexHolds()

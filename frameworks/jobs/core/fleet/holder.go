@@ -14,20 +14,19 @@ type Holder struct {
 	Parts []*job.Instance
 }
 
-// InUse reports whether any part is meant to keep running. A holder that isn't in use gets no new parts, so that its GPU becomes free.
+// InUse reports whether any part is meant to keep running. If none is, the holder gets no new parts, so that its GPU can be freed.
 func (h *Holder) InUse() bool { return h != nil && slices.ContainsFunc(h.Parts, job.Live) }
 
 // Holders indexes the team's holders. It's derived from the instances, so nothing else has to be stored.
 type Holders struct {
 	// ByID has the holders that haven't ended.
-	ByID map[string]*Holder
-	// shared caches the result of SharedGPUs.
+	ByID   map[string]*Holder
 	shared map[string][]SharedGPU
 	// unaccounted maps task IDs to their agents; see SetUnaccounted.
 	unaccounted map[string]string
 }
 
-// Add notes a new instance that has a part of a GPU.
+// Add records a new instance that uses a shared GPU.
 func (hs *Holders) Add(i *job.Instance) {
 	h := hs.ByID[i.GPU.Holder]
 	if h == nil {
@@ -37,7 +36,7 @@ func (hs *Holders) Add(i *job.Instance) {
 	h.Parts, hs.shared = append(h.Parts, i), nil
 }
 
-// Update notes that an instance has entered a phase. It reports whether the last part of a holder has ended.
+// Update must be called after an instance changes phase. It reports whether the instance has ended and was its holder's last part.
 func (hs *Holders) Update(i *job.Instance) (last bool) {
 	h := hs.ByID[i.GPU.Holder]
 	if h == nil {
@@ -71,9 +70,9 @@ func (hs *Holders) SharedGPUs() map[string][]SharedGPU {
 	return hs.shared
 }
 
-// SetUnaccounted marks or unmarks a task that makes the free space on its agent's shared GPUs uncertain. After a
-// failover, each holder is marked until the master confirms that it runs. After a restore, each unknown task is marked
-// until it's killed, because it may be using a shared GPU. SetUnaccounted reports whether it removed a mark.
+// SetUnaccounted marks or unmarks a task as unaccounted for. While a task is marked, the free space on its agent's shared GPUs
+// is uncertain. The result reports whether a mark was removed. After a failover, each holder is marked until the master confirms
+// that it's running. After a restore, each unknown task is marked until it's killed, because it may be using a shared GPU.
 func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled bool) {
 	if unaccounted {
 		hs.unaccounted[task] = agent

@@ -14,7 +14,7 @@ import (
 // Amounts has a number for each of AmountNames.
 type Amounts [len(AmountNames)]resource.Scalar
 
-// AmountNames has the resources that jobs can use.
+// AmountNames lists the resources that jobs can use, in the order that Amounts stores them.
 var AmountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
 
 // Mem, GPUs and Ports are indexes into Amounts and AmountNames.
@@ -47,7 +47,7 @@ func (a Amounts) Minus(b Amounts) Amounts {
 // Covers reports whether a has at least as much of every resource as b.
 func (a Amounts) Covers(b Amounts) bool { return b.Minus(a) == Amounts{} }
 
-// Unlimited returns more than any quota.
+// Unlimited returns amounts that are larger than any quota.
 func Unlimited() (all Amounts) {
 	for n := range all {
 		all[n] = math.MaxInt64 / 2
@@ -82,7 +82,7 @@ type Room struct {
 	Volumes int   // the number of persistent volumes
 	// Custom has the other scalar resources. Copies of a Room share the map, so it's replaced, never modified.
 	Custom map[string]resource.Scalar
-	// Shared has the GPUs of the team's holders, in no order. They aren't in Amounts. Like Custom, the list is never modified.
+	// Shared lists the team's shared GPUs, in no order. Amounts doesn't include them. Like Custom, it's replaced, never modified.
 	Shared []SharedGPU
 }
 
@@ -171,7 +171,7 @@ func (r *Room) Lacks(n *Need) string {
 	return ""
 }
 
-// HasFree reports whether a task can get a port.
+// HasFree reports whether the given port is in the room and isn't in use.
 func (r *Room) HasFree(port int) bool { return r.Ports.has(port) && !slices.Contains(r.Taken, port) }
 
 func (r *Room) gives(n *Need, p job.Port, number int) bool {
@@ -188,8 +188,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. Dynamic
-// port numbers come from a hash of id, so a port that was just freed, and may still get requests, is unlikely to be reused.
+// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. Dynamic ports
+// are chosen by a hash of the instance's ID. That makes it unlikely to reuse a port that was just freed and may still get requests.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -206,7 +206,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 			ports[i].Number, r.Taken = p.Prefer, append(r.Taken, p.Prefer)
 		}
 	}
-	// If a preferred number is taken, derive its substitute from the job's name alone, so that users can rely on it.
+	// If a preferred port is taken, its substitute is picked by a hash of the job's name, so that users get a predictable number.
 	ofInstance, ofJob := uint64(crc32.ChecksumIEEE([]byte(id))), uint64(crc32.ChecksumIEEE([]byte(job.NameOfInstance(id))))
 	for i, p := range n.Ports {
 		switch {
@@ -220,7 +220,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	return ports
 }
 
-// takePort takes the first free port at or after position, and advances position to it. Withheld ports are the last resort.
+// takePort takes the first free port at or after *position, and updates *position. It takes a withheld port only as a last resort.
 func (r *Room) takePort(n *Need, p job.Port, position *uint64) int {
 	among := r.Ports.forUnnumbered(r.Taken)
 	for left := among.count(); left > 0 && !r.gives(n, p, among.at(*position)); left-- {
@@ -256,10 +256,10 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 type Pool struct {
 	// Role is the role that the resources are offered to.
 	Role string
-	// Reserved limits the pool to what is reserved for Role, and Unreserved to what isn't reserved.
+	// Reserved limits the pool to the resources that are reserved for Role. Unreserved limits it to unreserved resources.
 	Reserved, Unreserved bool
-	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool includes its resources. Role
-	// must match too, because the ID is only a label, which a team with another role could copy.
+	// Reservation is the ID of a reservation that has persistent volumes. No other pool includes its resources. The ID
+	// is only a label that another team could copy, so the reservation must also belong to Role.
 	Reservation string
 	// Revocable is a space-separated list of resource names. For the listed names, the pool has only revocable resources.
 	// For all other names, it has only non-revocable resources.
@@ -269,7 +269,7 @@ type Pool struct {
 // Stock is the total and the free resources of a Pool.
 type Stock struct{ Total, Free Room }
 
-// ReservationOf returns the pool of the reservation that holds the persistent volumes at h.
+// ReservationOf returns the pool for the reservation that holds a home's persistent volumes.
 func ReservationOf(h job.Home) Pool { return Pool{Role: h.Role, Reservation: h.Reservation} }
 
 // PoolsOf returns the pools of a job. Each instance takes its resources from one of them.

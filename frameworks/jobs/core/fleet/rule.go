@@ -86,17 +86,17 @@ func Mismatch(rules []Rule, a *Agent) string {
 }
 
 const (
-	// stepsPerChange is how many regexp matching steps cost as much time as one change to an instance.
+	// stepsPerChange converts regexp matching steps to Budget units: this many steps take as long as one change to an instance.
 	stepsPerChange = 10_000
-	// quickMatch is the number of steps above which a match's result is cached.
+	// quickMatch is the most steps that a match can take without its result being cached.
 	quickMatch = 1000
 	// maxRemembered limits the size of the pattern cache, in bytes.
 	maxRemembered = 16 << 20
-	// MaxPlanned limits the bytes of patterns that a plan caches between jobs. It's small because a plan tries each job only once.
+	// MaxPlanned limits the size of a plan's pattern cache between jobs, in bytes. It's small because a plan tries each job only once.
 	MaxPlanned = 2 << 20
 )
 
-// patterns caches regular expressions and the results of slow matches, because every review tries a job's expressions on all agents.
+// patterns caches compiled regexps and the results of slow matches, because each pass over a job matches its regexps against all agents.
 type patterns struct {
 	byText map[string]*pattern
 	size   int
@@ -143,11 +143,11 @@ func (p *pattern) matches(value string) bool {
 	return result
 }
 
-// ChargeMatches charges the step's budget for the matches since the last call.
+// ChargeMatches deducts the cost of the regexp matches since the last call from Budget.
 func (fl *Fleet) ChargeMatches() {
 	changes := fl.patterns.steps / stepsPerChange
 	fl.Budget, fl.patterns.steps = fl.Budget-changes, fl.patterns.steps%stepsPerChange
 }
 
-// TrimPatterns frees memory between the jobs of a plan.
+// TrimPatterns empties the pattern cache if it's larger than MaxPlanned. Call it between the jobs of a plan.
 func (fl *Fleet) TrimPatterns() { fl.patterns.trim(MaxPlanned) }

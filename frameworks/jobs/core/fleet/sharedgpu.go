@@ -16,7 +16,7 @@ func HolderAmounts() Amounts {
 	return Amounts{0: job.HolderCPUs * 1000, Mem: job.HolderMem * 1000, GPUs: WholeGPU}
 }
 
-// SharedGPU is a holder's GPU, which several instances can share.
+// SharedGPU is a GPU that several instances can share. The GPU is allocated to a separate task, called its holder.
 type SharedGPU struct {
 	Holder string
 	Free   resource.Scalar
@@ -57,7 +57,7 @@ func (r *Room) Cost(n *Need) Amounts {
 	return n.Amounts
 }
 
-// PartFor returns the part of a GPU that the instance with an ID would get. It's zero if the instance needs no part.
+// PartFor returns the GPU part that the given instance would get, or the zero GPUPart if the instance doesn't need one.
 func (r *Room) PartFor(n *Need, id string) job.GPUPart {
 	if n.Part == 0 {
 		return job.GPUPart{}
@@ -83,7 +83,6 @@ func (r *Room) TakePart(p job.GPUPart) {
 	r.Shared = append(r.Shared, SharedGPU{p.Holder, WholeGPU - size, p.Borrowed})
 }
 
-// putBackPart undoes TakePart.
 func (r *Room) putBackPart(p job.GPUPart) {
 	at := slices.IndexFunc(r.Shared, func(gpu SharedGPU) bool { return gpu.Holder == p.Holder })
 	if at < 0 {

@@ -54,7 +54,7 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
-// objector returns a tally that forbids another instance on a candidate, or nil.
+// objector returns a tally whose constraint keeps the candidate from taking another instance, or nil.
 func (p *Placer) objector(at *Candidate) *tally {
 	for n, t := range p.tallies {
 		if !t.admits(*at.counts[n]) {
@@ -68,7 +68,7 @@ func (p *Placer) objector(at *Candidate) *tally {
 // to the candidate where the instance packs best, then to one that has the images, and then to the one with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
-// bestOf is like best, but considers only the given candidates. If the job has volume claims, they must also pass the allowed function.
+// bestOf is like best, but considers only the given candidates. If the job has volume claims, the allowed function filters them further.
 func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best *Candidate) {
 	if !p.allowance.Admits("", p.need) {
 		return nil
@@ -137,8 +137,8 @@ func (p *Placer) PinsOf(index int) (*volume.Claim, []fleet.Machine) {
 // FitsInPlaceOf reports whether an instance's replacement fits. It's always true for a system job, which reuses the same agent.
 func (p *Placer) FitsInPlaceOf(i *job.Instance) bool { return p.system || p.BestFor(i.Index) != nil }
 
-// BestMove returns the agent of the job's worst-placed instance, and a better agent for it. Both are empty if no move helps.
-// If overlap is set, the instance is assumed to stay until its replacement is serving. The placer can't be used afterward.
+// BestMove returns the agent of the job's worst-placed instance, and a better agent for that instance. Both are empty if no
+// move helps. Set overlap if the old instance stays until its replacement is serving. The placer can't be used afterward.
 func (p *Placer) BestMove(overlap bool) (from, to string) {
 	used := slices.DeleteFunc(slices.Clone(p.candidates), func(at *Candidate) bool { return *at.own == 0 })
 	if len(used) == 0 {
@@ -157,7 +157,6 @@ func (p *Placer) BestMove(overlap bool) (from, to string) {
 	return "", ""
 }
 
-// obstacle says why a candidate can't take an instance.
 func (p *Placer) obstacle(at *Candidate, index int, objects func(*volume.Claim) bool) string {
 	port := p.missingPort(at, p.offeredTo(index)).Number
 	switch never, t, n := at.total.Lacks(p.need), p.objector(at), slices.IndexFunc(p.claims, objects); {
@@ -191,7 +190,7 @@ func (p *Placer) obstacle(at *Candidate, index int, objects func(*volume.Claim) 
 // Explain says why best has returned nil.
 func (p *Placer) Explain() string { return p.explain(-1) }
 
-// explain says why no candidate can take an index that isn't tied to a machine by a volume.
+// explain says why no candidate can take the given index. It's only for indexes that no volume ties to a machine.
 func (p *Placer) explain(index int) string {
 	if !p.listed {
 		return fleet.Unlisted
@@ -267,16 +266,16 @@ func (p *Placer) ExplainOnce(index int) string {
 // residences describes where each index of a job with persistent volumes can run.
 type residences struct {
 	volumes int
-	// homes holds the indexes that must return to their reservation. sites maps each reservation to its site.
+	// homes maps an index to the reservation that it must return to. sites maps each reservation to its site.
 	homes map[int]job.Home
 	sites map[fleet.Pool]*Site
-	// busy maps each index to its instance that hasn't ended yet, if any.
+	// busy maps an index to its instance, if that instance hasn't ended yet.
 	busy  map[int]*job.Instance
 	rules []fleet.Rule
 }
 
-// residencesOf returns where a job's persistent volumes are, or nil if the job has none. It also counts in byAgent each
-// index that has a home but no running instance, because the index's next instance will return to that agent.
+// residencesOf returns where a job's persistent volumes are, or nil if the job has none. An index that isn't running
+// will return to the agent that has its volumes, so residencesOf also adds such indexes to byAgent.
 func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*job.Instance, byAgent *tally) *residences {
 	if !s.Task.Resident() {
 		return nil
@@ -307,8 +306,8 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	return r
 }
 
-// atHome returns the candidate that holds an index's persistent volumes, or else why the index must wait. It returns
-// neither if the index can run on any agent.
+// atHome returns the candidate that has an index's persistent volumes. If the index must wait, atHome returns the
+// reason instead. If the index can run on any agent, both results are zero.
 func (p *Placer) atHome(index int) (_ *Candidate, why string) {
 	r := p.residences
 	if r == nil {

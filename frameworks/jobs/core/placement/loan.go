@@ -5,8 +5,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Loan is an offer of resources that another role lends. Only preemptible jobs may use it. A loan may contain only
-// GPUs, so it's combined with the agent's ordinary offer.
+// Loan is an offer of resources borrowed from another role. Only preemptible jobs may use it. A loan might have nothing
+// but GPUs, so it's combined with the agent's ordinary offer.
 type Loan struct {
 	// Room is what is left of the offer.
 	Room fleet.Room
@@ -53,10 +53,10 @@ func (s *Site) Borrow(n *fleet.Need) bool {
 	return true
 }
 
-// GPUUsers has the agents on which the team's instances use GPUs. The zero value has none.
+// GPUUsers records the agents on which the team's instances use GPUs. The zero value is empty.
 type GPUUsers struct{ borrowing, ordinary map[string]bool }
 
-// Add notes an instance, if its task has GPUs.
+// Add records an instance's agent if the instance uses a GPU.
 func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
 	if t.GPUs == 0 && t.GPUFraction == 0 {
 		return
@@ -71,8 +71,8 @@ func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
 	}
 }
 
-// mixes reports whether placing an instance would put borrowed and non-borrowed GPUs on one machine. That is worth avoiding,
-// because a lender can reclaim a whole machine only if all its GPU tasks borrow. An open loan means that the instance would borrow.
+// mixes reports whether placing an instance would put borrowed and non-borrowed GPUs on one machine. That would keep
+// the lender from reclaiming the whole machine. If the candidate's loan is open, the instance is assumed to borrow.
 func (p *Placer) mixes(at *Candidate) bool {
 	switch {
 	case at.Room.Cost(p.need)[fleet.GPUs] == 0:

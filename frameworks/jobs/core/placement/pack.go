@@ -48,7 +48,7 @@ func (p *Placer) comparePacking(a, b *Candidate) int {
 	)
 }
 
-// Awaited is the best listed agent for a demand. The demand waits for an offer from this agent, or for an equally good offer.
+// Awaited is a demand's best agent according to the agent list. The demand waits for this agent's offer, or for an equally good one.
 type Awaited struct {
 	Agent string
 

@@ -18,7 +18,7 @@ type Placers struct {
 
 	// Workload is the mix of GPU tasks for which placers minimize fragmentation.
 	Workload packing.Workload
-	// GPUUsers tracks where instances use GPUs, to keep borrowers on separate machines. Ended instances count until the next agent list.
+	// GPUUsers helps keep borrowers on separate machines. It still counts an ended instance until the next agent list arrives.
 	GPUUsers GPUUsers
 	Images   Images
 
@@ -39,7 +39,7 @@ type Placer struct {
 	listed bool
 	// If gang is set, candidates are filled in order.
 	gang, batch bool
-	// size and workload are the inputs for GPU packing. If awaited is set, offers that are worse than that agent are skipped.
+	// size and workload are the inputs for GPU packing. If awaited is set, the placer skips offers that are worse than the awaited agent.
 	size     packing.Size
 	workload packing.Workload
 	awaited  *Awaited
@@ -52,22 +52,20 @@ type Placer struct {
 	excluded   map[string]int
 	tallies    []*tally
 
-	// perMachine is Demand.PerMachine.
 	perMachine int
 	ports      portRules
-	// returns is Demand.Returns.
-	returns map[int]Return
+	returns    map[int]Return
 
 	// residences is nil unless the job has persistent volumes.
 	residences *residences
 
 	// The remaining fields are only for jobs with named volumes.
 	claims []*volume.Claim
-	// byMachine indexes the candidates by machine. It also includes agents with upcoming maintenance, which take only
-	// instances that can't run elsewhere. rejected maps every other machine to the reason why it was excluded.
+	// byMachine indexes the candidates by machine. It also includes agents with upcoming maintenance, because they still
+	// take instances that can't run elsewhere. rejected maps each of the other machines to the reason why it was excluded.
 	byMachine map[fleet.Machine][]*Candidate
 	rejected  map[fleet.Machine]string
-	// exhausted is set once an index without a home didn't fit anywhere. Other such indexes won't fit either.
+	// exhausted is set when an index that isn't tied to a machine fits nowhere, because other such indexes won't fit either.
 	exhausted, explained bool
 }
 
@@ -75,7 +73,8 @@ type Placer struct {
 type Candidate struct {
 	*Site
 
-	// Room and total are Pool's free and total resources. Need is what one instance needs. Reservation is the existing reservation to use.
+	// Room and total are the free and total resources in Pool. Need is what one instance needs. Reservation is the ID
+	// of an existing reservation that the instance must use, if any.
 	Pool        fleet.Pool
 	Room, total *fleet.Room
 	Need        *fleet.Need
@@ -97,7 +96,7 @@ type Candidate struct {
 	Suspicion int
 	// earlier is how many launches the site had before this placement.
 	earlier int
-	// own counts the job's instances on the agent. counts has, for each tally, the counter for this agent's attribute value.
+	// own counts the job's instances on the agent. counts[n] points to the counter in Placer.tallies[n] for this agent's attribute value.
 	own    *int
 	counts []*int
 	// members is nil unless the job has member instances; see Members.
@@ -106,20 +105,19 @@ type Candidate struct {
 
 const closed = "disconnected, deactivated, leaving or refusing tasks (`mezzo status` says why)"
 
-// refusing precedes the reason in the description of an agent that refuses tasks.
 const refusing = "refusing new tasks: "
 
-// ForSpec returns a placer that ignores volumes, and all instances except peers.
+// ForSpec returns a placer that ignores volumes. It counts only the instances in the peers argument.
 func (ps *Placers) ForSpec(s *job.Spec, sites []*Site, peers []*job.Instance) *Placer {
 	return ps.placerFor(s, sites, peers, nil, nil)
 }
 
-// Alone returns a placer that acts as if the peers were the job's only instances, except that those in present count for max_per.
+// Alone returns a placer that treats the peers as the only instances of the job. For max_per, it also counts those in the present slice.
 func (ps *Placers) Alone(v *job.Version, sites []*Site, peers, present []*job.Instance) *Placer {
 	return ps.placerFor(&v.Spec, sites, peers, present, ps.volumes.ClaimsOf(v, peers, true))
 }
 
-// ForPlan is like Alone, but chooses agents for new local volumes as a launch would. Call AssumeHomes after filling it.
+// ForPlan is like Alone, but chooses agents for new local volumes as a real launch would. Call AssumeHomes after Placer.Fill.
 func (ps *Placers) ForPlan(v *job.Version, sites []*Site, peers []*job.Instance) *Placer {
 	return ps.placerFor(&v.Spec, sites, peers, nil, ps.volumes.PlannedClaimsOf(v, peers))
 }
@@ -143,7 +141,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 	return p
 }
 
-// placerFor returns a placer. The instances in present count toward max_per until they end, even if they aren't in peers.
+// placerFor returns a placer. The present argument lists instances that count toward max_per until they end, even if they aren't peers.
 func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.Instance, claims []*volume.Claim) *Placer {
 	ps.Look(len(sites)*(1+len(s.Constraints)+len(s.Affinities)+len(s.Spread)) + s.PatternCost())
 	rules, affinities, byAgent := ps.fleet.RulesOf(s), ps.fleet.AffinitiesOf(s), tally{counts: map[string]*int{}}
@@ -184,7 +182,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	return p
 }
 
-// reject records why an agent isn't a candidate. The reason has two wordings: many for a count of agents, and one for a single agent.
+// reject records why an agent isn't a candidate. The arguments many and one give the same reason in plural and singular wording.
 func (p *Placer) reject(a *fleet.Agent, many, one string) {
 	if p.excluded[many]++; len(p.claims) > 0 {
 		p.rejected[a.Machine()] = one
@@ -287,7 +285,7 @@ func (p *Placer) Uniform() bool {
 // Matching returns how many sites the job may use, whether or not they have room.
 func (p *Placer) Matching() int { return len(p.candidates) }
 
-// Unused returns the sites that have room for an instance, and no launches.
+// Unused returns the set of sites that have no launches yet and have room for an instance.
 func (p *Placer) Unused() map[*Site]bool {
 	sites := map[*Site]bool{}
 	for _, at := range p.candidates {

@@ -11,13 +11,13 @@ import (
 type portRules struct {
 	fleet *fleet.Fleet
 	job   string
-	// offered has the job's Keep ports that at least one suitable agent offers. byMachine has the same numbers by machine.
+	// offered lists the job's Keep port numbers that at least one suitable agent offers. byMachine groups those numbers by machine.
 	offered   []int
 	byMachine map[fleet.Machine][]int
 }
 
-// portRulesOf returns a job's port rules. It also considers agents that are away, so that an outage doesn't change the job's port
-// numbers. A system job gets no offered ports, because it runs on every agent regardless of which ports the other agents offer.
+// portRulesOf returns a job's port rules. It counts the ports of unavailable agents too, so that an outage doesn't change the job's
+// port numbers. For a system job, portRules.offered stays empty, because an instance can't move to another agent to get a port.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -36,7 +36,6 @@ func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portR
 	return r
 }
 
-// add records which of the task's Keep ports a machine offers, unless the machine is too small for an instance.
 func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	if total.Lacks(n) != "" {
 		return
@@ -67,7 +66,7 @@ func (p *Placer) offeredTo(index int) (numbers []int) {
 	return numbers
 }
 
-// candidateAt returns a candidate for a site. Need.Withheld excludes the ports that the job may not use there.
+// candidateAt returns a candidate for a site. It sets Need.Withheld to exclude the ports that the job may not use at that site.
 func (p *Placer) candidateAt(s *Site) *Candidate {
 	at, fl := s.candidateIn(p.pools, p.need), p.ports.fleet
 	if len(p.need.Ports) > 0 && (len(fl.Rights.Holds) > 0 || fl.Rights.Unprivileged) {
@@ -83,12 +82,12 @@ func (p *Placer) candidateAt(s *Site) *Candidate {
 type TakenPort struct {
 	Agent  *fleet.Agent
 	Number int
-	// Hold is the hold on the port. It can be nil if a task is using the port.
+	// Hold is another job's claim on the port. It can be nil if the port is simply in use by a task.
 	Hold *fleet.Hold
 }
 
-// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port
-// requires its preferred number if this candidate has that number, or if other agents have it, as listed in elsewhere.
+// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port's preferred
+// number counts as required if the candidate or another agent has that port. The elsewhere argument lists the other agents' ports.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {
@@ -116,7 +115,7 @@ func (p *Placer) TakenPorts() (taken []TakenPort) {
 	return taken
 }
 
-// Return names the agent on which an index last ran. The index's clients know that agent's address.
+// Return names the agent on which an index last ran. The index should go back there, because its clients know that agent's address.
 type Return struct {
 	Agent string
 	// Awaited is set while the index waits for this agent, and accepts no other.

@@ -18,7 +18,7 @@ type Allowance struct {
 	Total fleet.Amounts
 	// byAgent has the per-agent limits. Agents without an entry have no limit.
 	byAgent map[string]fleet.Amounts
-	// shared maps each holder that has already been deducted from the allowance to the free fraction of its GPU.
+	// shared maps a holder to the free fraction of its GPU. It lists only the holders that were already deducted from the allowance.
 	shared map[string]resource.Scalar
 }
 
@@ -134,7 +134,7 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 	return left
 }
 
-// SimulatePart takes a task's part of a GPU from the site, if the task needs a part. A new holder gets a made-up ID.
+// SimulatePart subtracts a task's GPU fraction, if any, from the site. If the fraction needs a new holder, the holder gets a made-up ID.
 func (s *Site) SimulatePart(n *fleet.Need) job.GPUPart {
 	part := s.Room.PartFor(n, strconv.Itoa(len(s.Room.Shared))+" on "+s.Agent.ID)
 	s.Room.TakePart(part)
@@ -163,7 +163,7 @@ func (f Fit) Counts() map[string]int {
 	return counts
 }
 
-// Constrained reports whether the instances need more from an agent than free resources, such as attributes, volumes or specific ports.
+// Constrained reports whether the instances have requirements besides free resources, such as attributes, volumes or specific ports.
 func (f Fit) Constrained() bool {
 	p := f.placer
 	return f.excludes || !p.Uniform() || slices.ContainsFunc(p.tallies, func(t *tally) bool { return t.Same || t.MaxPer > 0 || t.GroupBy != 0 }) ||
@@ -205,7 +205,7 @@ func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]
 // perOffer returns how many of a gang's instances one offer can launch. That is also the gang's limit per agent.
 func (p *Placer) perOffer() int { return min(maxLaunches, maxLaunchedPorts/max(1, len(p.need.Ports))) }
 
-// capacity returns how many instances fit on a candidate, ignoring what other candidates get.
+// capacity returns how many instances fit on a candidate, regardless of how many go to other candidates.
 func (p *Placer) capacity(at *Candidate, allowed *Allowance) int {
 	most, room := p.perOffer(), at.Room.Amounts
 	if allowed != nil {

@@ -14,12 +14,12 @@ type Demand struct {
 	Indexes []int
 	// Peers are the instances that count for constraints and spread.
 	Peers []*job.Instance
-	// Present has instances that count for max_per in a simulation, besides the peers.
+	// Present lists the instances, other than Peers, that count toward max_per in a simulation.
 	Present []*job.Instance
 	// Suspects ranks the agents where the job has just failed; see package queue. Agents ranked above Tolerated are skipped.
 	Suspects  map[string]int
 	Tolerated int
-	// PerMachine, unless 0, excludes the machines that already have this many members. It doesn't apply to an index with a home.
+	// PerMachine, if not 0, excludes machines that already have this many members. An index that's tied to a machine is exempt.
 	PerMachine int
 	// Awaited, if not nil, excludes the offers that pack worse than the awaited agent.
 	Awaited *Awaited
@@ -43,7 +43,7 @@ const (
 // Acceptable filters out the offers whose agents rank above Tolerated in Suspects.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
-// Ranked filters out the sites whose agents rank above the given limit in Suspects.
+// Ranked returns the sites whose agents' rank in Suspects doesn't exceed the given limit.
 func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	if len(d.Suspects) == 0 {
 		return sites
@@ -54,7 +54,7 @@ func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 // maxLaunches limits the tasks per offer, so that even tasks of the maximum size fit into one call to the master.
 const maxLaunches = 50
 
-// maxLaunchedPorts limits the total ports of the tasks per offer, because each port adds to several parts of a task's message.
+// maxLaunchedPorts limits the total number of ports launched on one offer, because each port makes its task's message larger.
 const maxLaunchedPorts = 2000
 
 // Answer is the reply to an offer. The offer is accepted if there is something to launch or release, and declined otherwise.
@@ -72,9 +72,9 @@ type Answer struct {
 type Launch struct {
 	Instance job.Instance
 	Version  *job.Version
-	// Size is about how many bytes the task's copy of the version takes.
+	// Size estimates how many bytes the task's copy of Version takes.
 	Size int
-	// Pool is the source of the instance's resources, other than its own reservation.
+	// Pool supplies the instance's resources, except for any that come from the instance's own reservation.
 	Pool fleet.Pool
 	// Peers has all instances of a gang, by index.
 	Peers []job.Instance
@@ -93,7 +93,7 @@ type Site struct {
 	Loan  Loan
 	// Ports is the number of ports that the launches use.
 	Ports int
-	// Stock has the pools other than the zero Pool. rooms tracks what is left of each pool, and is filled lazily.
+	// Stock has the resources of every pool but the zero Pool, which uses Room. rooms is filled lazily with what's left of each pool.
 	Stock map[fleet.Pool]fleet.Stock
 	rooms map[fleet.Pool]*fleet.Room
 }

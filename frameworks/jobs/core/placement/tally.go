@@ -8,12 +8,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// tally counts instances by the value of an attribute. A tally whose Constraint has only an Attribute implements spread.
+// tally counts instances by the value of an attribute. For spread, only Constraint.Attribute is set.
 type tally struct {
 	job.Constraint
 
 	counts map[string]*int
-	// open has the counts of the attribute values that can take instances. least is the lowest of these counts.
+	// open has the counters of the attribute values that can take instances. least is the lowest count among them.
 	open         []*int
 	least, total int
 	// leaving counts the instances that are being replaced or are ending.
@@ -93,7 +93,7 @@ func (ps *Placers) tallies(s *job.Spec, rules []fleet.Rule, byAgent map[string]*
 	return all
 }
 
-// findOpen finds the attribute values that can take instances. It must look at all agents, even for a single offer.
+// findOpen fills t.open with the attribute values that can take instances. It must check all agents, even to place on a single offer.
 func (ps *Placers) findOpen(t *tally, rules []fleet.Rule) {
 	looks := len(ps.fleet.Agents)
 	for _, a := range ps.fleet.Agents {

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The queue works like EASY backfilling. Jobs choose from the offers in job.FairQueue order. One job, the head, gets a
-// booking: resources are set aside for it, and batch jobs behind it start only if they won't delay it. The head is the
-// first job that would fit once the team's batch instances have ended, and that is a gang, has a priority, or is starving.
+// The queue works like EASY backfilling. Jobs choose from the offers in job.FairQueue order. One job, the head, gets a booking, which
+// sets resources aside for it. Batch jobs behind the head start only if they won't delay it. To be eligible as the head, a job must be
+// a gang, have a priority, or be starving. The head is the first such job that would fit once the team's batch instances have ended.
 
 const (
 	// startTime is the expected time between an instance's launch and the start of its timeout.
@@ -23,15 +23,15 @@ const (
 	maxBooked = 1000
 	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for backfilling.
 	maxTried = 100
-	// starvationTime is how long a job without a priority must be stuck first in the queue before it gets a booking. The delay
-	// exists because a booking leaves resources idle and takes time to plan, and a queue that keeps moving doesn't need one.
+	// starvationTime is how long a job without a priority must be stuck at the front of the queue before it gets a
+	// booking. A queue that keeps moving needs no booking, and a booking leaves resources idle and takes time to plan.
 	starvationTime = 20 * time.Second
 )
 
 // booking describes the resources that are set aside for the head of the queue.
 type booking struct {
 	head *cache.Entry
-	// start is the latest time at which the resources will be free. It's zero if that depends on an instance without a timeout.
+	// start is the latest time by which the resources will be free. It's zero if the head waits for an instance that has no timeout.
 	start time.Time
 	// spare is what will be left for other jobs once the head has started.
 	spare *placement.Allowance
@@ -68,8 +68,9 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// NoteLaunch records a launch. A job that isn't behind the head may have taken booked room, so its launch invalidates the booking. The
-// exception is a starving head, whose booking lasts until its next review: replanning after each launch would slow down older arrays.
+// NoteLaunch records a launch. A job that isn't behind the head may have taken booked room, so its launch invalidates
+// the booking. There's one exception: if the head got its booking just by starving, other jobs' launches leave the
+// booking valid. Replanning after each of those launches would slow down older array jobs.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
 	q.request.noteLaunch(e, q.Now)
 	q.presentSites, e.FirstSince = nil, time.Time{}
@@ -87,13 +88,12 @@ func latestEnd(s *job.Spec, start time.Time) time.Time {
 	return start.Add(s.Restart.Timeout.Value() + s.Task.KillTimeout.Value())
 }
 
-// starves reports whether a job has been first in the queue for starvationTime.
 func starves(e *cache.Entry, now time.Time) bool {
 	return !e.FirstSince.IsZero() && now.Sub(e.FirstSince) >= starvationTime
 }
 
-// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. Being
-// overtaken doesn't reset a job's FirstSince, because an older array gets ahead briefly whenever one of its instances ends.
+// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. A job keeps its
+// FirstSince when it's overtaken, because an older array job briefly moves ahead each time one of the array's instances ends.
 func (q *Queue) noteFirst() {
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool { return !e.Spec().CanQueue() })
 	if len(waiting) == 0 {
@@ -118,9 +118,9 @@ func (q *Queue) noteFirst() {
 	}
 }
 
-// endsByItself reports whether the queue's head can expect a job's instances to end. A job that dispatches workers may keep its
-// workers while it waits for more. If the new workers were queued behind the head, both jobs would be stuck until a timeout. So
-// such a job and its workers count only if they have a timeout, and only if the head has a better reason than starvation.
+// endsByItself reports whether the queue's head can expect a job's instances to end. A job that dispatches workers may keep running
+// while it waits for more workers. If the new workers are queued behind the head, the job and the head block each other. So the head
+// counts on such a job or its workers only if they have a timeout. A head that got its booking just by starving never counts on them.
 func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
 	switch {
 	case s.Type != job.Batch, s.IsWorkspace():
@@ -131,7 +131,7 @@ func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
 	return true
 }
 
-// workerJobsIn returns the names of the jobs that active heads dispatch.
+// workerJobsIn returns the names of the jobs that other active jobs dispatch as their workers.
 func workerJobsIn(c *cache.Cache) map[string]bool {
 	names := map[string]bool{}
 	for _, e := range c.Jobs {
@@ -142,12 +142,12 @@ func workerJobsIn(c *cache.Cache) map[string]bool {
 	return names
 }
 
-// keepsRoomFor reports whether a waiting job is eligible to be the head at the given time. The head blocks the jobs behind it.
+// keepsRoomFor reports whether the queue would book room for a waiting job at the given time, if that job were first in line.
 func (q *Queue) keepsRoomFor(e *cache.Entry, at time.Time) bool {
 	return e.Spec().Queues() || (q.ranked || starves(e, at)) && e.Spec().CanQueue()
 }
 
-// planQueue books room for the head, preempts for it, and chooses the gang that may hold offers.
+// planQueue books room for the head, preempts other jobs if needed, and chooses the gang that may hold offers.
 func (q *Queue) planQueue() {
 	before, was := q.booking, q.validity
 	q.validity, q.planned, q.booking, q.admission.next = fresh, q.Now, nil, nil
@@ -190,11 +190,12 @@ type unit struct {
 	ends time.Time
 	// ending is set if the unit is already ending. victim is set if it can be preempted.
 	ending, victim bool
-	// count is how many instances a unit stands for in a forecast.
+	// count is how many instances the unit stands for. It's only used in a forecast.
 	count int
 }
 
-// units splits the team's instances into those that will end, sorted by how soon the head can have their resources, and those that stay.
+// units splits the team's instances into those that will end and those that will stay. The first group is returned as
+// units, sorted by how soon they free their resources for the head.
 func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	workerJobs, starving := workerJobsIn(q.cache), !q.ranked && !head.Spec().Queues()
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
@@ -230,7 +231,7 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	return units, staying
 }
 
-// bySoonest orders units by how soon they free their resources. Victims are ordered by lowest priority, then by least work lost.
+// bySoonest orders units by how soon they free their resources. Among victims, the lowest priority goes first, then the least work lost.
 func (q *Queue) bySoonest(a, b unit) int {
 	first, second := a.occupants[0], b.occupants[0]
 	if a.victim && b.victim {
@@ -286,7 +287,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	return b
 }
 
-// leaves reports whether a unit can keep running beside the head. If so, it deducts the unit's resources from b.spare.
+// leaves reports whether the booking leaves enough room for a unit to keep running. If so, it deducts the unit's resources from b.spare.
 func (b *booking) leaves(u unit) bool {
 	left := b.spare.Clone()
 	for _, o := range u.occupants {
@@ -299,7 +300,8 @@ func (b *booking) leaves(u unit) bool {
 	return true
 }
 
-// Head returns the name of the job that has the booking, or "", and the latest time at which its resources will be free, or zero.
+// Head returns the name of the job that has the booking, or "". It also returns the latest time at which the booked
+// resources will be free, or zero if that's unknown.
 func (q *Queue) Head() (name string, start time.Time) {
 	if q.booking == nil {
 		return "", time.Time{}

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// forecastWork limits how many agents and instances one forecast looks at, because the team's launches wait for it.
+// forecastWork limits how many agents and instances one forecast looks at, because a forecast blocks the team's launches.
 const forecastWork = 100_000
 
 // forecast simulates the queue. It assumes that instances run until their timeout, that jobs start in order, and that
@@ -20,13 +20,12 @@ const forecastWork = 100_000
 type forecast struct {
 	*Queue
 
-	// at is the simulated time.
 	at time.Time
 	// ending has the instances with a known end time, soonest first. staying has the other instances.
 	ending  []unit
 	staying []occupant
 	work    int
-	// fair has the jobs that have yet to start, and what each person uses at the simulated time.
+	// fair holds the jobs that haven't started yet. It also tracks each person's usage at the simulated time.
 	fair *job.FairQueue
 }
 
@@ -59,7 +58,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 	return starts
 }
 
-// next removes and returns the job that starts next, or nil. It may advance the time first, since the order changes as instances end.
+// next removes and returns the job that starts next, or nil. It may advance f.at first, because the order changes as instances end.
 func (f *forecast) next() *cache.Entry {
 	advanced := false
 	for j := f.fair.First(); j != nil; j = f.fair.First() {
@@ -77,8 +76,8 @@ func (f *forecast) next() *cache.Entry {
 	return nil
 }
 
-// endOf returns the latest time at which an instance frees its resources, or zero if that's unknown. An array's
-// instance doesn't free them, because the next index takes over.
+// endOf returns the latest time at which an instance frees its resources, or zero if that's unknown. It also returns
+// zero if a batch job runs only some of its indexes at once, because the next index takes over the resources.
 func endOf(o occupant, now time.Time) time.Time {
 	switch s := o.spec; {
 	case s.Type == job.Batch && s.AtOnce() < *s.Count:
@@ -122,8 +121,8 @@ func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 	return first, len(d.Indexes) == 0
 }
 
-// advance moves the simulated time forward until a whole gang fits, or one instance of any other job. If that never
-// happens, the time is unchanged.
+// advance moves the simulated time forward until one instance of the demand fits, or all instances if it's a gang. If
+// that never happens, the time is unchanged.
 func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
 	needed := d.Indexes
@@ -143,7 +142,6 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	return f.try(d, d.Indexes, 0), true
 }
 
-// try places the indexes as if the instances in f.ending[:gone] had ended.
 func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
 	left := slices.Clip(f.staying)
 	for _, u := range f.ending[gone:] {

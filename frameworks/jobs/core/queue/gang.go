@@ -127,14 +127,14 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	return true
 }
 
-// maxExpired limits the exponential backoff after a failed delivery to this many doublings.
+// maxExpired is how many times the backoff can double after a gang's deliveries fail.
 const maxExpired = 5
 
 // gangState is the admission state of the next gang. A team admits one gang at a time.
 type gangState int
 
 const (
-	// idle means that no gang is waiting just for offers.
+	// idle means that no gang is ready to start as soon as it gets offers.
 	idle gangState = iota
 	// holding means that the gang holds the offers that it can use, until it has enough to start.
 	holding
@@ -151,16 +151,17 @@ var gangTransitions = map[gangState][]gangState{
 	delivering: {idle},
 }
 
-// admission collects the offers that a gang needs. It isn't stored: after a failover, the new leader ends any partly started gang.
+// admission collects the offers that a gang needs. It isn't persisted, because after a failover the new leader ends any
+// partly started gang.
 type admission struct {
 	state gangState
 	// next is the first gang that has room, or nil. The queue can switch to another gang in any state.
 	next *cache.Entry
 	// hold is the timer that alternates between holding offers and pausing.
 	hold gang.Hold
-	// offers has the held offers. In any state but holding, they return to the queue at its next pass.
+	// offers lists the held offers. Unless the state is holding, the queue takes them back on its next pass.
 	offers []*placement.Site
-	// launches has the launches that wait for an offer, by agent, while the state is delivering. They are abandoned at the deadline.
+	// launches maps an agent to the launches that wait for its offer in the delivering state. They're abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
 	// expired counts consecutive abandoned deliveries.
@@ -174,7 +175,7 @@ func (g *admission) enter(state gangState) {
 	g.state = state
 }
 
-// admit records that the next gang's instances have been placed. No gang is admitted while another is being delivered.
+// admit records that the next gang's instances have been placed.
 func (g *admission) admit(state gangState) {
 	g.next, g.hold = nil, gang.Hold{}
 	g.enter(state)
@@ -209,9 +210,9 @@ func (q *Queue) watchHold() (again bool) {
 	return g.state != holding
 }
 
-// placeAhead places the next gang using the agent list, if holding offers hasn't worked. Each instance is then launched
-// with its agent's next offer. This is for teams with a quota: offers count toward the quota, and one large offer can
-// use it all up, so the team may never hold enough offers at once.
+// placeAhead places the next gang from the agent list if holding offers hasn't worked. Each instance then launches on
+// its agent's next offer. A team with a quota needs this, because offers count toward the quota. One large offer can
+// use up the whole quota, so the team may never hold enough offers at once.
 func (q *Queue) placeAhead() {
 	g := &q.admission
 	if q.limit == fleet.Unlimited() || len(g.offers) == 0 {
@@ -309,8 +310,8 @@ func (q *Queue) takeHeld() {
 	}), nil
 }
 
-// worthJoining reports, for each agent without borrowed offers, whether merging its offers would fit more instances. Needless
-// merges are harmful: merging requires declining the offers, and the allocator repeats an offer for a request only twice.
+// worthJoining reports, for each agent, whether merging its offers would fit more instances. It skips agents with borrowed offers.
+// Avoid needless merges, because merging means declining the offers, and the allocator repeats an offer only twice per request.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	sums, best, worth := map[string]fleet.Amounts{}, map[string]int{}, map[string]bool{}
 	for _, s := range offers {

@@ -10,7 +10,7 @@ import (
 
 const guaranteedToOthers = "the free room is held back for other teams' guarantees"
 
-// heldBackFrom returns how much of the free resources a job can't get because of other teams' guarantees.
+// heldBackFrom returns the amount of free resources that a job can't get because they're guaranteed to other teams.
 func (s RequestStatus) heldBackFrom(spec *job.Spec) fleet.Amounts {
 	switch {
 	case !spec.CanQueue(): // it may use reservations, which no guarantee holds back
@@ -21,8 +21,8 @@ func (s RequestStatus) heldBackFrom(spec *job.Spec) fleet.Amounts {
 	return s.HeldBack.Plus(s.Borrowable)
 }
 
-// withoutHeldBack lowers quota to exclude the free resources that the allocator saves for other roles' guarantees. It
-// never lowers quota below the unused part of the team's own guarantee.
+// withoutHeldBack lowers the given quota by excluding the free resources that the allocator saves for other roles'
+// guarantees. It never lowers the quota below the unused part of the team's own guarantee.
 func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
 	held := q.status.heldBackFrom(s)
 	if held == (fleet.Amounts{}) {
@@ -59,7 +59,7 @@ func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 	return !left.Total.Covers(fleet.NeedOf(&s.Task).Amounts.Times(instances))
 }
 
-// returnsToLender reports whether ending a borrowing instance would only return its resources to the lender, and not help the job s.
+// returnsToLender reports whether an instance's borrowed resources would go back to the lender when it ends, instead of to the given job.
 func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
 	return o.Borrowed && !s.Preemptible && q.status.heldBackFrom(s) != fleet.Amounts{}
 }

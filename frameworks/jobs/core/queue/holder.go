@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// addSharedGPUs adds the free parts of the team's shared GPUs to the offers. If an agent has several offers, only the offer with
-// the most CPUs gets them, so that no part is given out twice.
+// addSharedGPUs adds the free capacity of the team's shared GPUs to the offers. The capacity must not be given out
+// twice, so if an agent has several offers, only the one with the most CPUs gets it.
 func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
 	if len(offers) == 0 {
 		return
@@ -49,8 +49,8 @@ func usedBy(instances []occupant) (used fleet.Amounts) {
 	return used.Plus(fleet.HolderAmounts().Times(len(holders)))
 }
 
-// piecesOn returns the request's pieces for count instances on a site. An instance that needs a new shared GPU also
-// gets the resources of that GPU's holder in its piece. piecesOn subtracts those holders from the site and the quota.
+// piecesOn returns the pieces to request for the given number of instances on a site. If an instance needs a new shared
+// GPU, its piece includes the resources of that GPU's holder. piecesOn subtracts those holders from the site and the quota.
 func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.Allowance) []Piece {
 	holders := 0
 	for range count {

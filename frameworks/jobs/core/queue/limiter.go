@@ -15,14 +15,14 @@ import (
 // Limiter holds back instances that would exceed their owner's per-person limit, or that need a resource whose monthly budget is spent.
 type Limiter struct {
 	cache *cache.Cache
-	// limit is what each person may use. It's 0 for the resources whose budgets are in spent.
+	// limit is what each person may use. A resource's limit is 0 once its budget is used up, and spent lists those budgets.
 	limit fleet.Amounts
 	spent []job.Budget
-	// used has what each person uses. It's nil while nothing is limited.
+	// used maps each person to their usage. It's nil while nothing is limited.
 	used map[string]fleet.Amounts
 }
 
-// Set replaces the limit for each person and the team's budgets. It also counts everybody's usage again, because jobs can change owners.
+// Set replaces the per-person limit and the team's budgets. It also recounts everyone's usage, because jobs can change owners.
 func (l *Limiter) Set(personLimit map[string]float64, budgets []job.Budget) {
 	before := l.limit
 	l.limit, l.spent, l.used = fleet.LimitOf(personLimit), nil, nil
@@ -45,7 +45,7 @@ func (l *Limiter) Set(personLimit map[string]float64, budgets []job.Budget) {
 	}
 }
 
-// count adds n instances of a job to its owner's usage. A negative n can't take the usage below 0, even if the job has changed owners.
+// count adds n instances of a job to its owner's usage. Usage is clamped at 0, since n can be negative and the owner may have changed.
 func (l *Limiter) count(e *cache.Entry, t *job.Task, n int) {
 	if l.used != nil && isLimited(e.Spec()) {
 		l.used[e.Owner()] = l.used[e.Owner()].Plus(amountsOf(t).Times(n)).Minus(fleet.Amounts{})
@@ -73,8 +73,8 @@ func (l *Limiter) admits(e *cache.Entry, d *placement.Demand) int {
 	return min(wanted, max(n, l.established(e, s)-len(d.Peers)))
 }
 
-// established returns how many instances a service has already reached. The limiter always lets the service replace that many,
-// after a crash or during an update. The result is 0 if the new spec, next, needs more of a limited resource than the stable spec.
+// established returns how many instances a service has already reached. The service may replace that many even if its
+// owner is over the limit. The result is 0 if the next spec needs more of a limited resource than the stable spec does.
 func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
 	stable := e.Version(e.Stable)
 	if stable == nil || !stable.Time.After(e.StopTime) {
@@ -91,7 +91,7 @@ func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
 // holdBack records why none of a demand's instances may start.
 func (l *Limiter) holdBack(e *cache.Entry, d *placement.Demand) {
 	e.Waiting, e.FirstSince = l.explain(e.Owner(), d), time.Time{}
-	// Keep the waiting deployment from missing its deadline. Update Progress only occasionally, because each update is stored.
+	// Advance Progress so that the deployment doesn't miss its deadline while it waits. Do it rarely, because each change is stored.
 	if e.Deployment.Phase == job.Running && l.cache.Due(e, e.Deployment.Progress.Add(cmp.Or(e.Spec().Update.Deadline.Value()/2, time.Hour))) {
 		e.Deployment.Progress = l.cache.Now
 	}

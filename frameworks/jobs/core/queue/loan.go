@@ -12,7 +12,7 @@ import (
 // TakenBack is the message of an instance that has lost its borrowed room.
 const TakenBack = "the room that it borrowed was taken back"
 
-// joinLoans moves each borrowed offer to the ordinary offer of its agent, if there is one.
+// joinLoans merges each borrowed offer into the same agent's ordinary offer, if the agent has one.
 func (q *Queue) joinLoans() {
 	if !slices.ContainsFunc(q.offers, onlyLoan) {
 		return
@@ -43,8 +43,8 @@ func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. For a job with init steps, the master decides about borrowing from the
-// first step alone, which requests the GPUs. So such a job can use a loan only if the ordinary offer has too few GPUs or no CPUs.
+// loansFor returns the sites whose loans a job may use. If a job has init steps, the master decides whether it borrows by looking only
+// at the first step, which requests the GPUs. So such a job can use a loan only if the ordinary offer has too few GPUs or no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

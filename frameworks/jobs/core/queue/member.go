@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 )
 
-// spreadPatience is how long a new member waits for an offer from its best machine: one that has room and the fewest members.
+// spreadPatience is how long a new member waits for an offer from the machine that has the fewest members and enough room.
 const spreadPatience = 15 * time.Second
 
-// awaitEmptier makes new members skip offers from machines that have more members than the emptiest machine with room. Offers
-// arrive one by one, so a member that took the first offer could be stuck on the same machine as another member forever.
+// awaitEmptier makes a new member wait for the machine that has the fewest members and enough room. Offers arrive one
+// at a time, and a member that took the first offer could end up sharing a machine with another member forever.
 func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !d.Version.HasMembers() {
 		return

@@ -10,20 +10,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A notice asks the team to give back borrowed resources on one agent. The allocator doesn't know which workers are idle,
-// and often any agent would do. So the team first stops idle instances on other agents, and the master rescinds the notice
-// if that frees enough. The team doesn't answer the notice until then, because the master never rescinds an answered notice.
+// A notice asks the team to give back borrowed resources on one agent. Often any agent would do, but the allocator doesn't
+// know which workers are idle. So the team first stops idle instances on other agents. If that frees enough, the master
+// rescinds the notice. The master never rescinds a notice that has been answered, so the team waits before it answers.
 
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
 
-// debt is what a notice asks the team to give back, and by when. The queue remembers each agent's last answered debt.
+// debt is what a notice asks the team to give back, and by when. Queue.debts keeps the debt of each agent's last answered notice.
 type debt struct {
 	deadline time.Time
 	amounts  fleet.Amounts
 }
 
-// notice is a notice that the team hasn't answered yet.
 type notice struct {
 	debt
 
@@ -37,13 +36,13 @@ type notices struct {
 	open []notice
 	// fresh is set if a notice has arrived since the last step.
 	fresh bool
-	// settled is the time by which the allocator will have seen the stopped idle instances end.
+	// settled is the time by which the allocator should have noticed that the idle instances we stopped have ended.
 	settled time.Time
 }
 
 // GiveBack records a notice to give back borrowed resources on an agent. See AnswerNotices.
 func (q *Queue) GiveBack(offer, agent string, amounts fleet.Amounts, deadline time.Time) {
-	// Accept a repeat of an answered notice right away: the instances that were stopped for it may still be ending.
+	// If this repeats a notice that was already answered, accept it right away. The instances stopped for that notice may still be ending.
 	if d := q.debts[agent]; d.deadline.Equal(deadline) && d.amounts.Covers(amounts) {
 		q.Out.Vacated = append(q.Out.Vacated, offer)
 		return
@@ -54,7 +53,7 @@ func (q *Queue) GiveBack(offer, agent string, amounts fleet.Amounts, deadline ti
 	ns.fresh = true
 }
 
-// RetractNotice forgets the notice of an inverse offer that was rescinded, if there is one.
+// RetractNotice forgets the notice, if any, that came with a rescinded inverse offer.
 func (q *Queue) RetractNotice(offer string) {
 	q.notices.open = slices.DeleteFunc(q.notices.open, func(n notice) bool { return n.offer == offer })
 }
@@ -62,8 +61,8 @@ func (q *Queue) RetractNotice(offer string) {
 // ForgetNotices forgets the unanswered notices. After the next subscription, the master resends the ones that still apply.
 func (q *Queue) ForgetNotices() { q.notices.open = nil }
 
-// AnswerNotices stops instances to satisfy the notices. It acts before the deadlines, so that instances get their full kill_timeout.
-// It picks idle instances first, then those with the lowest priority, then the youngest. They're requeued without using a retry.
+// AnswerNotices stops instances to satisfy the notices, early enough that the instances get their full kill_timeout. It picks idle
+// instances first, then those with the lowest priority, then the youngest. Stopped instances are requeued without using a retry.
 func (q *Queue) AnswerNotices() {
 	ns := &q.notices
 	if len(ns.open) == 0 {
@@ -123,7 +122,6 @@ func (q *Queue) vacate(n notice) {
 	q.Out.Vacated = append(q.Out.Vacated, n.offer)
 }
 
-// takeBack stops the borrowers, and returns the resources that this frees.
 func (q *Queue) takeBack(borrowers []*borrower) (freed fleet.Amounts) {
 	for _, b := range borrowers {
 		freed = freed.Plus(b.amounts)
@@ -139,22 +137,23 @@ func (q *Queue) takeBack(borrowers []*borrower) (freed fleet.Amounts) {
 
 func (n notice) isHere(i *job.Instance) bool { return i.Agent == n.agent }
 
-// isIdleElsewhere reports whether an instance is idle, and on an agent without an unanswered notice.
+// isIdleElsewhere reports whether an instance is idle and its agent has no open notice.
 func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
 	return i.Idle && !slices.ContainsFunc(ns.open, func(n notice) bool { return n.isHere(i) })
 }
 
-// borrower is a set of instances that end together: a gang, the parts of a GPU, or a single instance.
+// borrower is a set of instances that end together: a gang, the instances that share a GPU, or a single instance.
 type borrower struct {
 	instances []*job.Instance
-	// amounts is the total resources of the instances that borrow and that matched the search. launched is one instance's launch time.
+	// amounts is the sum of the borrowed resources. It counts only the instances that pass the filter given to Queue.borrowers.
 	amounts  fleet.Amounts
 	launched time.Time
 	priority int
 	idle     bool
 }
 
-// borrowers returns the matching instances that use borrowed resources, in the order to stop them, and the amount already being freed.
+// borrowers returns the matching instances that use borrowed resources, in the order in which they should be stopped.
+// The second result is the amount that is about to be freed by borrowers that are already ending.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	all, ending = borrowingHolders(q, match)
 	gangs := map[string]*borrower{}
@@ -183,7 +182,7 @@ func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, endi
 	return all, ending
 }
 
-// fewestFor picks borrowers in order until their resources cover amounts. It then drops any pick that turned out to be unnecessary.
+// fewestFor picks borrowers in order until they cover the given amounts. It then drops any pick that turned out to be unnecessary.
 func fewestFor(amounts fleet.Amounts, borrowers []*borrower) (chosen []*borrower) {
 	var sum fleet.Amounts
 	for _, b := range borrowers {

@@ -11,12 +11,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxLaunched limits the total size in bytes of the tasks that haven't reached the master: tasks placed on the current
-// offers, and earlier tasks waiting to be sent. Each task has a copy of its job.
+// maxLaunched limits the total size in bytes of the tasks that haven't reached the master yet. That includes tasks placed on the
+// current offers and earlier tasks that are waiting to be sent. The size adds up because each task carries a copy of its job.
 const maxLaunched = 16 << 20
 
-// minLaunches is how many instances Queue.place may launch even if the step's budget is used up. In a large cluster,
-// creating the placer can use up the whole budget of every step.
+// minLaunches is how many instances Queue.place may launch even after it has used up the step's budget. In a large
+// cluster, just creating the placer can take a step's whole budget, so launches would stall without this minimum.
 const minLaunches = 100
 
 // Offered adds an offer for Schedule to answer.
@@ -33,8 +33,8 @@ func (q *Queue) Offered(o fleet.Offer) {
 // SetUnsent records the size in bytes of the earlier launches that haven't reached the master yet.
 func (q *Queue) SetUnsent(size int) { q.unsent = size }
 
-// Rescinded drops a rescinded offer, and reports whether the offer will be answered anyway. That happens if the offer
-// already has launches: it's answered in the next step, and the master then reports the launches as dropped.
+// Rescinded drops a rescinded offer, and reports whether the queue will answer the offer anyway. An offer that already
+// has launches is still answered in the next step, so that the master reports those launches as dropped.
 func (q *Queue) Rescinded(offer string) (answered bool) {
 	gone := func(s *placement.Site) bool {
 		switch {
@@ -54,7 +54,7 @@ func (q *Queue) Rescinded(offer string) (answered bool) {
 	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer || a.LoanOffer == offer })
 }
 
-// Schedule lets the jobs choose from the offers, and returns the answers. The result done is false if it needs another step to finish.
+// Schedule lets the jobs choose from the offers, and returns the answers. If done is false, Schedule needs another step to finish.
 func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 	q.useOffers()
 	answers, q.answers, q.presentSites = q.answers, nil, nil
@@ -64,7 +64,7 @@ func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 // useOffers lets each job choose from the offers, which can take several steps. It answers the offers only at the end.
 // An offer can be accepted only once, so answering after each step would mean waiting for new offers each time.
 func (q *Queue) useOffers() {
-	// In a large cluster, reviewing the queue takes many steps. Launches must go on meanwhile.
+	// In a large cluster, reviewing all jobs takes many steps. Launches must continue meanwhile, so replan after a second at most.
 	replanned := q.validity != fresh && (q.cache.Backlog() == 0 || q.Now.Sub(q.planned) >= time.Second)
 	if replanned {
 		q.planQueue()
@@ -110,7 +110,7 @@ func (q *Queue) placeJob(e *cache.Entry) bool {
 }
 
 func (q *Queue) answer(s *placement.Site) {
-	// Drop the launches that were killed meanwhile. They end when the master says that it doesn't know their tasks.
+	// Drop the launches whose instances were killed meanwhile. Those instances end when the master reports their tasks as unknown.
 	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool {
 		i := q.cache.Instances[l.Instance.ID]
 		return (i == nil || !job.Live(i)) && !q.fleet.Holders.ByID[l.Instance.ID].InUse() && !job.IsPull(l.Instance.ID)

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// fairQueue builds a FairQueue of the jobs that want offers and that the limiter admits, with each person's current usage.
+// fairQueue builds a FairQueue from each person's current usage and the waiting jobs. It leaves out jobs that the limiter holds back.
 func (q *Queue) fairQueue() *job.FairQueue {
 	var waiting []*job.Job
 	for _, e := range q.cache.Jobs {
@@ -41,13 +41,14 @@ func (q *Queue) behind(e *cache.Entry) bool {
 	return b != nil && e.Spec().Type == job.Batch && (b.outranks(e) || q.turns.Compare(&e.Job, &b.head.Job) > 0)
 }
 
-// outranks reports whether the head stays ahead of e, another person's job, no matter how little that person uses now.
+// outranks reports whether job e must stay behind the head, no matter how little its owner uses now. See outrank.
 func (b *booking) outranks(e *cache.Entry) bool {
 	return b.outranked[e.Owner()] && job.Compete(&e.Job, &b.head.Job)
 }
 
-// outrank records the people who use clearly more than the head's owner. Their jobs stay behind the head until it starts an instance.
-// Otherwise, they would overtake the head as soon as their instances ended, and a large job would never start. The old booking can be nil.
+// outrank records the people who use clearly more resources than the head's owner. Their jobs stay behind the head
+// until the head starts an instance. Otherwise, these people would overtake the head whenever their own instances
+// ended, and a large job would never start. The before argument is the previous booking, or nil.
 func (b *booking) outrank(fair *job.FairQueue, before *booking) {
 	b.outranked = map[string]bool{}
 	if before != nil && before.head == b.head {

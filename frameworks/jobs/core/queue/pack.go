@@ -24,8 +24,8 @@ func Workload(c *cache.Cache) packing.Workload {
 	return packing.NewWorkload(counts)
 }
 
-// awaitBest makes a demand skip offers that pack worse than the best listed agent, for up to packPatience. Offers rotate among
-// frameworks, so the first offer that fits is often for an empty machine. The placer p must be built from the agent list.
+// awaitBest makes a demand wait up to packPatience for an offer that packs as well as the best known agent. Waiting helps because offers
+// rotate among frameworks, so the first offer that fits is often for an empty machine. The placer must be built from the agent list.
 func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !p.Uniform() { // volumes and kept ports decide instead
 		return

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Launcher creates an instance for a demand's first index, and adds it to the candidate's launches, with size as its Launch.Size.
+// Launcher creates an instance for a demand's first index, and adds it to the candidate's launches. The last argument sets Launch.Size.
 type Launcher func(e *cache.Entry, d *placement.Demand, at *placement.Candidate, size int) *job.Instance
 
 // Queue assigns offers to a team's jobs. Its state is kept only in memory.
@@ -36,7 +36,7 @@ type Queue struct {
 	answers []placement.Answer
 	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
 	turns *job.FairQueue
-	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
+	// launched counts the bytes of the launches on the current offers. unsent counts the bytes of earlier launches not yet at the master.
 	launched, unsent int
 
 	// limit is the team's quota. others maps each agent to what other frameworks use there. freed maps each agent to
@@ -53,7 +53,7 @@ type Queue struct {
 	booking  *booking
 	validity validity
 	planned  time.Time
-	// ranked is set while any job has a negative priority. A job with the default priority then outranks that job, so it can be the head.
+	// ranked is set while any job has a negative priority. In that case, even a job with the default priority can be the head.
 	ranked bool
 
 	admission admission
@@ -61,7 +61,7 @@ type Queue struct {
 	// request is what the team has asked the allocator for, and status is the allocator's response.
 	request request
 	status  RequestStatus
-	// guarantee is the role's guarantee minus what other frameworks use of it. It's unlimited for resources without a guarantee.
+	// guarantee is the part of the role's guarantee that other frameworks aren't using. It's unlimited for resources without a guarantee.
 	guarantee fleet.Amounts
 	// collectUntil is the end of the current or latest period in which a gang may hold offers beyond the fair share.
 	collectUntil time.Time
@@ -81,7 +81,7 @@ func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Place
 	}
 }
 
-// validity says how stale the booking is. It only increases, until the queue is planned again.
+// validity says how stale the booking is. A higher value is more stale, and only planQueue lowers it.
 type validity int
 
 const (
@@ -148,7 +148,6 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 	}
 }
 
-// flowTime is how long Queue.flowing stays true after one of an array's instances has changed.
 const flowTime = 3 * time.Second
 
 // flowing reports whether a job is an array whose instances keep starting and ending. The queue doesn't explain why
@@ -164,7 +163,7 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 	return slices.ContainsFunc(latest, func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
-// explainQueue sets e.Waiting if a job would fit, but lacks quota or must leave the room to the queue's head or to other teams.
+// explainQueue sets e.Waiting if a job fits but can't start: it lacks quota, or the room is kept for the queue's head or other teams.
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	switch {
@@ -177,7 +176,7 @@ func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.P
 	}
 }
 
-// lacksQuota reports whether one more instance would exceed the team's quota. Only the zero Pool counts toward the quota.
+// lacksQuota reports whether one more instance would exceed the team's quota. Jobs with roles or revocable resources are exempt.
 func (q *Queue) lacksQuota(s *job.Spec) bool {
 	if q.limit == fleet.Unlimited() || len(s.Roles)+len(s.Task.Revocable) > 0 {
 		return false
@@ -200,8 +199,8 @@ const (
 	retryPatience = 5 * time.Second
 )
 
-// suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The latest failure has the highest rank,
-// so a job that fails everywhere rotates among the agents. If a service ran for a while before it failed, its agent isn't blamed.
+// suspects ranks the agents where a version has failed recently and hasn't succeeded since. The latest failure is the most suspect,
+// so a job that fails everywhere rotates among the agents. An agent isn't blamed if a service ran there for a while before failing.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
 	ended := e.LatestEnded()
 	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push the failure off LatestEnded
@@ -219,7 +218,7 @@ func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]i
 	return ranks
 }
 
-// awaitsOthers reports whether a retry should still wait for a better agent, because the agent where it failed is often offered first.
+// awaitsOthers reports whether a retry should keep waiting for a better agent, since the agent where it failed is often offered first.
 func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	if len(d.Suspects) == 0 || d.Version.Spec.Type == job.System {
 		return false
@@ -227,7 +226,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a demand skip offers from agents that are more suspect than the best candidate with room, if there is one.
+// awaitBetter makes a retry skip offers from agents that are more suspect than the best candidate with room. The candidate can be nil.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

@@ -15,17 +15,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The team tells the master what it's waiting for, so that the allocator saves resources for the team and reclaims what the team has
-// lent. The allocator grants a request whole or not at all. So the request lists only the waiting instances that fit into the team's
-// unmet guarantee, which can be reclaimed within one notice period. If none fit, it lists the first gang or a single instance.
+// A request tells the master what the team is waiting for, so that the allocator sets resources aside and reclaims what the team has
+// lent. The allocator can reclaim the team's unmet guarantee within one notice period, but it grants a request in full or not at all. So
+// a request lists only the waiting instances that fit in the unmet guarantee. If none fit, it lists the first gang or a single instance.
 
 // requestDelay is how long a request may lag behind the queue. Most jobs start within this time, and need no request.
 const requestDelay = 250 * time.Millisecond
 
-// maxRequested limits the instances of a divisible request, so that it fits into a call.
+// maxRequested limits the number of instances in a divisible request, so that the request fits in one call to the master.
 const maxRequested = 400
 
-// Piece is a number of equally sized instances that the team waits for.
+// Piece is one part of a request: a number of equally sized instances that the team is waiting for.
 type Piece struct {
 	// Agent is empty if any agent will do.
 	Agent   string
@@ -35,18 +35,17 @@ type Piece struct {
 
 type request struct {
 	pieces []Piece
-	// jobs has the jobs whose instances are in the pieces.
-	jobs []*cache.Entry
+	jobs   []*cache.Entry
 	// divisible is set if some of the requested instances could start without the others.
 	divisible bool
 	// due is when to rebuild the request. It's zero while the queue hasn't changed.
 	due time.Time
 	// since is when the pieces last changed, or when the allocator was last reclaiming room for them.
 	since time.Time
-	// most caps the number of instances in a divisible request after a larger request has stalled. 0 means no limit.
+	// most limits the number of instances in a divisible request. It's set when a larger request has stalled, and 0 means no limit.
 	most int
-	// passed has the jobs that the allocator refused because they exceed the fair share. The team skips these jobs, and
-	// requests room for the jobs behind them, until an instance starts.
+	// passed lists the jobs whose requests the allocator refused for exceeding the fair share. Until an instance
+	// starts, the team skips these jobs and requests room for the jobs behind them.
 	passed []*cache.Entry
 }
 
@@ -136,13 +135,13 @@ func (q *Queue) undelivered() (r request) {
 	return r
 }
 
-// withinGuarantee returns a request for the waiting instances that fit into the part of the guarantee that own doesn't already use.
+// withinGuarantee returns a request for the waiting instances that fit in the guarantee alongside the team's current instances.
 func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r request) {
 	if q.guarantee == fleet.Unlimited() {
 		return r
 	}
 	unmet, room, left := q.guarantee.Minus(usedBy(own)), q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
-	// GPU fractions can occupy more whole GPUs than their sum, so also limit the simulation to the unmet guarantee.
+	// GPU fractions can occupy more whole GPUs than they add up to, so cap the simulation at the unmet guarantee, too.
 	room.quota.Total = room.quota.Total.Minus(room.quota.Total.Minus(unmet))
 	limiter := q.Limiter
 	limiter.used = maps.Clone(limiter.used) // the copy also counts the requested instances
@@ -187,7 +186,6 @@ func firstDemand(e *cache.Entry) *placement.Demand {
 	return e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
 }
 
-// ownOccupants returns all of the team's instances, and separately those that don't end by themselves because they aren't batch jobs.
 func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	for _, e := range q.cache.Jobs {
 		own := Occupants(e)
@@ -212,7 +210,7 @@ func (q *Queue) roomBeside(staying []occupant) potentialRoom {
 	return potentialRoom{sites, quota}
 }
 
-// fit places a whole gang, or up to n instances of another job, and returns their pieces. It subtracts their resources from room.
+// fit simulates placing up to n instances of a job, or a whole gang. It deducts their resources from the room and returns their pieces.
 func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) {
 	d := firstDemand(e)
 	indexes, need := d.Indexes, fleet.NeedOf(&d.Version.Spec.Task)
@@ -243,8 +241,8 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 	return pieces
 }
 
-// emptiestFirst orders sites by how close they are to having room for a need. Resources that the allocator has set
-// aside count as free, so a request stays with the same agents unless other agents become emptier.
+// emptiestFirst sorts sites so that those closest to having room for a need come first. Resources that the allocator
+// has set aside count as free, so a request keeps naming the same agents unless other agents become emptier.
 func (q *Queue) emptiestFirst(sites []*placement.Site, need *fleet.Need) []*placement.Site {
 	times := make(map[*placement.Site]float64, len(sites))
 	for _, s := range sites {

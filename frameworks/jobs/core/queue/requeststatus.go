@@ -12,12 +12,13 @@ import (
 )
 
 const (
-	// requestPatience is how long the team waits for the allocator to reclaim something. After that, it halves a divisible request.
-	// The allocator reclaims nothing if even one instance can't fit into the gaps between other teams' non-borrowing tasks.
+	// requestPatience is how long the team waits for the allocator to reclaim something before the team halves a
+	// divisible request. A smaller request can help, because the allocator reclaims nothing unless all the requested
+	// instances fit. Other teams' tasks can be in the way, since only those that borrow can be stopped.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
-	// gatherTime is how long a requested gang holds its first usable offer while it waits for more offers. The allocator
+	// gatherTime is how long the gang in a request holds its first usable offer while it waits for more. The allocator
 	// grants a request all at once, but the offers can arrive one by one, before the agent list shows that the gang fits.
 	gatherTime = 1500 * time.Millisecond
 )
@@ -30,7 +31,8 @@ type RequestStatus struct {
 	BeyondShare bool
 	// Offered is set if the allocator has offered the requested resources. Refused is set if it has decided not to set any aside.
 	Offered, Refused bool
-	// HeldBack must stay free for other roles' guarantees. Borrowable is the part of those guarantees that preemptible jobs can get.
+	// HeldBack is the amount that must stay free for other roles' guarantees. Borrowable is the amount of those
+	// guarantees that preemptible jobs can borrow.
 	HeldBack, Borrowable fleet.Amounts
 }
 
@@ -86,7 +88,7 @@ func (q *Queue) SetRequestStatus(s RequestStatus) {
 	}
 }
 
-// ExplainRequest extends a job's reason for waiting with what the allocator is doing for the job.
+// ExplainRequest adds a note to e.Waiting about what the allocator is doing for the job.
 func (q *Queue) ExplainRequest(e *cache.Entry) {
 	var why string
 	if slices.Contains(q.request.jobs, e) {
@@ -103,8 +105,8 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds unused offers for the requested gang. The allocator sets aside at most the team's fair share, and offers that share
-// only when the team holds the rest of what the gang needs. So, unlike placeGang, collect also holds offers too small for one instance.
+// collect holds unused offers for the gang in the request, even offers that are too small for one instance. That's needed because the
+// allocator sets aside at most the team's fair share, and offers that share only once the team holds everything else that the gang needs.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {
@@ -142,8 +144,8 @@ func (r *request) gang() *cache.Entry {
 	return r.jobs[0]
 }
 
-// gathers reports whether a gang should hold offers for gatherTime, because one instance would fit and more offers may
-// be on their way. A gang that is known to have room holds its offers in placeGang instead.
+// gathers reports whether a gang should hold its offers in case more are on their way. Gathering begins when one instance
+// fits in an offer, and lasts for gatherTime. A gang that is known to have room holds its offers in placeGang instead.
 func (q *Queue) gathers(e *cache.Entry) bool {
 	d := firstDemand(e)
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts

@@ -20,7 +20,7 @@ type occupant struct {
 	need *fleet.Need
 }
 
-// occupantsOf converts instances to occupants. It omits instances that may use other pools, which count like other teams' tasks.
+// occupantsOf converts instances to occupants. It omits the instances that don't count toward the team's quota.
 func occupantsOf(e *cache.Entry, instances []*job.Instance) (all []occupant) {
 	var previous occupant
 	for _, i := range instances {
@@ -54,8 +54,8 @@ func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// FindOthers computes how much of each agent, and of the quota, other frameworks use. The team's own usage isn't taken
-// from the agent list, which can be several seconds old, but is counted from the team's instances.
+// FindOthers computes how much other frameworks use of each agent and of the quota. It counts the team's own usage from
+// the team's instances, because the agent list can be several seconds old.
 func (q *Queue) FindOthers() {
 	for _, e := range q.cache.Jobs {
 		for _, o := range Occupants(e) {
@@ -79,7 +79,7 @@ func (q *Queue) FindOthers() {
 	q.noteFirst()
 }
 
-// project returns the room on each agent, and the unused quota, assuming that the team has only the instances in staying.
+// project returns the room on each agent and the unused quota, as if the team had only the given instances.
 func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allowance) {
 	sites, byID, quota := q.placers.Vacancies(), make(map[string]*placement.Site, len(q.fleet.Agents)), &placement.Allowance{Total: q.share}
 	for _, s := range sites {
@@ -102,7 +102,7 @@ func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allow
 	return sites, quota
 }
 
-// Present calls project with all of the team's instances. The result is cached during a step, so callers must not modify it.
+// Present returns the current room on each agent and the unused quota. The result is cached during a step, so don't modify it.
 func (q *Queue) Present() ([]*placement.Site, *placement.Allowance) {
 	if q.presentSites == nil {
 		var all []occupant

@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// byIndex reports whether each new instance replaces the old instance with the same index. It's true for every goal if
-// the job's current version has at_most_one, because that setting also covers the instances of older versions.
+// byIndex reports whether each new instance replaces the old instance with the same index. For at_most_one, it checks
+// the job's current version instead of the goal's, because that setting also covers the instances of older versions.
 func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }
 
-// vacant filters indexes down to those that certainly have no task, for an at_most_one job. It sets e.Waiting if it drops any.
+// vacant returns those of an at_most_one job's given indexes that certainly have no task. It sets e.Waiting if it drops an index.
 func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
 	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // the unknown task could have any index
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(stranger))

@@ -18,7 +18,6 @@ type goal struct {
 	count   int
 	// mixed is set if instances of other versions may keep running.
 	mixed bool
-	// first is the lowest index.
 	first int
 }
 
@@ -66,7 +65,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
 	} else {
-		// An instance that someone else is killing is replaced at once, unless max_surge is 0.
+		// Unless max_surge is 0, an instance that someone else is killing doesn't count as present, so it's replaced at once.
 		present := len(alive) + job.Count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
@@ -83,8 +82,8 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 	return healthy
 }
 
-// replaceBeside starts a system job's new instances alongside the old instances. Each old instance serves until a new
-// instance on its agent has proven healthy. Agents that already run an instance from the others list get no new instance.
+// replaceBeside starts a system job's new instances alongside the old ones. Each old instance serves until a new instance on its
+// agent has proven healthy. The "others" argument lists the up-to-date and ending instances, whose agents get no new instance.
 func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
 	replaced := map[string]bool{}
 	for _, i := range proven {
@@ -130,7 +129,7 @@ func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 	})
 }
 
-// dismissTwins dismisses duplicates of a system job's revision on the same agent, and returns the rest. Mezzo 0.2.0 could start duplicates.
+// dismissTwins keeps one instance per agent and revision of a system job, and dismisses any duplicates, which Mezzo 0.2.0 could start.
 func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	type place struct {
 		agent    string
@@ -147,8 +146,8 @@ func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	})
 }
 
-// sortByWorth sorts instances so that the most valuable come first. A newly ready instance ranks lower, because it may be about to
-// crash. Among equals, an instance whose index already has a replacement ranks last, so that the other indexes' addresses keep working.
+// sortByWorth puts the instances that are most worth keeping first. A newly ready instance is worth less, because it may be about
+// to crash. In a tie, an instance that already has a replacement goes last, so that the other indexes' addresses keep working.
 func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[int]bool) {
 	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
@@ -179,9 +178,9 @@ func (ro *Rollouts) rebalance(e *cache.Entry) {
 	}
 }
 
-// dismissSurplus dismisses the instances whose index is beyond the goal's range, and returns the rest. It applies only to members,
-// and to instances with local volumes or at_most_one. Such jobs must lose their highest indexes first: any other order would leave
-// a gap in the members' names, give a replacement another index's data, or start a replacement while its predecessor still runs.
+// dismissSurplus dismisses the instances whose index is too high for the goal, and returns the rest. It applies only to jobs that
+// must scale down from the highest index. Removing a lower index would leave a gap in the names of members. With local volumes, a
+// replacement would get another index's data. With at_most_one, a replacement would start while its predecessor still runs.
 func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) []*job.Instance {
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
 		surplus := i.Index >= g.first+g.count &&
@@ -263,8 +262,9 @@ func excludesReplacement(e *cache.Entry, i *job.Instance, g goal) bool {
 	return e.Spec().AtMostOne || g.version.Spec.NamesMembers() || i.Reservation != "" || volume.Clash(e.VersionOf(i), g.version) != nil
 }
 
-// Crowding returns a predicate that reports whether an old instance's replacement lacks room until the old instance ends. Both must run on
-// the agent with their local volume. The predicate is false while any instance is being replaced or is ending, since that may free room.
+// Crowding returns a predicate that reports whether an old instance takes up the room that its replacement needs. That
+// can happen when a local volume ties both instances to the same agent. The predicate is always false while one of the
+// job's instances is ending or being replaced, because that may still free some room.
 func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job.Instance) func(*job.Instance) bool {
 	replaced := job.IndexesOf(staying)
 	if len(old) == 0 || !v.Spec.Task.HasVolume(job.Volume.Local) || slices.ContainsFunc(old, func(i *job.Instance) bool { return replaced[i.Index] }) ||
@@ -293,7 +293,7 @@ func (ro *Rollouts) unblock(e *cache.Entry, g goal, old, staying []*job.Instance
 	}
 }
 
-// placerWithout returns a placer that acts as if peers were the job's only instances.
+// placerWithout returns a placer that acts as if all of the job's instances had ended, except for the given peers.
 func (ro *Rollouts) placerWithout(e *cache.Entry, v *job.Version, peers []*job.Instance) *placement.Placer {
 	sites := ro.placers.Vacancies()
 	leaving := job.Without(e.Instances, peers)

@@ -20,8 +20,7 @@ const (
 	// drainLinger is how long a drain continues after the master rescinds its inverse offer. The master may be about to repeat the offer.
 	drainLinger = 5 * time.Second
 	// roomPatience is how long an instance on a drained agent waits for room elsewhere, in case the list of agents is out of date.
-	roomPatience = 3 * time.Second
-	// maxDrainNotes limits the total number of notes that DrainReports returns.
+	roomPatience  = 3 * time.Second
 	maxDrainNotes = 50
 
 	// These are the prefixes of the messages for instances that a drain ends.
@@ -33,17 +32,17 @@ const (
 // drain is an operator's request to move instances off an agent before the agent kills them. Unlike maintenance, a drain stops
 // the instances that can't move, so that they leave service discovery before the kill. Batch jobs run for as long as they can.
 type drain struct {
-	// offer is the ID of the inverse offer. It's valid only on one connection to the master; connected is when that connection began.
+	// offer is the inverse offer's ID, which is valid only on one connection to the master. connected is when that connection began.
 	offer     string
 	connected time.Time
-	// start identifies the request, and began is when it arrived. end is zero while the inverse offer is valid.
+	// start identifies the operator's request, and began is when the request arrived. end is zero while the inverse offer is valid.
 	start, began, deadline, end time.Time
 	// active is set while the agent is deactivated. The machine's other agents get the same inverse offer, but their drains stay inactive.
 	active bool
-	// moving is set while the agent has movable instances. Until those have left, the immovable ones keep running: they may be needed.
+	// moving is set while the agent has movable instances. Immovable instances are stopped last, since movable ones may depend on them.
 	moving bool
-	// stuck maps each job that has no room on other agents to the time at which that began. stopped maps a job's name
-	// to the reason why an instance was stopped before being replaced.
+	// stuck records, by job name, since when a job has had no room on other agents. stopped records, by job name, why
+	// an instance was stopped before it was replaced.
 	stuck   map[string]time.Time
 	stopped map[string]string
 	// held maps a job's name to the reason why its member can't leave the agent yet.
@@ -120,9 +119,9 @@ func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 	return nil
 }
 
-// awaited reports whether a drain waits for an instance to leave. A drain doesn't wait for an instance that is being
-// killed, so that the drain can shorten the grace period. It also doesn't wait for a system job without ports or
-// routes, because such a job isn't in service discovery, and other teams' services may need it until the end.
+// awaited reports whether a drain waits for an instance to leave. Instances that are being killed aren't awaited, so
+// that the drain can shorten their grace period. System jobs without ports or routes aren't awaited either, because
+// they aren't in service discovery, and other teams' services may need them until the end.
 func (ro *Rollouts) awaited(i *job.Instance) bool {
 	e := ro.cache.Jobs[i.Job]
 	kind, listed := e.Spec().Type, len(i.Ports) > 0 || e.Spec().Task.Routed != nil
@@ -133,7 +132,7 @@ func movable(e *cache.Entry, i *job.Instance) bool {
 	return e.Spec().Type == job.Service && !e.Anchored(i)
 }
 
-// movesOff reports whether a drain replaces an instance the way an update does.
+// movesOff reports whether an instance is on a drained agent and can move. Such an instance is replaced just as in an update.
 func (ro *Rollouts) movesOff(e *cache.Entry, i *job.Instance) bool {
 	return ro.drainOf(i) != nil && movable(e, i)
 }
@@ -203,7 +202,7 @@ func whyStays(e *cache.Entry, i *job.Instance) string {
 	return why + "; " + e.MoveAdvice(i)
 }
 
-// stopIfStuck stops the waiting instances if their replacements can't start. It stops only one if that makes room for its replacement.
+// stopIfStuck stops the instances that wait for replacements if those can't start. It stops only one instance if that makes enough room.
 func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	d := ro.drainOf(waiting[0])
 	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })
@@ -225,8 +224,8 @@ func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	}
 }
 
-// stuck reports whether a job lacks room or quota, with no change in sight. For example, a job isn't stuck while one of
-// its instances is ending, or while a replacement has yet to become healthy.
+// stuck reports whether a job lacks room or quota and that isn't about to change. For example, a job isn't stuck while
+// one of its instances is ending, or while a replacement has yet to become healthy.
 func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) (why string, _ bool) {
 	if !e.Wanting() && !e.Stalled || !ro.fleet.Listed || ro.fleet.Connected.IsZero() {
 		return "", false
@@ -252,7 +251,7 @@ func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) 
 	return why, true
 }
 
-// surging reports whether any job runs extra instances during a drain. The quota that they use will be freed again.
+// surging reports whether any job is running extra instances because of a drain. If so, some quota will be freed later.
 func (ro *Rollouts) surging() bool {
 	return len(ro.cache.Find(func(e *cache.Entry) bool {
 		return slices.ContainsFunc(e.Instances, func(i *job.Instance) bool { return ro.movesOff(e, i) }) && len(queue.Occupants(e)) > e.Wanted

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// A job whose templates form a dependency cycle is restarted for changed files at most MaxRounds times. The count
-	// resets once the files have stayed unchanged for as long as Calm.
+	// If a job's templates form a dependency cycle, changed files restart the job at most MaxRounds times. The count
+	// resets once the files haven't changed for the Calm period.
 	MaxRounds = 3
 	Calm      = time.Hour
 )
@@ -39,7 +39,7 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 		return
 	}
 	needed := e.Templating(e.Instances)
-	// Until the current version has been rendered, it may need the last good files of other versions.
+	// Keep all renderings until the current version is rendered, because it may need the last good files from an earlier rendering.
 	if e.Stopped || e.Rendering(e.Current().Revision) != nil || len(e.Spec().Task.Templates()) == 0 {
 		e.Renderings = slices.DeleteFunc(slices.Clone(e.Renderings), func(r *job.Rendering) bool {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })
@@ -55,8 +55,9 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 	}
 }
 
-// reviewRound starts a round of replacements for stale files. It first waits for the current deployment or round to finish, or else
-// frequent changes would keep replacing only the newest instances. It doesn't wait if an instance may need the new files to become ready.
+// reviewRound starts a round of replacements for instances with stale files. It first waits for the current deployment
+// or round to finish, because otherwise frequent changes would keep replacing only the newest instances. It doesn't
+// wait if an instance may need the new files to become ready.
 func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job.File) {
 	busy := e.Deployment.Phase == job.Running && (e.Waiting == "" || e.Waiting == job.WaitingForOffers)
 	waiting, stuck := false, false
@@ -80,8 +81,8 @@ func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job
 	ro.cache.SetRendering(e, &r)
 }
 
-// loopThrough looks for a restart cycle that leads back to e. It starts at from, and visits each job whose endpoints are read by
-// a template that restarts the job visited before. It returns the name of the first job that has such a template for e, or "".
+// loopThrough looks for a cycle of jobs that restart each other through templates that read another job's endpoints. If the
+// search leads back to job e, it returns the name of the job in the cycle that reads e's endpoints. Otherwise, it returns "".
 func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool) string {
 	if from == nil || seen[from] || from.Spec().Type == job.Batch {
 		return ""
@@ -109,8 +110,8 @@ func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool
 	return ""
 }
 
-// stopStale stops an instance with stale files to make room for its replacement, as a static port or max_per can require. Without
-// this, the files could stay stale forever: unlike an update, a round of replacements has no deadline, and nobody watches it.
+// stopStale stops an instance with stale files if it blocks its own replacement, for example with a static port.
+// Otherwise, the files could stay stale forever, because a round of replacements has no deadline and nobody watches it.
 func (ro *Rollouts) stopStale(e *cache.Entry) {
 	since := e.Blocked
 	if e.Blocked = (time.Time{}); len(e.Renderings) == 0 || !e.Wanting() {

@@ -5,8 +5,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// finished returns a placeholder instance for each of the goal's indexes that has ended for good, according to
-// restart.when. An instance that is being killed in its last attempt already counts as failed.
+// finished returns a placeholder instance for each of the goal's indexes that restart.when won't start again. An
+// instance that is being killed during its last attempt already counts as failed.
 func (g goal) finished(e *cache.Entry, staying, ending []*job.Instance) (all []*job.Instance) {
 	if g.version.Spec.Restart.When != job.OnFailure {
 		return nil

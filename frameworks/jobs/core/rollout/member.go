@@ -13,18 +13,17 @@ import (
 // of all other members can fail until they have elected a new leader.
 const electionTime = 30 * time.Second
 
-// clustered reports whether a job's instances stop one at a time, because each has its own data or name, and they may need a quorum.
+// clustered reports whether a job's instances each have their own data or name. They may need a quorum, so they stop one at a time.
 func clustered(e *cache.Entry) bool {
 	return e.Wanted > 1 && (e.Current().HasMembers() || e.Spec().NamesMembers())
 }
 
-// namesMember reports whether both the instance's version and the goal's version have member_env or peers.
 func (g goal) namesMember(e *cache.Entry, i *job.Instance) bool {
 	return g.version.Spec.NamesMembers() && e.VersionOf(i).Spec.NamesMembers()
 }
 
 // withoutTaken drops the indexes whose old instances haven't ended, so that no two members have the same name. Unlike
-// at_most_one, it doesn't wait for an unreachable instance that was given up.
+// with at_most_one, an unreachable instance no longer holds its index once the scheduler has given up on it.
 func withoutTaken(indexes []int, group []*job.Instance) []int {
 	present, _ := job.Split(group, func(i *job.Instance) bool { return i.Phase.Active() && !job.OutOfTouch(i) })
 	taken := job.IndexesOf(present)
@@ -36,7 +35,7 @@ func (ro *Rollouts) faltering(e *cache.Entry, i *job.Instance) bool {
 	return clustered(e) && i.Phase == job.Running && !i.Serving() && !ro.cache.Due(e, i.Unready.Add(electionTime))
 }
 
-// awaitedPeer returns the index of a peer that must be ready before member may stop. It returns -1 if member can stop now.
+// awaitedPeer returns the index of a peer that must be ready before the given member may stop, or -1 if the member can stop now.
 func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	if !clustered(e) || member.Index >= e.Wanted || !member.Serving() && !ro.faltering(e, member) {
 		return -1
@@ -53,9 +52,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even past the
-// deadline, which fails the drain. It may leave if waiting is pointless, because the agent runs all members or has the peer's data. A job
-// with member_env or peers certainly needs a quorum, so its member stays even if the agent has the peer's data: the operator must decide.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even
+// past the deadline, which makes the drain fail. If the peer's data is on the same agent, waiting is pointless, so the member may
+// leave. But a job with member_env or peers certainly needs a quorum, so its member stays, and the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

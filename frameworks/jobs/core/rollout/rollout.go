@@ -1,5 +1,5 @@
-// Package rollout moves services and system jobs to their current version within the limits of their updates. It also replaces instances whose
-// agent is drained or whose files have changed.
+// Package rollout moves services and system jobs to their current version, within the limits of their update settings.
+// It also replaces instances whose agent is being drained or whose files have changed.
 package rollout
 
 import (
@@ -31,11 +31,10 @@ type Rollouts struct {
 	cache   *cache.Cache
 	queue   *queue.Queue
 
-	// drains has the announced drains, by agent.
 	drains map[string]*drain
 }
 
-// New returns the rollouts of the jobs in a cache.
+// New returns a Rollouts that manages the jobs in the given cache.
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, q *queue.Queue) *Rollouts {
 	return &Rollouts{State: s, fleet: fl, volumes: vs, placers: ps, cache: c, queue: q}
 }
@@ -99,7 +98,7 @@ func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	ro.Begin(e, job.Deployment{ID: id, Before: serving, Trial: trial, AutoPromote: v.Spec.Update.AutoPromote}, job.Pending)
 }
 
-// ScaleStable applies a new count to the old instances while an update hasn't succeeded yet. It adds a copy of the
+// ScaleStable applies a new count to the old instances while an update is pending or on trial. It adds a copy of the
 // stable version with the new count, so that a rollback keeps the count, too.
 func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
@@ -170,8 +169,8 @@ func (ro *Rollouts) Wanted(s *job.Spec) int {
 	return ro.placers.ForSpec(s, ro.placers.Vacancies(), nil).Matching()
 }
 
-// enough returns how many healthy instances complete a deployment. A system job needs no more than were serving before
-// the deployment, so that agents that never had room for the job don't block its updates.
+// enough returns how many healthy instances it takes to complete a deployment. Some agents may never have room for a system
+// job, and they must not block its updates. So a system job needs only as many instances as were serving before the deployment.
 func enough(e *cache.Entry, wanted int) int {
 	if e.Spec().Type == job.System && e.Deployment.Before > 0 {
 		return min(wanted, e.Deployment.Before)
@@ -223,8 +222,8 @@ func whyUnhealthy(e *cache.Entry) string {
 	return general + ": " + why
 }
 
-// rollBackFailed deploys the stable version after a failed update. If the rollback gets new secrets and fails, too, one
-// last rollback restores the old secrets.
+// rollBackFailed deploys the stable version after a failed update. The rollback may use newer secrets than the stable
+// version did. If it does and also fails, one last rollback restores the old secrets.
 func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	stable := e.Version(e.Stable)
 	v := *stable
@@ -239,9 +238,9 @@ func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	ro.SetPhase(e, job.Running, "") // a rollback doesn't wait for other jobs
 }
 
-// ChooseSecrets gives the team's current secrets to v, a copy of an earlier version, because an old value has usually
-// been retired for a reason. However, v keeps its old values if old is set, or if only its secrets differ from the
-// current version. The returned note tells the user which values v has.
+// ChooseSecrets picks the secrets for v, a copy of an earlier version, and returns a note that tells the user which values
+// it picked. It normally picks the team's current values, because old values have usually been retired for a reason. It
+// keeps the old values if the "old" argument is true, or if v differs from the current version only in its secrets.
 func (ro *Rollouts) ChooseSecrets(e *cache.Entry, v *job.Version, old bool) (note string, _ error) {
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(v.Secrets)) {
@@ -266,7 +265,7 @@ func (ro *Rollouts) ChooseSecrets(e *cache.Entry, v *job.Version, old bool) (not
 	return "it gets the current value of the secret " + names, nil
 }
 
-// WithNote adds the note from ChooseSecrets to a version's reason.
+// WithNote appends a note from ChooseSecrets to the text for Version.Reason.
 func WithNote(reason, note string) string {
 	if note == "" {
 		return reason

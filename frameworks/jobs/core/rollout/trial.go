@@ -18,14 +18,14 @@ func (ro *Rollouts) TrialSize(s *job.Spec) int {
 	return ro.cache.CountOf(s)
 }
 
-// InPlace reports whether trial instances must replace old instances rather than run beside them, as both need the same volumes or names.
+// InPlace reports whether trial instances must replace old instances, because old and new instances need the same volumes or names.
 func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	stable := e.Version(e.Stable)
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
 }
 
 // HeldFromTrial returns a volume that trial instances can't take over, because old instances outside the trial also
-// write to it. stable can be nil.
+// write to it. It returns nil if there is no such volume. The stable version can be nil.
 func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	size := ro.TrialSize(&next.Spec)
 	if stable == nil || size == 0 || size >= ro.cache.CountOf(&stable.Spec) {
@@ -47,7 +47,7 @@ func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	})
 }
 
-// reviewTrial runs the trial instances alongside all old instances or, if InPlace is true, instead of the first few.
+// reviewTrial runs the trial instances alongside all old instances. If InPlace is true, they replace the first few old instances instead.
 func (ro *Rollouts) reviewTrial(e *cache.Entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), ro.TrialSize(e.Spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
@@ -79,7 +79,6 @@ func (ro *Rollouts) Promote(e *cache.Entry) {
 	ro.cache.Touch(e)
 }
 
-// activate ends the trial of the current version's instances.
 func (ro *Rollouts) activate(e *cache.Entry) {
 	for _, i := range e.Instances {
 		if i.Trial && i.Revision == e.Current().Revision && ro.cache.Spend(e) {

@@ -1,4 +1,4 @@
-// Package step has the state that all parts of the core share during a step: the time, a budget that keeps the step short, and the effects.
+// Package step holds the state that the whole core shares during a step: the time, a budget that keeps the step short, and the effects.
 package step
 
 import (
@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// ItemSize is about how many bytes of memory an item of a list or map takes, even an item that takes only three bytes in JSON.
+	// ItemSize estimates how many bytes of memory a list or map item takes. It applies even to items that take only three bytes in JSON.
 	ItemSize = 64
 	// MapSize is the approximate memory use of a map itself in bytes. Even the smallest map has room for eight items.
 	MapSize = 256
-	// Limit is the budget of a step: the most instances that it launches or ends.
+	// Limit is the budget of a step: the maximum number of instances that one step launches or ends.
 	Limit = 1000
 	// LooksPerChange is how many agents or instances can be examined in the time that it takes to change one instance.
 	LooksPerChange = 100
@@ -34,7 +34,7 @@ type State struct {
 	serial int64
 }
 
-// Effects is what a step has decided, besides the answers to offers.
+// Effects holds a step's decisions, other than its answers to offers.
 type Effects struct {
 	Change job.Change
 	// Added is about how many bytes of memory Change takes.
@@ -88,7 +88,7 @@ func Rank(later bool) int {
 	return 0
 }
 
-// Union adds b to a, which can be nil, and returns the result.
+// Union copies b's entries into a, and returns the result. If a is nil, it returns a new map.
 func Union[T any](a, b map[string]T) map[string]T {
 	if a == nil {
 		return maps.Clone(b)

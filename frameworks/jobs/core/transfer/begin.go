@@ -39,7 +39,7 @@ func (ts *Transfers) find(request job.VolumeRequest, match func(*job.LocalVolume
 	return nil, fmt.Errorf("%w: several machines have a volume %s: %.400s; choose one with --on", job.ErrConflict, request.Volume, strings.Join(hosts, ", "))
 }
 
-// exists reports whether r describes a volume that requests can name. A record with neither data nor users only documents a failure.
+// exists reports whether requests can refer to a volume. A new volume without users doesn't count, since its record only reports a failure.
 func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	if r.State == job.VolumeNew {
 		return len(ts.volumes.UsersOf(r)) > 0
@@ -47,7 +47,7 @@ func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	return r.InService() || r.State == job.VolumeRetired
 }
 
-// Concerned returns the names of the jobs, including purged jobs, whose data a request reads or changes.
+// Concerned returns the names of the jobs whose data a request reads or changes. That includes purged jobs.
 func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ error) {
 	r, err := ts.Find(request)
 	if err != nil && !errors.Is(err, job.ErrNotFound) {
@@ -65,8 +65,8 @@ func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ err
 	return slices.Compact(slices.Sorted(slices.Values(names))), nil
 }
 
-// Begin starts an operation, which the next call to Review also returns. For a repeated request, Begin returns the
-// existing operation, with Run.Copies left empty.
+// Begin starts an operation and returns it. The next call to Review returns it, too. For a repeated request, Begin
+// returns the existing operation, with Run.Copies left empty.
 func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	for _, r := range ts.records.Named(request.Volume) {
 		if r.Operation != nil && r.Operation.ID == request.ID {
@@ -128,7 +128,6 @@ func (ts *Transfers) begin(r *job.LocalVolume, request job.VolumeRequest) (*Run,
 	return run, nil
 }
 
-// checkSource returns an error if an operation of this kind can't start on a volume now.
 func (ts *Transfers) checkSource(r *job.LocalVolume, kind job.OperationKind) error {
 	host := ts.fleet.Locate(r.At).Host
 	switch {
@@ -239,7 +238,7 @@ func (ts *Transfers) Delete(request job.VolumeRequest) (job.VolumeStatus, error)
 	return ts.describe(ts.records.Get(r.Key)), nil
 }
 
-// jobsOf returns the jobs that use a volume now, or would after a rollback of their update.
+// jobsOf returns the jobs that use a volume, or that would use it if their update were rolled back.
 func (ts *Transfers) jobsOf(r *job.LocalVolume) (names []string) {
 	stem, _ := job.SplitVolumeName(r.Name)
 	has := func(v *job.Version) bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// failureLife is how long a volume's record is kept if the operation to create the volume has failed, so that users can see why.
+// failureLife is how long to keep a volume's record after the operation to create the volume has failed, so that users can see why.
 const failureLife = time.Hour
 
 // Series describes the backups of one volume.
@@ -117,7 +117,7 @@ func (ts *Transfers) backUp(r *job.LocalVolume) {
 	}
 }
 
-// backsUpTo reports whether a backup to the repository in the named secret is running.
+// backsUpTo reports whether a backup is running to the repository that the given secret describes.
 func (ts *Transfers) backsUpTo(secret string) bool {
 	for _, run := range ts.running {
 		if run.Kind == job.BackUpVolume && run.Series.Secret == secret {

@@ -19,13 +19,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Jobs starts and removes the jobs that run restic.
+// Jobs holds the callbacks that start and remove the jobs that run restic.
 type Jobs struct {
 	Submit func(job.Submission) (job.Receipt, error)
 	Purge  func(*cache.Entry)
 }
 
-// Transfers has a team's running operations.
+// Transfers tracks a team's running volume operations.
 type Transfers struct {
 	*step.State
 
@@ -53,9 +53,9 @@ type Run struct {
 	Series *Series
 }
 
-// Copy is one volume of an operation.
+// Copy describes one of the volumes that an operation works on.
 type Copy struct {
-	// Volume is the record as it was at the start.
+	// Volume is the volume's record from when the operation started.
 	Volume job.LocalVolume
 	// From is the ID of the volume's agent. It's empty if the agent is unreachable.
 	From string
@@ -75,7 +75,7 @@ func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Place
 	return &Transfers{State: s, fleet: fl, volumes: vs, records: vs.Records, placers: ps, cache: c, jobs: jobs, running: map[string]*Run{}}
 }
 
-// Recover ends the operations of an earlier leader.
+// Recover ends the operations that an earlier leader left unfinished.
 func (ts *Transfers) Recover() {
 	for _, r := range ts.records.All() {
 		switch {
@@ -119,7 +119,7 @@ func (ts *Transfers) get(id string) (*Run, error) {
 	return run, nil
 }
 
-// Check returns an error if an operation can't go on.
+// Check returns an error if an operation can't continue.
 func (ts *Transfers) Check(id string) error {
 	run, err := ts.get(id)
 	if err != nil || run.Step == job.StepSwitching {
@@ -178,7 +178,8 @@ func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	}
 	run := ts.running[id]
 	source := run.Copies[0].Volume.At
-	// A restore must work while the volume's machine is dead, so don't wait for instances there. They can only write to the old copy.
+	// A restore must work while the volume's machine is dead, so don't wait for instances on that machine. That's safe
+	// because those instances can only write to the old copy of the volume.
 	cutOff := run.Kind != job.MoveVolume && ts.fleet.Locate(source) != ts.fleet.Locate(run.Copies[0].At) && ts.records.Reachable(source) == nil
 	using := ts.instancesOf(run)
 	why := fmt.Sprintf("stopped for the %s of its volume", run.Kind)
@@ -206,7 +207,7 @@ func (ts *Transfers) instancesOf(run *Run) (using []*job.Instance) {
 	return using
 }
 
-// Switch replaces an operation's volumes with their new copies, and retires the old data. ids has the ID of each new copy.
+// Switch replaces an operation's volumes with their new copies, and retires the old data. ids[n] is the new volume ID for Run.Copies[n].
 func (ts *Transfers) Switch(id string, ids []string) error {
 	if err := cmp.Or(ts.Check(id), ts.checkVacant(id)); err != nil {
 		return err
@@ -232,7 +233,7 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 	return ts.Enter(id, job.StepSwitching)
 }
 
-// checkVacant returns an error if, during the operation, a job has begun to use a volume with the same name on the target machine.
+// checkVacant returns an error if another volume with the same name has come into use on the target machine during the operation.
 func (ts *Transfers) checkVacant(id string) error {
 	run, err := ts.get(id)
 	if err != nil {
@@ -276,7 +277,7 @@ type Result struct {
 	// Err is nil if the operation succeeded. In that case, Note may have details for the user.
 	Err  error
 	Note string
-	// Taken is the point in time that a new or restored backup captures. Snapshots lists the repository's content after a backup.
+	// Taken is when the data in the new or restored backup was captured. Snapshots lists what's in the repository after a backup.
 	Taken     time.Time
 	Snapshots []job.Snapshot
 }
@@ -337,7 +338,7 @@ func (ts *Transfers) Cancel(request job.VolumeRequest) (job.Operation, error) {
 	return ts.Finish(r.Operation.ID, Result{Err: fmt.Errorf("canceled by %s", cmp.Or(request.Author, "a user"))}), nil
 }
 
-// Frozen reports whether an instance may be paused for a backup or an export.
+// Frozen reports whether an instance might be paused right now, because a backup or an export is freezing one of its volumes.
 func (ts *Transfers) Frozen(i *job.Instance, t *job.Task) bool {
 	return len(ts.running) > 0 && slices.ContainsFunc(ts.records.Of(i, t), func(r *job.LocalVolume) bool {
 		return r.Busy() && r.Operation.Step == job.StepFreezing

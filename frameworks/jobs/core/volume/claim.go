@@ -11,31 +11,33 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Claim describes where one of a job's named volumes allows a new instance to run.
+// Claim describes the limits that one of a job's named volumes puts on where a new instance can run.
 type Claim struct {
 	job.Volume
 
 	job string
-	// alone is set if new instances can't write to the volume concurrently. reserve is set if two indexes can't use the same copy at all.
+	// alone is set if only one new instance at a time may write to the volume. reserve is set if each index also needs its own copy.
 	alone, reserve bool
 	// blockers maps each machine to an instance that writes to the volume there. The zero machine stands for all machines.
 	blockers map[fleet.Machine]*job.Instance
 	// holders maps each machine to another service that holds the volume there. The zero machine stands for all machines.
 	holders map[fleet.Machine]string
-	// busy maps each index to the instance that is writing to its anonymous volume.
+	// busy maps an index to the instance that is writing to that index's anonymous volume.
 	busy map[int]*job.Instance
-	// hindrances says why no instance can use the volume at a place. unchecked says why a launch there must wait for the agent's list.
+	// hindrances maps each unusable copy of the volume to the reason. unchecked maps a copy to the reason why a launch
+	// must first wait for the copy's agent to list its volumes.
 	hindrances, unchecked map[place]string
 	// survey says why a launch must wait for the volume lists of all agents.
 	survey string
 	// homes maps each index to its machine. owners is the reverse map.
 	homes  map[int]fleet.Machine
 	owners map[fleet.Machine]int
-	// Found maps each machine where another job has a local volume of this name to that job. New indexes go to those machines.
+	// Found lists the machines where another job has a local volume with this name, and maps each machine to that job's
+	// name. New indexes go to these machines.
 	Found map[fleet.Machine]string
 	// Planned is set if the volume doesn't exist yet. Found then holds the machines that a plan has chosen for it.
 	Planned bool
-	// suitable, unless it's empty, limits where the job's first instance can go; see steer.
+	// suitable has the machines where the job's first instance may go. If it's empty, any machine will do. See steer.
 	suitable map[fleet.Machine]bool
 }
 
@@ -45,7 +47,8 @@ type place struct {
 	machine fleet.Machine
 }
 
-// ClaimsOf returns the volume claims for a version's next instances. If vacated is set, it acts as if peers were the job's only instances.
+// ClaimsOf returns the volume claims for a version's next instances. If vacated is true, it acts as if the job had no
+// instances other than the given peers.
 func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool) (all []*Claim) {
 	s, staying := &v.Spec, map[*job.Instance]bool{}
 	if !s.Task.HasVolume(Named) {
@@ -97,7 +100,7 @@ func (vs *Volumes) findWriters(cl *Claim, v *job.Version, staying map[*job.Insta
 	}
 }
 
-// findHindrances finds the copies of the volume that can't be used. If vacated is set, it skips the checks that only a launch needs.
+// findHindrances records which copies of the volume can't be used. If vacated is true, it skips the checks that only a real launch needs.
 func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 	records := vs.Records.byStem[cl.Stem()]
 	vs.Look(len(records))
@@ -170,7 +173,7 @@ func (cl *Claim) Explain(index int, m fleet.Machine) string {
 	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at])
 }
 
-// isPredecessor reports whether writer is the index's running instance, in a job where each index has its own machine.
+// isPredecessor reports whether a writer is the index's own running instance. It's true only if each index has its own machine.
 func (cl *Claim) isPredecessor(writer *job.Instance, index int) bool {
 	apart := len(cl.homes) > 1 && len(cl.homes) == len(cl.owners)
 	return apart && writer.Job == cl.job && writer.Index == index && job.Live(writer) && !job.OutOfTouch(writer)
@@ -192,7 +195,7 @@ func (vs *Volumes) findHomes(cl *Claim, s *job.Spec) {
 			if _, owned := cl.owners[m]; name == s.Name || h == (job.Home{}) || owned && cl.reserve {
 				continue
 			}
-			// For an agent that is away, only the host name is known.
+			// If the agent is gone, its attributes are unknown, so check only the constraints on the host name.
 			if a := vs.fleet.AgentAt(h); a != nil && fleet.Mismatch(rules, a) == "" || a == nil && fleet.Mismatch(byName, &fleet.Agent{Attributes: map[string]string{"hostname": m.Host}}) == "" {
 				cl.Found[m] = name
 			}
@@ -273,7 +276,7 @@ func (cl *Claim) Take(i *job.Instance, m fleet.Machine) {
 // SharingAdvice is shown for a job that is waiting for another writer to release a volume.
 const SharingAdvice = "shared = true in all its volume blocks would admit several writers, which corrupts the files of most databases"
 
-// InUse explains that instance i is blocking the volume, and what the user can do about it.
+// InUse returns a message saying that the given instance blocks the volume, and what the user can do about it.
 func (cl *Claim) InUse(i *job.Instance) string {
 	switch {
 	case job.OutOfTouch(i):

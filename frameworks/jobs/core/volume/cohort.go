@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxCohort limits the size of a cohort (see cohortOf), because the search is repeated for each waiting job in the cohort.
+// maxCohort limits the size of a cohort (the jobs that share local volumes), because cohortOf runs for each waiting job in the cohort.
 const maxCohort = 64
 
-// maxAmount is more than any agent has, and keeps the sum of a cohort's needs from overflowing.
+// maxAmount caps each job's need, so that a cohort's total can't overflow. It's more than any agent has.
 const maxAmount = math.MaxInt64 / (maxCohort * job.MaxCount)
 
 // AddUser registers a job as a user of the local volumes in its current version.
@@ -35,7 +35,6 @@ func (vs *Volumes) RemoveUser(j *job.Job) {
 	}
 }
 
-// localNames returns the job.Volume.Stem of each local volume of a job.
 func localNames(s *job.Spec) (names []string) {
 	for _, v := range s.Task.Volumes {
 		if v.Local() {
@@ -65,8 +64,9 @@ func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
 	return cohort
 }
 
-// steer decides where a job's first instance goes if none of the job's local volumes exists yet. The whole cohort must run on one
-// machine. So steer picks the machine that the cohort already uses or, if there is none, the machines that suit all of the cohort's jobs.
+// steer limits where a job's first instance can go, if none of the job's local volumes exists yet. The job's whole
+// cohort must run on one machine, so steer picks the machine that the cohort already uses. If the cohort has no machine
+// yet, steer allows the machines that suit all of the cohort's jobs.
 func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	first := slices.IndexFunc(claims, func(cl *Claim) bool { return cl.homes != nil })
 	if first < 0 || slices.ContainsFunc(claims, func(cl *Claim) bool { return len(cl.homes)+len(cl.Found) > 0 }) {
@@ -102,8 +102,8 @@ func together(s *job.Spec) int {
 	return min(*s.Count, 1)
 }
 
-// suitableFor returns the machines that meet the constraints of all jobs in a cohort, and have room for all of the jobs. If
-// no machine has room, it returns the machines that meet the constraints. An empty result means that any machine is allowed.
+// suitableFor returns the machines that meet the constraints of all jobs in a cohort, and have room for all those jobs.
+// If no such machine has room, it checks only the constraints. An empty result means that any machine is allowed.
 func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	var rules []fleet.Rule
 	var need fleet.Need
@@ -133,5 +133,5 @@ func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	return matching
 }
 
-// Suits reports whether a machine suits the whole cohort, whose jobs would have to run on the same machine.
+// Suits reports whether a machine suits all jobs in the cohort. A cohort's jobs share local volumes, so they must run on one machine.
 func (cl *Claim) Suits(m fleet.Machine) bool { return len(cl.suitable) == 0 || cl.suitable[m] }

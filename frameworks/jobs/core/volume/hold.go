@@ -40,14 +40,14 @@ func (vs *Volumes) hold(j *job.Job, t *job.Task) {
 	}
 }
 
-// needs reports whether a service still writes to a volume, or would after a rollback of its update.
+// needs reports whether a service still writes to a held volume, or would if its update were rolled back.
 func needs(j *job.Job, h job.Hold) bool {
 	same := func(v job.Volume) bool { return v.Written() && idOf(v) == volumeID{h.Driver, h.Name} }
 	stable := j.Version(j.Stable)
 	return j.Spec().Type == job.Service && !j.Stopped && (j.Spec().Task.HasVolume(same) || stable != nil && stable.Spec.Task.HasVolume(same))
 }
 
-// ReviewHolds releases the holds that a job no longer needs. Set idle if the job neither has nor wants instances.
+// ReviewHolds releases the holds that a job no longer needs. Pass true for idle if the job has no instances and wants none.
 func (vs *Volumes) ReviewHolds(j *job.Job, idle bool) {
 	unneeded := func(h job.Hold) bool { return idle || !needs(j, h) }
 	if slices.ContainsFunc(j.Holds, unneeded) {
@@ -71,7 +71,6 @@ func (vs *Volumes) setHolds(j *job.Job, holds []job.Hold) {
 	}
 }
 
-// findHolders fills cl.holders with the other services whose holds keep v from writing to the claim's volume.
 func (vs *Volumes) findHolders(cl *Claim, v *job.Version) {
 	id := idOf(cl.Volume)
 	for _, j := range step.Sorted(vs.holders[id]) {
@@ -98,7 +97,7 @@ func (cl *Claim) heldBy(holder string) string {
 		holder, cl.Name)
 }
 
-// Rival says why a version can't start until another service is stopped, or returns "".
+// Rival returns a message if a version can't start because another service holds one of its volumes. Otherwise, it returns "".
 func (vs *Volumes) Rival(v *job.Version) string {
 	if !v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Written() && len(vs.holders[idOf(o)]) > 0 }) {
 		return ""

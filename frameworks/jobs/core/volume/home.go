@@ -1,5 +1,5 @@
-// Package volume decides where volumes let an instance run. It keeps each index with its data, prevents a second writer
-// on a volume, and never lets an instance start with data that isn't its own.
+// Package volume decides where an instance can run, given its volumes. It keeps each index with its data, prevents a
+// second writer on a volume, and never lets an instance start with data that isn't its own.
 package volume
 
 import (
@@ -26,13 +26,14 @@ type Volumes struct {
 	homes     map[string]map[string][]job.Home
 	homesSize int
 	writers   map[volumeID]map[*job.Instance]writer
-	// users has the jobs whose current versions name a local volume, by volume and job.
+	// users maps a local volume's Stem to the jobs whose current versions use the volume. The inner map is keyed by job name.
 	users map[string]map[string]*job.Job
-	// planned is the set of volumes, by stem, whose only homes come from AssumeHomes.
+	// planned holds the Stem of each volume that so far has only planned homes, from AssumeHomes.
 	planned map[string]bool
-	// strangers maps each job to its unknown tasks, which may still write to the job's volumes. They are being killed.
+	// strangers maps a job to its unknown tasks. These tasks are being killed, but they may still write to the job's volumes.
 	strangers map[string][]string
-	// releasable has the released reservations that can be destroyed. missing says since when a released reservation has been unlisted.
+	// releasable is the set of released reservations that can be destroyed. missing records when each released
+	// reservation was first found missing from its agent.
 	releasable map[fleet.Pool]bool
 	missing    map[string]time.Time
 }
@@ -60,8 +61,8 @@ func Stateful(v *job.Version) bool {
 	return v.Spec.Task.Resident() || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
 }
 
-// Bind records the volumes of a new instance. port is the agent's port. An instance with persistent volumes reuses the
-// given reservation, or creates one if reservation is empty.
+// Bind records the volumes of a new instance. The port argument is the agent's port. An instance with persistent
+// volumes reuses the given reservation, or creates a new one if that argument is empty.
 func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, reservation string) {
 	if v.Spec.Task.HasVolume(Named) {
 		i.AgentPort = port
@@ -79,7 +80,7 @@ func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, r
 // HomeSize is the approximate size of a job.Home in bytes.
 const HomeSize = 128
 
-// MaxHomes limits the total size of a team's homes, in bytes. They accumulate, because they outlive purged jobs.
+// MaxHomes limits the total size of a team's homes, in bytes. Homes accumulate, because they remain after their job is purged.
 const MaxHomes = 16 << 20
 
 // homeKey returns a key of job.State.Homes. A space is a safe separator, because job names have no spaces.
@@ -152,7 +153,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes each of a job's homes that is redundant, because another job has a home for the same volume on the same machine.
+// DropSpareHomes removes a job's redundant homes. A home is redundant if another job has a home for the same volume on the same machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]
@@ -174,7 +175,7 @@ func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	}
 }
 
-// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting old homes instead would lose data.
+// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting old homes to make room would lose data.
 func (vs *Volumes) CheckHomes(versions []*job.Version) error {
 	for _, v := range versions {
 		unknown := func(o job.Volume) bool {

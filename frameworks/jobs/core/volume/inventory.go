@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The scheduler visits each agent that has any of the team's volumes: the agent renames and deletes volumes as the
-// records require, and then lists its volumes. Records change only according to that list, so a lost response is
-// harmless. Each call includes the volume's ID, so a delayed call is harmless, too.
+// The scheduler visits each agent that has any of the team's volumes. In a visit, the agent renames and deletes volumes
+// as the records require, and then lists its volumes. The records are updated only from that list, so a lost response
+// is harmless. Each rename or delete call includes the volume's ID, so a delayed call is harmless, too.
 const (
 	// usualPause is the normal interval between visits. shortPause is the interval while a launch or a chore is waiting.
 	usualPause, shortPause = 30 * time.Second, time.Second
@@ -24,12 +24,12 @@ const (
 	maxVisits = 32
 )
 
-// Visit asks an agent to do the chores in order, and then to list its volumes.
+// Visit asks an agent to do a list of Chores (renames and deletions) in order, and then to list its volumes.
 type Visit struct {
 	Agent  string
 	Chores []Chore
 
-	// records has the records of the agent's volumes when the visit began. The agent's list says nothing about newer records.
+	// records has the agent's volume records as of the start of the visit. The visit's volume list says nothing about newer records.
 	records []*job.LocalVolume
 	// awaited is set if a launch was waiting for this visit's volume list.
 	awaited bool
@@ -46,7 +46,7 @@ type Stored struct {
 	Size, Used uint64
 }
 
-// Failure is why an agent couldn't do a chore or list its volumes.
+// Failure describes why an agent couldn't do a chore or list its volumes.
 type Failure struct {
 	Message string
 	// Final is set if retrying won't help: the agent or its plugin is too old, or the policies deny the call.
@@ -58,7 +58,7 @@ type Findings struct {
 	// Volumes has the agent's volumes, by name. It's nil if Failure is set.
 	Volumes map[string]Stored
 	Failure Failure
-	// Undone has the chores that have failed, by their Key.
+	// Undone maps the Key of each failed chore to its failure.
 	Undone map[string]Failure
 }
 
@@ -72,7 +72,7 @@ const (
 	replaced // the volume with its name has another ID
 )
 
-// sighting is the result of the latest visit for one record.
+// sighting is what the latest visit to an agent found out about one volume.
 type sighting struct {
 	Stored
 
@@ -89,9 +89,8 @@ type sighting struct {
 
 // inventory is the part of Records that isn't stored.
 type inventory struct {
-	// sightings are by the record's key.
 	sightings map[string]sighting
-	// visiting has the agents that are being visited. wanted has the agents whose volume list a launch is waiting for.
+	// visiting is the set of agents with a visit in progress. wanted is the set of agents that must list their volumes for a launch.
 	visiting, wanted map[string]bool
 	nextRound        time.Time
 }
@@ -106,7 +105,7 @@ func (in *inventory) lookAgain(key string) {
 	in.nextRound = time.Time{}
 }
 
-// sightingOf returns a volume's latest sighting, or the zero value if its current agent hasn't been visited yet.
+// sightingOf returns a volume's latest sighting. It returns the zero value if the volume's current agent hasn't been visited yet.
 func (rs *Records) sightingOf(r *job.LocalVolume) sighting {
 	s, a := rs.sightings[r.Key], rs.fleet.AgentAt(r.At)
 	if a == nil || a.ID != s.agent {
@@ -115,7 +114,7 @@ func (rs *Records) sightingOf(r *job.LocalVolume) sighting {
 	return s
 }
 
-// Reachable returns a home's agent if it's connected, or nil.
+// Reachable returns the agent at h. It returns nil unless that agent is connected.
 func (rs *Records) Reachable(h job.Home) *fleet.Agent {
 	if a := rs.fleet.AgentAt(h); a != nil && connected(a) {
 		return a
@@ -159,15 +158,15 @@ func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	return strings.TrimSuffix(why+": "+s.failure, ": ")
 }
 
-// unchecked says why a launch must wait for the agent's volume list, or returns "". There is no need to wait if the agent has reported
-// the volume's ID, because such an agent verifies the ID at each launch. Any other agent would silently recreate a missing volume, empty.
+// unchecked says why a launch must wait for the agent's volume list, or returns "". Without the list, an agent could silently replace a
+// missing volume with an empty one. An agent that has reported the volume's ID needs no list, because it verifies the ID at each launch.
 func (rs *Records) unchecked(r *job.LocalVolume) string {
 	a := rs.fleet.AgentAt(r.At)
 	if a == nil || r.State != job.VolumePresent || r.ID != "" && a.ID == r.At.Agent {
 		return ""
 	}
 	s := rs.sightingOf(r)
-	// An agent with an unchanged ID still has its data folder, so don't block the job just because the agent can't list its volumes.
+	// If the agent's ID hasn't changed, the agent still has its data folder. So a failure to list its volumes doesn't block the job.
 	if rs.Now.Before(s.vouchesUntil) && (s.failure == "" || a.ID == r.At.Agent) {
 		return ""
 	}
@@ -181,7 +180,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a fresh volume list, because an ended instance's volumes could be deleted at any time.
+// NoteEnded makes the next launch wait for a fresh volume list. Once an instance has ended, its volumes could be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]
@@ -190,7 +189,7 @@ func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	}
 }
 
-// Recheck schedules a visit to the agent of an instance that never ran, because the agent may have refused a volume.
+// Recheck schedules a visit to an instance's agent. Call it if the instance never ran, because the agent may have refused a volume.
 func (rs *Records) Recheck(i *job.Instance, t *job.Task) {
 	if t.HasVolume(job.Volume.Local) {
 		rs.want(i.Agent)
@@ -258,7 +257,7 @@ func (rs *Records) visit(agent string, records []*job.LocalVolume) Visit {
 	return v
 }
 
-// chores returns the renames and deletions that an agent still has to do for a record, according to its latest volume list.
+// chores returns the renames and deletions that a volume still needs, judging by its agent's latest volume list.
 func (rs *Records) chores(r *job.LocalVolume) []Chore {
 	s := rs.sightingOf(r)
 	retire := Chore{Key: r.Key, Name: r.Name, ID: s.ID, To: job.RetiredName(r.Name, rs.Now)}
@@ -325,7 +324,6 @@ func sight(r *job.LocalVolume, agent string, f Findings, now time.Time) sighting
 	return s
 }
 
-// reconcile updates or drops a record according to the result of a visit.
 func (vs *Volumes) reconcile(r *job.LocalVolume, s sighting, f Findings) {
 	gone, unlisted := s.presence >= missing, f.Failure.Final
 	_, staged := f.Volumes[r.Staged]
@@ -367,7 +365,7 @@ func (rs *Records) noteFound(r *job.LocalVolume, s sighting) {
 	}
 }
 
-// findRetired adds records for retired copies of the visited volumes that the agent has listed.
+// findRetired adds records for the retired copies in an agent's volume list. It only considers copies of the volumes in v.records.
 func (vs *Volumes) findRetired(v Visit, list map[string]Stored) {
 	originals := map[string]job.Home{}
 	for _, r := range v.records {

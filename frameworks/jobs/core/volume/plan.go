@@ -4,7 +4,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A plan (a dry run) applies a submission to a copy of the state, so that jobs that share a local volume are placed together.
+// A plan is a dry run that applies a submission to a copy of the state. This lets the plan place jobs that share a local volume together.
 
 // AssumeUser acts as if v had been submitted. stored is the existing job, or nil for a new job.
 func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
@@ -14,7 +14,8 @@ func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
 	vs.AddUser(&job.Job{Name: v.Spec.Name, Versions: []*job.Version{v}})
 }
 
-// PlannedClaimsOf is like ClaimsOf with vacated set, but the first instance leaves room for the other jobs that share its volumes.
+// PlannedClaimsOf is ClaimsOf for a plan. It acts as if peers were the job's only instances. It also steers the first
+// instance to a machine that suits all jobs that share the instance's volumes.
 func (vs *Volumes) PlannedClaimsOf(v *job.Version, peers []*job.Instance) []*Claim {
 	claims := vs.ClaimsOf(v, peers, true)
 	for _, cl := range claims {

@@ -10,14 +10,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unused is a placeholder job name. It owns the homes of volumes that were imported, retired or found, and so have no
-// job. A job that later names such a volume finds it through these homes, just as it would find a purged job's volume.
+// Unused is a placeholder job name. Imported, retired and found volumes have no job, so their homes are stored under
+// this name. If a job later asks for such a volume, these homes tell the scheduler where the volume is.
 const Unused = "_unused"
 
 // recordSize is about how many bytes a job.LocalVolume takes, with its operation and its list of backups.
 const recordSize = 4 << 10
 
-// Records has the records of a team's local volumes, and what the agents have said about them.
+// Records holds the records of a team's local volumes, and the agents' latest reports on those volumes.
 type Records struct {
 	*step.State
 
@@ -28,7 +28,6 @@ type Records struct {
 	// changed is set when a waiting instance may now be able to start.
 	changed bool
 
-	// unexpected counts the records that have Unexpected set.
 	unexpected int
 
 	inventory
@@ -54,7 +53,7 @@ func (rs *Records) index(r *job.LocalVolume) {
 	rs.byName[r.Name] = step.Union(rs.byName[r.Name], map[string]*job.LocalVolume{r.Key: r})
 }
 
-// Get returns the record with a key, or nil. The caller must not modify it.
+// Get returns the record with the given key, or nil. The caller must not modify the record.
 func (rs *Records) Get(key string) *job.LocalVolume { return rs.byKey[key] }
 
 // All returns all records, sorted by name and machine.
@@ -67,7 +66,7 @@ func (rs *Records) Named(name string) []*job.LocalVolume {
 	return slices.SortedFunc(maps.Values(rs.byName[name]), job.CompareVolumes)
 }
 
-// On returns the record of the volume with a name on a machine, or nil.
+// On returns the record of the named volume on machine m, or nil.
 func (rs *Records) On(name string, m fleet.Machine) (found *job.LocalVolume) {
 	rs.Look(len(rs.byName[name]))
 	for _, r := range rs.byName[name] {
@@ -141,8 +140,8 @@ func (rs *Records) Delete(r *job.LocalVolume) {
 	rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: r.ID, At: r.At, State: job.VolumeDeleting, Size: r.Size})
 }
 
-// Expected returns the volumes that a new instance's agent must already have and may not create. It maps each name to
-// the volume's ID, or to "" if the ID is unknown.
+// Expected returns the volumes that must already exist on a new instance's agent. The agent isn't allowed to create
+// them. The result maps volume names to IDs. An unknown ID is "".
 func (rs *Records) Expected(i *job.Instance, t *job.Task) (ids map[string]string) {
 	for _, r := range rs.Of(i, t) {
 		if r.State == job.VolumePresent || r.ID != "" {
@@ -165,7 +164,7 @@ func (rs *Records) Of(i *job.Instance, t *job.Task) (found []*job.LocalVolume) {
 	return found
 }
 
-// bind adds a record in the given state for each of an instance's local volumes that has no record.
+// bind makes sure that each of an instance's local volumes has a record. New records start in the given state.
 func (rs *Records) bind(i *job.Instance, t *job.Task, state job.VolumeState) {
 	for _, v := range t.Volumes {
 		if v.Local() {
@@ -190,7 +189,7 @@ func (rs *Records) ensure(wanted job.LocalVolume) {
 	}
 }
 
-// NoteStarted records that an instance has run. From now on, if one of its volumes goes missing, it's never replaced by an empty volume.
+// NoteStarted records that an instance has run. From now on, its volumes are never replaced by empty ones if they go missing.
 func (vs *Volumes) NoteStarted(i *job.Instance, t *job.Task) {
 	vs.NoteUsed(i)
 	for _, r := range vs.Records.Of(i, t) {

@@ -12,10 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. The reservation's
-// ID is stored as a home before that launch, so the store knows every reservation. When a job no longer needs a
-// reservation, the home moves to a placeholder job (the constant released), and stays there until the agent stops listing
-// the reservation. Only released reservations are ever destroyed, so restoring a backup of the store deletes no data.
+// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. The reservation's ID
+// is stored as a home before that launch, so the store knows every reservation. When the job no longer needs a reservation,
+// the home moves to the placeholder job name in the released constant. The home stays there until the agent stops listing the
+// reservation. Only released reservations are ever destroyed, so restoring a backup of the store deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""
@@ -66,8 +66,8 @@ func (vs *Volumes) ReleaseAll(name string) {
 	}
 }
 
-// WatchReleased finds the released reservations that can be destroyed, and forgets the ones that are gone. A reservation counts
-// as gone only after it has been missing for a while, because the list of agents may have been made before the reservation.
+// WatchReleased finds the released reservations that can be destroyed, and forgets the ones that are gone. The list of
+// agents may be older than a reservation, so a reservation counts as gone only after it has been missing for a while.
 func (vs *Volumes) WatchReleased(instances map[string]*job.Instance) {
 	before, missing := vs.releasable, vs.missing
 	if vs.releasable, vs.missing = nil, nil; len(vs.homes[residence][released]) == 0 {
@@ -99,7 +99,7 @@ func (vs *Volumes) WatchReleased(instances map[string]*job.Instance) {
 	}
 }
 
-// WantsOffers reports whether any reservation waits for an offer in which it can be destroyed.
+// WantsOffers reports whether the scheduler needs an offer so that it can destroy a released reservation.
 func (vs *Volumes) WantsOffers() bool {
 	return slices.Contains(slices.Collect(maps.Values(vs.releasable)), true)
 }

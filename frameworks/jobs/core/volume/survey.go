@@ -18,7 +18,7 @@ import (
 const (
 	// surveyPatience is how long launches wait for agents that don't answer.
 	surveyPatience = 10 * time.Minute
-	// surveyLife is how long the survey continues once launches have stopped waiting, so that it covers agents that connect late.
+	// surveyLife is how long the survey continues after launches are unblocked. The extra time covers agents that connect late.
 	surveyLife = 24 * time.Hour
 )
 
@@ -27,14 +27,14 @@ type survey struct {
 	// pending is set while launches wait for the survey. Once pending is cleared, the survey continues until surveyUntil.
 	pending            bool
 	began, surveyUntil time.Time
-	// prefixes has the prefixes of the team's volume names. It's empty if only the policies know them.
+	// prefixes has the prefixes of the team's volume names. It's empty if the prefixes are defined only in the access policies.
 	prefixes []string
 	// surveyed has the agents that have answered. tried has the time of the last attempt for each agent.
 	surveyed map[string]bool
 	tried    map[string]time.Time
 }
 
-// Resume continues the survey that a team's job.RestoredNote calls for, if any.
+// Resume continues any unfinished survey from a restore. The note argument is the value of the team's job.RestoredNote.
 func (rs *Records) Resume(note string, prefixes []string) {
 	rs.survey = survey{pending: note == job.JustRestored, prefixes: prefixes, surveyed: map[string]bool{}, tried: map[string]time.Time{}}
 	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // any other note means no survey
@@ -42,7 +42,6 @@ func (rs *Records) Resume(note string, prefixes []string) {
 
 func (rs *Records) surveying() bool { return rs.pending || !rs.surveyUntil.IsZero() }
 
-// unsurveyed returns the agents that have yet to answer, by ID.
 func (rs *Records) unsurveyed() (agents []*fleet.Agent) {
 	if !rs.surveying() {
 		return nil
@@ -50,7 +49,7 @@ func (rs *Records) unsurveyed() (agents []*fleet.Agent) {
 	return slices.DeleteFunc(step.Sorted(rs.fleet.Agents), func(a *fleet.Agent) bool { return rs.surveyed[a.ID] })
 }
 
-// advanceSurvey unblocks launches once the agents have answered or timed out, and later ends the survey. It returns the agents to ask now.
+// advanceSurvey returns the agents to ask now. It also decides when to unblock launches, and when to end the survey.
 func (rs *Records) advanceSurvey() (due []string) {
 	left := rs.unsurveyed()
 	rs.began = step.Earlier(rs.began, rs.Now)
@@ -113,7 +112,7 @@ func (vs *Volumes) noteSurvey(agent string, f Findings) {
 	}
 }
 
-// hasJob reports whether any job has used a volume, including purged jobs.
+// hasJob reports whether any job, even a purged one, has used a volume.
 func (vs *Volumes) hasJob(r *job.LocalVolume) bool {
 	return slices.ContainsFunc(vs.UsersOf(r), func(u User) bool { return u.Job != Unused && u.Index >= 0 })
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// User identifies one index of a job, possibly a purged job, that keeps its data in a volume. For a system job, Index is -1.
+// User identifies a job index that keeps its data in a volume. The job may have been purged. For a system job, Index is -1.
 type User struct {
 	Job   string
 	Index int
@@ -88,8 +88,8 @@ func (vs *Volumes) RemoveUnused(r *job.LocalVolume) {
 	}
 }
 
-// Abandon forgets a job's local volumes on a host. If the job was a volume's last writer, the volume's readers lose it, too. A
-// volume with no users left is retired. Abandon returns the jobs that lost a volume. jobOf must return nil for a purged job.
+// Abandon forgets a job's local volumes on a host, and returns all jobs that lost a volume. If the job was a volume's last
+// writer, the readers lose the volume, too. A volume with no users left is retired. jobOf must return nil for a purged job.
 func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (losers map[string]bool) {
 	losers = map[string]bool{}
 	for _, stem := range slices.Sorted(maps.Keys(vs.homes)) {
@@ -114,8 +114,9 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the jobs that must give up a volume when the named job does. These are the purged jobs, whose homes would send the
-// named job back to the old copy. If the named job is the last writer, they include the readers, which would keep using the old copy.
+// followers returns the other jobs that must give up a volume when the named job does. It always includes purged jobs,
+// because their homes would send the named job back to the old copy. If the named job is the last writer, it also
+// includes the readers, because they would otherwise keep using the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -135,7 +136,7 @@ func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Jo
 	return purged
 }
 
-// abandonLost retires a system job's lost volumes. A system job can't move to another machine, so it keeps its other volumes.
+// abandonLost retires a system job's lost volumes on a host. The job keeps its other volumes, because a system job can't move.
 func (vs *Volumes) abandonLost(s *job.Spec, host string) (found bool) {
 	for _, stem := range localNames(s) {
 		for _, r := range step.Sorted(vs.Records.byStem[stem]) {
@@ -162,8 +163,8 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 	return found
 }
 
-// Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes keep their data, so the job's
-// homes for them stay. Previews, one-off jobs and restic jobs are exceptions: their homes can be removed, too.
+// Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes keep their data, so Forget normally
+// keeps the job's homes for them. It may remove those homes if the job is a preview, a one-off job or a restic job.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
@@ -196,7 +197,7 @@ func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	return names
 }
 
-// outlastsPreviews reports whether any job besides j and the purged previews has used a volume, or is going to.
+// outlastsPreviews reports whether a job other than j has used the named volume or is going to. It ignores purged previews.
 func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	others := maps.Clone(vs.homes[name])
 	delete(others, j.Name)
@@ -209,8 +210,8 @@ func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
 	return len(others) > 0
 }
 
-// forgetTemporary removes a purged preview or one-off job from a named volume's users. It also deletes the volume,
-// unless another job is about to use it or has ever used it, even a job that has since been purged.
+// forgetTemporary cleans up a named volume of a purged preview or one-off job. It deletes the volume, unless another
+// job has used the volume or is about to. A one-off job's volume is deleted only if it's named after the job.
 func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
 	hasOthers := slices.ContainsFunc(slices.Collect(maps.Keys(vs.homes[v.Name])), func(name string) bool { return name != j.Name })
 	isWanted := slices.ContainsFunc(vs.Naming(v.Name), func(o *job.Job) bool { return !o.Purge || !o.Spec().Preview })
@@ -239,8 +240,9 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 	}
 }
 
-// LostAnonymous returns the records of an index's lost anonymous volumes. A volume on an absent machine doesn't count
-// as lost if a named volume makes the index wait for that machine anyway, or if the machine was drained before it left.
+// LostAnonymous returns the records of an index's lost anonymous volumes. If a machine was drained before it left the
+// cluster, it's expected to return, so its volumes aren't lost. They also aren't lost if the index has a named volume
+// on the absent machine, because the index must then wait for that machine anyway.
 func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
 	kept := map[fleet.Machine]bool{}
 	for _, v := range s.Task.Volumes {

@@ -41,7 +41,7 @@ func (vs *Volumes) RemoveWriter(i *job.Instance, t *job.Task) {
 	}
 }
 
-// admits reports whether next may write to the volume at the same time as w. peer is set if w is live and isn't being replaced by next.
+// admits reports whether the two writers may write to a volume at the same time. peer means that w is live and next doesn't replace w.
 func (w writer) admits(next writer, sameJob, peer bool) bool {
 	if !sameJob {
 		return w.shared && next.shared || w.Jobs && next.Jobs && peer
@@ -49,10 +49,10 @@ func (w writer) admits(next writer, sameJob, peer bool) bool {
 	return (w.shared || w.Peers) && next.shared || w.Peers && next.Peers && peer
 }
 
-// Clash returns a volume that instances of two versions of a job can't write to at the same time, or nil.
+// Clash compares two versions of a job. It returns a volume that their instances can't both write to at the same time, or nil.
 func Clash(old, next *job.Version) *job.Volume { return ClashAmong(old, next, Named) }
 
-// ClashAmong is like Clash, for the volumes that match.
+// ClashAmong is like Clash, but checks only the volumes for which match returns true.
 func ClashAmong(old, next *job.Version, match func(job.Volume) bool) *job.Volume {
 	for _, v := range next.Spec.Task.Volumes {
 		if v.Written() && old.Spec.Task.HasVolume(func(o job.Volume) bool {
@@ -64,7 +64,7 @@ func ClashAmong(old, next *job.Version, match func(job.Volume) bool) *job.Volume
 	return nil
 }
 
-// MayWrite reports whether an unreachable instance of a version must be waited for, because it may still be writing to a volume.
+// MayWrite reports whether an unreachable instance may still be writing to a volume. If so, the job must wait for the instance.
 func (vs *Volumes) MayWrite(i *job.Instance, v *job.Version) bool {
 	if vs.fleet.HasSuccessor(i) {
 		return false
@@ -72,7 +72,7 @@ func (vs *Volumes) MayWrite(i *job.Instance, v *job.Version) bool {
 	return i.Reservation != "" || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Exclusive() && (o.Local() || !v.Shares().Peers) })
 }
 
-// WaitingFor tells the user what to do about an unreachable instance that may still write.
+// WaitingFor returns advice for the user about an unreachable instance that may still be writing to a volume.
 func WaitingFor(i *job.Instance) string {
 	if i.Reservation != "" {
 		return i.ID + " is unreachable; wait for its agent, or kill it with wipe=true to delete its persistent volumes and start elsewhere"
@@ -81,8 +81,8 @@ func WaitingFor(i *job.Instance) string {
 		"and then restore a backup with `mezzo job volume restore`, or go on with EMPTY local volumes: mezzo job abandon %s %.200s", i.ID, i.Job, i.Host)
 }
 
-// SetStranger records whether an unknown task, one that isn't among a job's instances, may still write to the job's
-// volumes. While such a task runs, the job starts no new writer.
+// SetStranger records whether a stranger is running. A stranger is a task that isn't among the job's instances, but may
+// still write to the job's volumes. While a stranger runs, the job starts no new writer.
 func (vs *Volumes) SetStranger(name, id string, running bool) {
 	vs.strangers[name] = slices.DeleteFunc(vs.strangers[name], func(other string) bool { return other == id })
 	if running {

@@ -13,18 +13,18 @@ import (
 	"github.com/git-pkgs/gitignore"
 )
 
-// ownIgnoreFile is like .gitignore, for files that belong in the repository but not in an upload, or the other way around.
+// ownIgnoreFile works like .gitignore, but only for uploads. It can exclude files that Git tracks, or include files that Git ignores.
 const ownIgnoreFile = ".mezzoignore"
 
 type ignorer struct {
 	all      bool
 	patterns *gitignore.Matcher
-	// prefix is the source's path in its repository. It's empty unless the ignore files of parent folders apply.
+	// prefix is the source folder's path within its repository. It's only set if the ignore files of parent folders apply.
 	prefix string
 }
 
-// newIgnorer reads the ignore files from the top of the repository down to root, as Git does. If those files ignore
-// root itself, as they do for build output, newIgnorer skips them: the user clearly wants to upload root anyway.
+// newIgnorer reads the ignore files in the folders above root, starting at the top of the repository, as Git does. If those files
+// exclude root itself (build output, for example), they aren't applied, because the user clearly wants to upload that folder.
 func newIgnorer(root string, all bool) (*ignorer, error) {
 	alone := &ignorer{all: all, patterns: gitignore.New("")}
 	top := repositoryOf(root)
@@ -49,7 +49,6 @@ func newIgnorer(root string, all bool) (*ignorer, error) {
 	return i, nil
 }
 
-// repositoryOf returns the top of the Git repository that a folder is in, or "".
 func repositoryOf(folder string) string {
 	for ; ; folder = filepath.Dir(folder) {
 		if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {

@@ -120,8 +120,8 @@ func (l *listing) addFile(name, local string, info fs.FileInfo) {
 	l.entries, l.total = append(l.entries, e), l.total+e.Size
 }
 
-// addLink adds a link whose target is inside the folder. Following other links could send files that the user doesn't
-// expect, and keeping them as links would change their meaning on the agent.
+// addLink adds a symlink to the listing. It rejects a link that points outside the folder: following the link could
+// upload files that the user doesn't expect, and on the agent the link would point to something else.
 func (l *listing) addLink(name string) error {
 	link := l.local(name)
 	to, err := os.Readlink(link)

@@ -45,7 +45,7 @@ type Archive struct {
 	Files int
 	// File is the name of the only entry, if the source is a file.
 	File string
-	// Warnings describe what was skipped without the user asking for it.
+	// Warnings describe the files that were skipped even though the user didn't exclude them.
 	Warnings []string
 	// Largest has the largest top-level files and folders.
 	Largest []Part

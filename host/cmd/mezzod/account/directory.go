@@ -79,7 +79,7 @@ func isAdministrator(name string, u user.User, teams team.Document) bool {
 	return slices.Contains(teams.Admins, name) || slices.ContainsFunc(u.Groups, func(group string) bool { return slices.Contains(teams.AdminGroups, group) })
 }
 
-// teamsOf returns the teams whose rights a user has, sorted.
+// teamsOf returns the sorted names of the teams that a user can act for.
 func teamsOf(name string, u user.User, teams team.Document) []string {
 	names := []string{}
 	for _, teamName := range slices.Sorted(maps.Keys(teams.Teams)) {
@@ -106,7 +106,7 @@ func mentions(name string, teams team.Document) (places []string) {
 	return places
 }
 
-// isUnused reports whether the masters are known to ignore the users.
+// isUnused reports whether the masters are known not to use the user database for authentication.
 func (d directory) isUnused(ctx context.Context) bool {
 	_, err := d.client().Get(ctx, nil, remoteauth.LoginsPath+"?known=none")
 	return leader.IsStatus(err, http.StatusNotFound)

@@ -69,7 +69,7 @@ func (u userCommands) newAddFramework() *cobra.Command {
 	return cmd
 }
 
-// addTeam chooses the role and the user, and warns of missing rights.
+// addTeam sets l.Role and l.User from the team's settings. It adds warnings if the team lacks rights that frameworks need.
 func (l *frameworkLogin) addTeam(ctx context.Context, d directory) error {
 	teams, err := fetch[team.Document](ctx, d, replica.Teams)
 	if err != nil {
@@ -93,7 +93,6 @@ func (l *frameworkLogin) addTeam(ctx context.Context, d directory) error {
 	return nil
 }
 
-// choose returns preferred if allowed is empty or contains it. Otherwise, it returns the first allowed entry.
 func choose(allowed []string, preferred string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, preferred) {
 		return preferred
@@ -101,7 +100,7 @@ func choose(allowed []string, preferred string) string {
 	return allowed[0]
 }
 
-// issue writes the folder. It generates a new secret for the team's login, unless the folder already has the current secret.
+// issue writes the login's files to l.Folder. It generates a new secret, unless the folder has the current one and replace is false.
 func (l *frameworkLogin) issue(ctx context.Context, d directory, replace bool) error {
 	logins, err := fetch[user.Logins](ctx, d, replica.Logins)
 	if err != nil {

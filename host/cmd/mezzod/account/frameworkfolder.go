@@ -15,13 +15,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
 
-// The files in a frameworkLogin's folder, besides the secret.
 const (
 	caFile  = "ca.pem"
 	envFile = "env"
 )
 
-// addCluster takes the masters and the CA from the caller's own login.
+// addCluster copies the masters' addresses and the CA from the caller's own login into l.
 func (l *frameworkLogin) addCluster(o *cli.Options) error {
 	saved, found, err := o.Logins.Saved()
 	if err != nil {
@@ -61,7 +60,6 @@ func (l *frameworkLogin) file(name string) string { return filepath.Join(l.Folde
 func (l *frameworkLogin) secretName() string      { return l.Team + ".secret" }
 func (l *frameworkLogin) secretFile() string      { return l.file(l.secretName()) }
 
-// storedSecret returns the secret in the folder, or "" if there is none.
 func (l *frameworkLogin) storedSecret() (string, error) {
 	if _, err := os.Stat(l.secretFile()); errors.Is(err, fs.ErrNotExist) {
 		return "", nil

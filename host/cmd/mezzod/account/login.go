@@ -83,7 +83,7 @@ func (c *loginCommand) run(cmd *cobra.Command, args []string) error {
 	return c.options.Print(cmd.OutOrStdout(), cli.Rows{Notes: []string{done}, Value: describe(l, true)})
 }
 
-// target verifies the cluster, and returns a login for it that has no credentials yet.
+// target returns a login without credentials for the cluster to log in to. If given an HTTPS address, it finds the CA to trust.
 func (c *loginCommand) target(ctx context.Context, args []string) (l savedlogin.Login, err error) {
 	if len(args) == 0 {
 		return c.savedTarget()
@@ -180,7 +180,7 @@ func askCredentials(ctx context.Context, name, secretFile string) (_, secret str
 	return name, secret, err
 }
 
-// verify returns an error unless a master accepts a login. It adds the other masters to the login.
+// verify checks that a master accepts the login. It also adds the other masters' addresses to the login.
 func verify(ctx context.Context, l *savedlogin.Login) error {
 	masters, err := l.Client(l.SetMasters)
 	if err != nil {
@@ -197,8 +197,8 @@ func verify(ctx context.Context, l *savedlogin.Login) error {
 	return err
 }
 
-// chooseName returns the name to save a login under. It never replaces a login to another cluster. It replaces another
-// user's login only if --name says so.
+// chooseName returns the name to save a login under. It never picks a name that would overwrite a login for another
+// cluster. Another user's login for the same cluster is only overwritten if --name asks for it.
 func (c *loginCommand) chooseName(l savedlogin.Login) (string, error) {
 	all := allSaved()
 	if name := c.name; name != "" {

@@ -65,13 +65,13 @@ func (d directory) setHash(ctx context.Context, name string, hash user.Hash) err
 	})
 }
 
-// setOwnHash changes the caller's own secret, which needs no permission to write the document.
+// setOwnHash changes the caller's own secret. The caller doesn't need permission to write to the user database.
 func (d directory) setOwnHash(ctx context.Context, hash user.Hash) error {
 	body, _ := json.Marshal(user.SecretChange{Hash: hash}) // can't fail
 	return d.client().Post(ctx, user.SecretPath, body)
 }
 
-// updateSaved puts a user's new secret into the caller's saved logins for that user in this cluster.
+// updateSaved updates the secret in each locally saved login that has the given user name and is for the current cluster.
 func (u userCommands) updateSaved(name, secret string) error {
 	used, found, err := u.options.Logins.Saved()
 	if !found {

@@ -41,7 +41,7 @@ func (w signInWays) providers() (names []string) {
 	return names
 }
 
-// signOn has the user sign in with a browser and paste the code. Nothing listens on this machine, so it also works over SSH.
+// signOn has the user sign in with a browser and paste the resulting code. It needs no local listener, so it also works over SSH.
 func (c *loginCommand) signOn(ctx context.Context, masters *leader.Client, providers []string) (*user.SignOn, error) {
 	step := user.SignOnRequest{Provider: slices.Index(providers, c.provider), Verifier: rand.Text() + rand.Text()}
 	switch {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// Connector adds the flag --recover to a command, and returns the function that connects when the command runs.
+// Connector adds the --recover flag to a command. The command calls the returned function at run time to connect to the cluster.
 type Connector func(*cli.Options, *cobra.Command) func() (replica.Client, error)
 
 type userCommands struct {
@@ -37,7 +37,7 @@ A change applies to the whole cluster at once. To give a user rights, name them 
 	return cmd
 }
 
-// running makes a command connect to the cluster, and then call run.
+// running sets cmd.RunE to a function that connects to the cluster and then calls the callback. It returns cmd.
 func (u userCommands) running(cmd *cobra.Command, run func(d directory, args []string) error) *cobra.Command {
 	connect := u.connect(u.options, cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
@@ -59,7 +59,6 @@ func (u userCommands) running(cmd *cobra.Command, run func(d directory, args []s
 	return cmd
 }
 
-// report prints what a command has done: as sentences, or as a value in JSON.
 func (u userCommands) report(cmd *cobra.Command, value any, sentences ...string) error {
 	return u.options.Print(cmd.OutOrStdout(), cli.Rows{Notes: sentences, Value: value})
 }

@@ -1,5 +1,5 @@
-// Package builtin is the cluster that `mezzo local` runs without a file: configs/local.hcl, fitted to this machine, and the job
-// scheduler. Only mezzod imports it.
+// Package builtin is the cluster that `mezzo local` runs when it gets no configuration file. The package adapts
+// configs/local.hcl to this machine, and also runs the job scheduler. Only mezzod imports it.
 package builtin
 
 import (
@@ -87,7 +87,7 @@ func defaultDir() (string, error) {
 	return filepath.Join(home, ".local", "state", "mezzo-local"), err
 }
 
-// Path returns the file that Write writes.
+// Path returns the path of the generated configuration file.
 func (c *Cluster) Path() string { return filepath.Join(c.Dir, "builtin.hcl") }
 
 // Write checks that the master's address is free, and writes the configuration.
@@ -102,7 +102,7 @@ func (c *Cluster) Write(ctx context.Context) error {
 	return os.WriteFile(c.Path(), text, 0o600)
 }
 
-// Config returns the configuration, and creates the folders that it names. It prints a line for each part that it leaves out.
+// Config returns the configuration, and creates the folders it refers to. It prints a notice for each feature that it omits.
 func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 	for _, name := range []string{"allocator-drf", "mezzo-init", "mezzo-fetch"} {
 		if why := c.lacks(name); why != "" {
@@ -136,7 +136,7 @@ func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 	return text, nil
 }
 
-// fit sets the paths, and removes what can't run here.
+// fit adapts the configuration to this machine. It sets the paths, and removes the features that can't run here.
 func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 	master, agent := body.FirstMatchingBlock("master", nil).Body(), body.FirstMatchingBlock("agent", nil).Body()
 	master.SetAttributeValue("data_dir", c.path("master"))
@@ -167,7 +167,7 @@ func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 
 func (c *Cluster) path(name string) cty.Value { return cty.StringVal(filepath.Join(c.Dir, name)) }
 
-// has reports whether a part of the cluster is available, which an empty whyNot means. If it isn't, has prints the reason.
+// has reports whether a part of the cluster is available, which is when whyNot is empty. Otherwise, it prints whyNot for the user.
 func (c *Cluster) has(part, whyNot string) bool {
 	if whyNot != "" {
 		fmt.Fprintf(c.out, "mezzo: leaving out %s: %s\n", part, whyNot)
@@ -198,7 +198,7 @@ func (c *Cluster) noContainers() string {
 	return c.lacks("isolator-linux")
 }
 
-// noBridge returns why tasks can't join the shipped network, or "".
+// noBridge returns the reason why tasks can't join the built-in bridge network, or "" if they can.
 func (c *Cluster) noBridge() string {
 	var network struct {
 		Plugins []struct {
@@ -225,7 +225,7 @@ func anyHas(program string, dirs ...string) bool {
 	})
 }
 
-// unpack copies an embedded folder atomically. If the folder already exists, it belongs to the user, and stays as it is.
+// unpack atomically copies an embedded folder into c.Dir. It leaves an existing folder alone, because the user may have edited it.
 func (c *Cluster) unpack(name string) error {
 	dir := filepath.Join(c.Dir, name)
 	if _, err := os.Lstat(dir); err == nil {

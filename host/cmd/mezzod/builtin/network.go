@@ -21,7 +21,8 @@ plugin "hook" "cluster" {
 plugin "isolator" "cluster" {}
 `
 
-// noNetwork returns why tasks can't join the cluster network. If they can, it sets the range and returns "". WireGuard isn't needed.
+// noNetwork returns the reason why tasks can't join the cluster network. If they can, it sets c.networkRange and
+// returns "". A local cluster doesn't need WireGuard.
 func (c *Cluster) noNetwork(ctx context.Context) string {
 	for _, program := range []string{network.HookProgram, network.IsolatorProgram} {
 		if why := c.lacks(program); why != "" {
@@ -38,7 +39,8 @@ func (c *Cluster) noNetwork(ctx context.Context) string {
 	return lacks.NFTables
 }
 
-// chooseRange returns the same range at each start, because leases and the containers of a killed cluster outlive the process.
+// chooseRange returns the saved address range, or picks a free range and saves it. The range must survive a restart,
+// because address leases outlive the process, and so do the containers of a killed cluster.
 func (c *Cluster) chooseRange() (string, error) {
 	file := filepath.Join(c.Dir, "network-range")
 	if text, err := os.ReadFile(file); err == nil {

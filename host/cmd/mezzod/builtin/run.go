@@ -28,7 +28,7 @@ const (
 	poll        = 200 * time.Millisecond
 )
 
-// checkAddress fails if the master's port is in use. Without this check, the job scheduler could join the cluster that has the port.
+// checkAddress fails if the master's port is in use, so that the job scheduler can't join another cluster that listens there.
 func checkAddress() error {
 	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster can block the port
 	if err != nil {
@@ -37,8 +37,8 @@ func checkAddress() error {
 	return l.Close()
 }
 
-// Run runs the job scheduler and the function daemons, which runs the masters and the agent. When all are ready, Run prints commands
-// to try. When ctx ends, Run stops the scheduler first, so that the scheduler doesn't replace the tasks that the agent ends.
+// Run runs the job scheduler, and uses the callback to run the masters and the agent. When all are ready, it prints example
+// commands. When ctx ends, the scheduler stops first, so that it doesn't replace tasks as the agent shuts them down.
 func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -69,8 +69,8 @@ func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(contex
 	return err
 }
 
-// command prepares one of Mezzo's programs, without the environment variables and saved logins that point the user's
-// commands to another cluster.
+// command prepares to run one of Mezzo's programs. The user's MEZZO_ variables and saved logins may point to another
+// cluster, so the program doesn't get them.
 func (c *Cluster) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, config.Program(c.programs, program), args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })

@@ -50,7 +50,7 @@ func setupOf(version string, r *replica.Revisions) DaemonSetup {
 	return DaemonSetup{Version: version, Reported: true, Revisions: *r}
 }
 
-// ReadMachines returns the masters and the connected agents, as far as the user may see them.
+// ReadMachines returns the masters and the connected agents. It omits any that the user may not see.
 func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error) {
 	daemons := []DaemonStatus{}
 	var masters []raftstore.Member

@@ -19,8 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// DocumentClient adds the flag --recover to a command. When the command runs, it must call the returned function to
-// connect, and later close the client's Masters.
+// DocumentClient adds the --recover flag to a command, and returns a function that connects to the cluster. The command
+// must call that function at run time, and close the client's Masters field when it's done.
 func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, error) {
 	path := cmd.Flags().String("recover", "",
 		"skip logins and policies, as root on a master's machine; `FILE` is that master's configuration")
@@ -58,8 +58,8 @@ func LoadMaster(path string) (*config.Master, error) {
 	return settings.Master, nil
 }
 
-// recoveryClient returns a client with the recovery token of a master on this machine. That master must be running, and
-// redirects the client to the leader.
+// recoveryClient returns a client that logs in with the recovery token of a master on this machine. That master must be
+// running, because the client connects to it first, and is redirected to the leader from there.
 func recoveryClient(conf *config.Master) (replica.Client, error) {
 	token, err := os.ReadFile(daemon.RecoveryFile(conf.DataDir))
 	switch {

@@ -25,7 +25,7 @@ type cniPlugin struct {
 	Delegate *cniPlugin `json:"delegate"`
 }
 
-// mesosPortMapper is a CNI plugin. isolator-cni runs portmap in its place, unless only mesosPortMapper is installed.
+// mesosPortMapper is the name of a CNI plugin that isolator-cni runs only if portmap isn't installed.
 const mesosPortMapper = "mesos-cni-port-mapper"
 
 // all returns p and the plugins that p runs.
@@ -49,7 +49,7 @@ func (p cniPlugin) all() (all []cniPlugin) {
 // ends in .conflist, .conf or .json.
 var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
 
-// checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.
+// checkCNI looks for the programs that the networks need. It skips invalid files, because checkConfiguration reports them.
 func (m machine) checkCNI(c *cniSettings) (found []Finding) {
 	if c == nil {
 		return []Finding{fine("isolator-cni isn't configured, so tasks use the machine's network")}

@@ -85,7 +85,7 @@ func isOnNetwork(a *master.Response_GetAgents_Agent) bool {
 	return slices.ContainsFunc(a.GetAgentInfo().GetAttributes(), func(a *mesos.Attribute) bool { return a.GetName() == clusternet.Attribute })
 }
 
-// jobName returns the same name for all trials on a machine, so that each trial removes what a killed trial has left behind.
+// jobName returns the same name for all trials on a machine, so that a new trial removes the leftovers of a killed one.
 func (c *containerTrial) jobName() string {
 	sum := sha256.Sum256([]byte(c.hostname))
 	return fmt.Sprintf("mezzo-doctor-%x", sum[:4])
@@ -144,7 +144,7 @@ func (c *containerTrial) try(ctx context.Context) (found []Finding) {
 	return append(c.runProbe(ctx, image, plan, peer.Host), found...)
 }
 
-// runProbe runs the probe's job. If the machine can't provide the volume, it tries the rest of the plan without one.
+// runProbe runs the probe's job. If the machine can't provide the planned volume, it runs the job again without a volume.
 func (c *containerTrial) runProbe(ctx context.Context, image string, plan probe.Plan, peerHost string) []Finding {
 	status, ended, err := c.api.run(ctx, c.job(image, plan), func(instance) bool { return false })
 	failed := ended.State == mesos.TaskState_TASK_FAILED.String()
@@ -189,7 +189,7 @@ func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	return plan
 }
 
-// job returns the probe's job. It's a service that runs once, because only a service's volumes are deleted with the job.
+// job returns the probe's job. Only a service's volumes are deleted with the job, so the probe is a service that runs once.
 func (c *containerTrial) job(image string, plan probe.Plan) object {
 	task := object{"image": image, "cpus": 0.01, "mem": 64, "env": object{probe.PlanVariable: string(encode(plan))},
 		"networks": []string{"host"}}

@@ -1,5 +1,5 @@
-// Package doctor checks whether a machine can run a configuration, and whether a cluster keeps its teams apart. It says
-// how to fix what's wrong. Only a Trial changes anything, and it cleans up afterward. Only the command line imports it.
+// Package doctor checks whether a machine can run a configuration, and whether a cluster keeps its teams apart. It says how to fix
+// what's wrong. The checks change nothing, except for a Trial, which cleans up after itself. Only the command line imports doctor.
 package doctor
 
 import (
@@ -33,12 +33,12 @@ type Finding struct {
 	Check  string `json:"check"`
 	State  State  `json:"state"`
 	Detail string `json:"detail"`
-	// Fix is a shell command for root. If no command can fix the problem, Fix is one that shows the cause, and Detail says what to do.
+	// Fix is a shell command to run as root. If no command can fix the problem, this one helps diagnose it, and Detail says what to do.
 	Fix string `json:"fix,omitempty"`
 }
 
-// Run checks this machine against a configuration file. It contacts only the masters and registries that the file
-// names, and any extra registries in the argument more.
+// Run checks this machine against a configuration file. It contacts only the masters and registries named in the file,
+// plus any extra registries in the last argument.
 func Run(ctx context.Context, file string, more []string) []Finding {
 	if jobsconfig.Is(file) {
 		return append(named("configuration", checkScheduler(ctx, file)), checkMachine(ctx, file, &config.Settings{})...)
@@ -89,7 +89,7 @@ func checkScheduler(ctx context.Context, file string) (found []Finding) {
 	return orOK(found, "%s is valid for the job scheduler", file)
 }
 
-// checkFolders looks for the folders that a daemon would refuse, because others can write to them.
+// checkFolders reports data folders that other users can write to, because a daemon would refuse to use them.
 func checkFolders(s *config.Settings) (found []Finding) {
 	var folders []string
 	if s.Master != nil {
@@ -124,7 +124,6 @@ func named(check string, found []Finding) []Finding {
 	return found
 }
 
-// orOK returns found, or a single OK finding if found is empty.
 func orOK(found []Finding, format string, args ...any) []Finding {
 	if len(found) > 0 {
 		return found

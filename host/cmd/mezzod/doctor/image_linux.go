@@ -37,11 +37,11 @@ func serveImage(ctx context.Context) (name string, stop func() error, _ error) {
 	registry, digest := registryWith(layer)
 	server := &http.Server{Handler: registry, ReadHeaderTimeout: patience}
 	go func() { _ = server.Serve(listener) }() // if Serve fails, the pull fails too
-	// A job can outlive this process, and another program can then take the port. The digest keeps that program from swapping the image.
+	// Pin the digest. A job can outlive this process, and another program could then take the port and serve a different image.
 	return listener.Addr().String() + imageName + "@" + digest, server.Close, nil
 }
 
-// layerWith returns an archive with a static program as /probe.
+// layerWith returns a tar archive that contains the given program as /probe. The program must be statically linked.
 func layerWith(path string) ([]byte, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -86,8 +86,8 @@ func registryWith(layer []byte) (_ http.Handler, digest string) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
-// removeImages asks this machine's agent to remove the trial images, and fails if any remain. The agent's API can only prune
-// all unused images except those on a list, so removeImages reads the image store, and puts every non-trial image on that list.
+// removeImages asks this machine's agent to remove the trial images, and fails if any remain. The agent's API can only
+// prune all unused images except for a given list, so removeImages puts every other stored image on that list.
 func removeImages(ctx context.Context, c *client.Client, at *client.Agent, workDir string) error {
 	ofTrials, others := storedImages(workDir)
 	if len(ofTrials) == 0 {

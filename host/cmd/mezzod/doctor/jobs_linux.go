@@ -23,7 +23,7 @@ func encode(v any) []byte {
 	return text
 }
 
-// jobsAPI calls a job scheduler on behalf of a team. The daemons' program must not link the scheduler's own client.
+// jobsAPI calls a job scheduler on behalf of a team. It exists because mezzod must not link the scheduler's own client.
 type jobsAPI struct {
 	login *leader.Client
 	// address is the scheduler's host and port.
@@ -31,7 +31,7 @@ type jobsAPI struct {
 	team    string
 }
 
-// findScheduler returns a client for a responsive scheduler. It acts for the team "default", or else for the first team.
+// findScheduler returns a client for a scheduler that responds. The client acts as team "default", or else as the first team.
 func findScheduler(ctx context.Context, login *leader.Client) (jobsAPI, error) {
 	addresses, err := group.Client{Login: login}.Find(ctx)
 	if err != nil {
@@ -98,7 +98,7 @@ type instance struct {
 	Message string `json:"message"`
 }
 
-// run submits a job, and waits until its only instance satisfies wanted, or has ended.
+// run submits a job with one instance, and waits until the instance has ended or the callback returns true for it.
 func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool) (jobStatus, instance, error) {
 	if err := a.call(ctx, "/v1/jobs", object{"jobs": []object{job}}, new(any)); err != nil {
 		return jobStatus{}, instance{}, err

@@ -114,12 +114,12 @@ func (m machine) checkWritable(folder string) []Finding {
 	return nil
 }
 
-// remount returns a shell command that remounts folder's file system with option.
+// remount returns a shell command that remounts a folder's file system with the given mount option.
 func remount(option, folder string) string {
 	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, quote(folder))
 }
 
-// checkOverlay checks the file system on which the agent has its work folder, or will create it.
+// checkOverlay checks that overlay mounts work in the agent's work folder, or in its nearest parent if it doesn't exist yet.
 func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Finding {
 	folder := workDir
 	for !m.has(folder) {

@@ -17,7 +17,7 @@ import (
 
 const syncClock = "timedatectl set-ntp true"
 
-// machine is the path that contains /proc, /sys, /dev and /etc. It's "/" except in tests.
+// machine is the root folder under which the checks look for /proc, /sys, /dev and /etc. It's "/" except in tests.
 type machine string
 
 func (m machine) path(name string) string { return filepath.Join(string(m), name) }
@@ -92,8 +92,8 @@ func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMes
 	return all
 }
 
-// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It warns if the
-// settings are unknown.
+// withSettings decodes a plugin's settings and passes them to the check. It passes nil if the plugin isn't configured.
+// If the settings can't be decoded, it returns a warning instead.
 func withSettings[T any](text json.RawMessage, check func(*T) []Finding) []Finding {
 	if text == nil {
 		return check(nil)

@@ -16,7 +16,7 @@ import (
 const (
 	// patience is the timeout for a master's or registry's response.
 	patience = 10 * time.Second
-	// maxSkew is how far the clock may differ from a master's. It allows for the response time, and for the Date header's whole seconds.
+	// maxSkew is how far the clock may differ from a master's. It allows for latency and the Date header's one-second resolution.
 	maxSkew = 15 * time.Second
 )
 
@@ -50,7 +50,7 @@ func checkMasters(ctx context.Context, a *config.Agent) []Finding {
 	})
 }
 
-// unreachable describes a failed connection. start is the fix if nothing listens at the address.
+// unreachable returns the finding for a failed connection. The start argument is the command to suggest if nothing is listening.
 func unreachable(address string, err error, start string) Finding {
 	var dns *net.DNSError
 	var dial *net.OpError

@@ -15,7 +15,7 @@ import (
 type clusterSettings struct {
 	WireGuardGo string `json:"wireguard_go"`
 	Endpoint    string `json:"endpoint"`
-	// A plugin gets its integers as strings.
+	// ReservedPorts uses json.Number because integers in a plugin's settings are encoded as strings.
 	ReservedPorts []json.Number `json:"reserved_ports"`
 }
 
@@ -45,7 +45,7 @@ func (m machine) checkClusterNetwork(ctx context.Context, s *config.Settings, c 
 	return orOK(found, "this machine can have the network \"cluster\"; `mezzo status` shows problems between machines, such as a blocked port")
 }
 
-// lastRange returns the last range that the agent got from the masters, or the zero value.
+// lastRange returns the containers' address range that the agent last got from the masters, or the zero value.
 func lastRange(workDir string) (netip.Prefix, error) {
 	documents, err := replica.Open(daemon.DocumentDir(workDir))
 	if err != nil {

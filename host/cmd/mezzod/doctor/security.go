@@ -53,8 +53,8 @@ func (d Daemon) plugin(kind, name string) *plugin.Status {
 	return nil
 }
 
-// Security lists what a cluster lacks to keep its teams apart. An error means that the cluster lacks a protection that
-// new clusters get by default. A warning is about a choice that an administrator has made, or still has to make.
+// Security checks whether a cluster isolates its teams from each other. An error means that the cluster lacks a protection
+// that new clusters get by default. A warning points out a choice that an administrator has made, or still has to make.
 func Security(c Cluster) []Finding {
 	return slices.Concat(
 		named("versions", checkVersions(c)),
@@ -104,8 +104,8 @@ func checkLogins(c Cluster) (found []Finding) {
 	return orOK(found, "the master and the agents use TLS, and ask for a login")
 }
 
-// pushShipped is the shell command that updates the shipped rules in a cluster's shared policies. It shows the changes,
-// and asks first.
+// pushShipped is a shell command that copies Mezzo's shipped rules into a cluster's shared policies. The command shows
+// the changes and asks for confirmation.
 const pushShipped = "mezzo policy pull policies && cp /usr/share/mezzo/configs/policies/*.rego policies && mezzo policy push policies"
 
 func checkPolicies(c Cluster) (found []Finding) {
@@ -147,7 +147,7 @@ func checkSecrets(c Cluster) (found []Finding) {
 	return orOK(found, "stored secrets are encrypted, and no token for machines is valid for long")
 }
 
-// namesOf returns the names of the daemons that answered, and for which holds returns true.
+// namesOf returns the names of the daemons that match a condition. It skips daemons that didn't answer.
 func namesOf(daemons []Daemon, holds func(Daemon) bool) (names []string) {
 	for _, d := range daemons {
 		if d.Err == nil && holds(d) {

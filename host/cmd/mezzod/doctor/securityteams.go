@@ -13,7 +13,7 @@ const applyTeams = "mezzo team apply teams.hcl"
 // right is a team setting that lets the team's tasks affect other teams.
 type right struct {
 	has func(team.Team) bool
-	// state is the finding's severity. It's Error for a right that a team can have even though nobody granted it.
+	// state is the finding's severity. It's Error if a team gets the right by default, without anyone granting it.
 	state State
 	// effect is the text that follows the teams' names in the finding.
 	effect string

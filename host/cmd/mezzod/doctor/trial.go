@@ -6,11 +6,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 
-// Trial tests whether this machine can run a team's containers, and then removes what it has created. With an administrator's login,
-// it runs a container as a team's job. Without a login, it tests only the kernel's features and the tunnel.
+// Trial tests whether this machine can run a team's containers, and cleans up afterward. With an administrator's login,
+// it runs a container as a team's job. Without a login, it tests only the kernel's features and the WireGuard tunnel.
 //
-// A test that couldn't run, or a feature that the machine lacks, is a warning. An error means that something should work, and
-// doesn't.
+// A skipped test or a missing feature is a warning. An error means that something should work but doesn't.
 type Trial struct {
 	// File is the path of the agent's configuration.
 	File string
@@ -18,7 +17,8 @@ type Trial struct {
 	Login *client.Client
 	// Schedulers lists the job schedulers' addresses, for a Trial without a login. It can be empty.
 	Schedulers []string
-	// New adds warnings about missing kernel features. Set it if you don't also call the package's Run function.
+	// New is set for a machine that was just set up, and that doctor.Run hasn't checked. The trial then also warns
+	// about firewalls and missing kernel features.
 	New bool
 }
 

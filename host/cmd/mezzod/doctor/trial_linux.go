@@ -57,7 +57,7 @@ func (o Trial) Run(ctx context.Context) []Finding {
 	return slices.Concat(found, tried, t.reports(Failed(tried)))
 }
 
-// tryNamespaces has mezzo-fetch make a team's namespaces, on the file system of the agent's work folder.
+// tryNamespaces has mezzo-fetch test user namespaces, and ID-mapped mounts on the file system of the agent's work folder.
 func (t *trial) tryNamespaces(ctx context.Context) []Finding {
 	folder := t.settings.Agent.WorkDir
 	for !machine("/").has(folder) {
@@ -111,8 +111,8 @@ func (t *trial) tryContainer(ctx context.Context) []Finding {
 	return c.run(ctx)
 }
 
-// tryScheduler connects to the schedulers' port, where agents resolve job names. A refused connection means that no
-// scheduler runs there, or that it's restarting.
+// tryScheduler checks that this machine can reach a job scheduler, which agents need to resolve job names. A refused
+// connection is only a warning, because it means that no scheduler runs there, or that the scheduler is restarting.
 func (t *trial) tryScheduler(ctx context.Context) []Finding {
 	if len(t.Schedulers) == 0 {
 		return nil
@@ -128,7 +128,7 @@ func (t *trial) tryScheduler(ctx context.Context) []Finding {
 	return []Finding{fine("this machine reaches the job scheduler at %s", address)}
 }
 
-// hasWireGuard reports whether the agent has the network, and the machine has what the tunnel needs.
+// hasWireGuard reports whether the agent is configured for the cluster network, and this machine supports WireGuard.
 func (t *trial) hasWireGuard(ctx context.Context) bool {
 	if !slices.ContainsFunc(t.settings.Of("isolator"), func(p config.Plugin) bool { return p.Name == clusternet.Name }) {
 		return false

@@ -43,7 +43,7 @@ func (t *trial) documents() *replica.Replica {
 	return documents
 }
 
-// entries returns the entries of this machine and of all others. own is empty until the masters have received it.
+// entries returns this machine's entry, and the other machines' entries. This machine's entry is empty until the masters have received it.
 func (t *trial) entries() (own entry, others []entry) {
 	for _, d := range t.documents().All() {
 		var e entry
@@ -58,8 +58,8 @@ func (t *trial) entries() (own entry, others []entry) {
 	return own, others
 }
 
-// reports returns findings for the problems that the network plugin reports on this machine. If failed is set, it adds the problems
-// of other machines, since the cause may be there. All findings are warnings, because a report lingers after its cause is fixed.
+// reports returns the network plugin's problems on this machine as findings. If the trial has failed, it adds other machines' problems,
+// since the cause may be there. All findings are warnings, because the plugin still lists a problem for a while after it's fixed.
 func (t *trial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
@@ -80,7 +80,7 @@ func (t *trial) reports(failed bool) (found []Finding) {
 	return named("network", found)
 }
 
-// reported turns a report into a finding. A report about a firewall ends with the command that opens the firewall.
+// reported turns a network plugin's message into a finding. If the message ends with a firewall command, that becomes the Fix.
 func reported(text string) Finding {
 	if problem, command, found := strings.Cut(text, ": run "); found && strings.Contains(problem, " blocks ") {
 		return warning(command, "%s", problem)

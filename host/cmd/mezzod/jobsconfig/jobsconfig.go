@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Is reports whether a file configures the job scheduler. Only such a file can be JSON, or have team blocks or a top-level data_dir.
+// Is reports whether a file configures the job scheduler, judging by a .json name, team blocks or a top-level data_dir.
 func Is(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return false
@@ -46,7 +46,7 @@ type Report struct {
 	Unusable []string           `json:"unusable"`
 }
 
-// Err returns an error that lists the configuration's files that are unusable on this machine, or nil if there are none.
+// Err returns an error if the configuration names files that are unusable on this machine. The error lists them.
 func (r Report) Err() error {
 	if len(r.Unusable) == 0 {
 		return nil
@@ -54,7 +54,8 @@ func (r Report) Err() error {
 	return errors.New(strings.Join(r.Unusable, "\n"))
 }
 
-// Inspect asks the scheduler about a file, and fails if it's invalid. The values of --var reach the scheduler in the environment.
+// Inspect has the scheduler check a configuration file, and fails if the file is invalid. The scheduler inherits the
+// --var values through the environment.
 func Inspect(ctx context.Context, path string) (r Report, _ error) {
 	self, err := os.Executable()
 	if err != nil {

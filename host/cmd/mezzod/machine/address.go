@@ -15,7 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
-// chooseAddress sets the address at which the daemons listen. It keeps the operator's address, unless that's an alias or behind NAT.
+// chooseAddress sets the daemons' listen address, using the operator's --address if possible. If the flag is a name that
+// doesn't work on this machine, or a public address behind NAT, it picks one of the machine's own addresses instead.
 func (m *Machine) chooseAddress(ctx context.Context, r *record) {
 	given, found := r.Address, lookUp(ctx, r.Address)
 	switch {
@@ -44,8 +45,8 @@ func lookUp(ctx context.Context, host string) []netip.Addr {
 	return found
 }
 
-// isLocalName reports whether host is a name for this machine that other machines can use, but this machine itself can't. For
-// example, Debian and Ubuntu map a machine's own name to 127.0.1.1, and some machines can't resolve their own name at all.
+// isLocalName reports whether a name refers to this machine, but doesn't resolve here to an address that others can reach.
+// For example, Debian and Ubuntu map the machine's own name to 127.0.1.1, and some machines can't resolve their name at all.
 func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	if net.ParseIP(host) != nil || strings.HasSuffix(host, "localhost") {
 		return false
@@ -53,8 +54,8 @@ func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	return slices.ContainsFunc(found, netip.Addr.IsLoopback) || len(found) == 0 && strings.EqualFold(host, hostname)
 }
 
-// isTranslated reports whether the addresses are public but not on this machine, as with a cloud's NAT. Private
-// addresses don't count, because a private address that the machine doesn't have is more likely a mistake.
+// isTranslated reports whether all the addresses are public and not on this machine, as with a cloud's NAT. A private
+// address that isn't on this machine is more likely a mistake than NAT.
 func isTranslated(found []netip.Addr) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return a.IsPrivate() || !a.IsGlobalUnicast() || isOwn(a) })
 }
@@ -64,7 +65,7 @@ func isOwn(a netip.Addr) bool {
 	return err == nil && l.Close() == nil
 }
 
-// findAddress sets r.Address to one of this machine's addresses, from preferred if possible. It returns the reason for the choice.
+// findAddress sets r.Address to one of this machine's addresses, trying the preferred ones first. It returns the reason for its choice.
 func (r *record) findAddress(preferred []netip.Addr) (why string) {
 	for _, a := range preferred {
 		if a.IsGlobalUnicast() && isOwn(a) {
@@ -79,7 +80,7 @@ func (r *record) findAddress(preferred []netip.Addr) (why string) {
 	return why
 }
 
-// addressToward returns the source address of the route to the first master that has one, or "".
+// addressToward returns the local address that this machine would use to reach a master, or "" if there's no route to any.
 func addressToward(masters []string) string {
 	for _, master := range masters {
 		conn, err := net.Dial("udp", master) // this sends nothing

@@ -136,7 +136,7 @@ func openJobs(ctx context.Context, c *client.Client) (io.ReadCloser, error) {
 	return nil, cmp.Or(err, errors.New("the job scheduler needs release 0.3.0 or later; until then, use `mezzo job scheduler backup`"))
 }
 
-// findLeadingScheduler returns the address of the leader's API. It waits for an election.
+// findLeadingScheduler returns the address of the leader's API. If there's no leader yet, it waits a while for one.
 func findLeadingScheduler(ctx context.Context, schedulers group.Client) (string, error) {
 	apis, err := schedulers.Find(ctx)
 	if err != nil {
@@ -156,7 +156,7 @@ func findLeadingScheduler(ctx context.Context, schedulers group.Client) (string,
 	}
 }
 
-// fetchSealed returns the encrypted registry. It fails if Restore couldn't create a cluster from that registry.
+// fetchSealed returns the encrypted registry. It fails if the registry lacks the CA's key, which Restore needs.
 func fetchSealed(ctx context.Context, c *client.Client) ([]byte, error) {
 	var backup registry.SealedBackup
 	switch err := c.PostJSON(ctx, nil, "/registry/backup?sealed", &backup); {

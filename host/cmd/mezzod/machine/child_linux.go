@@ -2,8 +2,8 @@ package machine
 
 import "syscall"
 
-// childAttributes keeps Ctrl-C from reaching a daemon, so that daemons stop in order. The daemon also dies if its
-// supervisor is killed.
+// childAttributes puts a daemon in its own process group, so that Ctrl-C reaches only the supervisor, which stops the
+// daemons in order. If the supervisor is killed, the daemon dies too.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

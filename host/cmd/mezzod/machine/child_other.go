@@ -4,5 +4,6 @@ package machine
 
 import "syscall"
 
-// childAttributes leaves a daemon in its supervisor's process group, because nothing else would stop it if the supervisor is killed.
+// childAttributes leaves a daemon in its supervisor's process group, so that signals to the group reach the daemon.
+// Outside Linux, nothing else would stop the daemon if the supervisor is killed.
 func childAttributes() *syscall.SysProcAttr { return nil }

@@ -158,7 +158,7 @@ func (m *Machine) values(r *record) map[string]string {
 	return values
 }
 
-// offer returns the lines with the agent's resources and attributes, if it has any.
+// offer returns the HCL lines that set the agent's resources and attributes, or "" if there are none.
 func offer(r *record) string {
 	var lines string
 	if r.resources() != "" {
@@ -263,8 +263,8 @@ func (m *Machine) configureDaemon(ctx context.Context, r *record, d daemon) erro
 	return nil
 }
 
-// replaceShipped rewrites the configurations that have been reset to the shipped files, which happens if the package is
-// removed and installed again. With a shipped file, a daemon would serve the cluster's data on loopback, without logins.
+// replaceShipped regenerates any configuration file that has been reset to the package's default, which happens if the package
+// is removed and reinstalled. Otherwise, the daemon would serve the cluster's data on loopback without authentication.
 func (m *Machine) replaceShipped(ctx context.Context, r *record) error {
 	for _, d := range r.Kind.daemons() {
 		if text, err := os.ReadFile(m.configFile(d)); err != nil || !isShipped(d, text) {

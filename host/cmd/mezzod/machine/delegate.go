@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// delegate controls the daemons when their supervisor runs in another process. It asks that supervisor to start a
-// daemon, instead of starting the daemon itself. That way, stopping the supervisor's command still stops all daemons.
+// delegate controls the daemons when their supervisor runs in another process. It has that supervisor start the
+// daemons, so that they all still stop when the supervisor's process is stopped.
 type delegate struct{ *supervisor }
 
 // requestFile returns the path of the file that exists while a delegate waits for the supervisor to start d.
@@ -38,7 +38,7 @@ func (s delegate) start(ctx context.Context, d daemon) error {
 	return nil
 }
 
-// serveRequest starts a daemon if a delegate has asked for it. A daemon that has failed is restarted without a request.
+// serveRequest starts a daemon if a delegate has asked for it. It skips a failed daemon, because supervisor.keep restarts those.
 func (s *supervisor) serveRequest(ctx context.Context, d daemon) {
 	if !exists(s.requestFile(d)) || s.keeps(d) && !s.running(ctx, d) {
 		return
@@ -53,7 +53,7 @@ func (s *supervisor) serveRequest(ctx context.Context, d daemon) {
 	}
 }
 
-// startStopped has the supervisor in another process start the daemons that have stopped, and waits until they serve.
+// startStopped asks the supervisor, which runs in another process, to start any stopped daemons. It waits until they're serving.
 func (m *Machine) startStopped(ctx context.Context, o Options, p procedure, r *record, unlock func()) (Result, error) {
 	m.services = delegate{newSupervisor(m)}
 	if len(m.stopped(ctx, r)) == 0 {

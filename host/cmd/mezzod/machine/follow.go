@@ -24,8 +24,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// Follow connects this machine to its cluster after the cluster was restored at address, and starts the daemons as Join does. The
-// agent keeps its ID, tasks and volumes. A master and a job scheduler set their data aside, and join the restored groups.
+// Follow reconnects this machine to a cluster that was restored at the given address, and starts the daemons as Join does.
+// The agent keeps its ID, tasks and volumes. A master and a job scheduler set their data aside, and join the new Raft groups.
 func (m *Machine) Follow(ctx context.Context, address string, o Options) error {
 	if err := m.switchCluster(ctx, address, o); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (m *Machine) switchCluster(ctx context.Context, address string, o Options) 
 	return m.switchMasters(ctx, r, masters, o.Foreground)
 }
 
-// planFollow returns the masters of the restored cluster, or says why the machine can't follow them.
+// planFollow returns the restored cluster's masters, or an error if this machine can't reconnect to them.
 func (m *Machine) planFollow(ctx context.Context, r *record, address string, o Options) ([]string, error) {
 	if r == nil || !slices.Contains([]state{starting, member, following}, r.State) {
 		return nil, errors.New("this machine is in the middle of joining or leaving its cluster")
@@ -90,8 +90,8 @@ func (m *Machine) hasLeader(ctx context.Context, master string) bool {
 	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
 
-// checkAbandoned returns an error if the machine's old masters are still working. In that case, the old cluster has
-// changes that are newer than the backup, and the restored scheduler would kill the instances that started since then.
+// checkAbandoned returns an error if the machine's old cluster still has a leader. That cluster may have started
+// instances since the backup, and the restored scheduler would kill them.
 func (m *Machine) checkAbandoned(ctx context.Context, r *record, restored []string) error {
 	former := slices.DeleteFunc(m.knownMasters(r), func(address string) bool { return slices.Contains(restored, address) })
 	problems := make([]error, len(former))

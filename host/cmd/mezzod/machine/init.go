@@ -35,7 +35,7 @@ type InitOptions struct {
 }
 
 // Init creates a cluster with this machine as its first master, and signs the caller in. If the machine has already
-// created a cluster, it only starts the daemons that aren't running.
+// created a cluster, Init only starts the daemons that aren't running.
 func (m *Machine) Init(ctx context.Context, o InitOptions) error {
 	return m.setUp(ctx, o.Options, founding{m, o})
 }
@@ -66,8 +66,8 @@ func (f founding) resume(r *record) error {
 		"To create another cluster here, first run %s", r.Masters[0], f.command("join"), f.command("leave"))
 }
 
-// prepare creates the cluster's CA, configuration and registry. It discards an earlier attempt, because the CA's key
-// exists only in memory until the registry has stored it.
+// prepare creates the cluster's CA, configuration and registry. It always starts over, because an interrupted attempt
+// may have lost the CA's key. That key exists only in memory until the registry has stored it.
 func (f founding) prepare(ctx context.Context, r *record) error {
 	if _, err := setAside(f.dataDir(master), f.dataDir(scheduler)); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (f founding) prepare(ctx context.Context, r *record) error {
 	return writeFile(filepath.Join(f.dataDir(scheduler), team.FounderFile), nil, 0o600)
 }
 
-// firstDocuments returns the logins, teams, schedulers and policies of a new cluster. It saves the administrator's secret.
+// firstDocuments returns a new cluster's logins, teams, schedulers and policies. It also writes the administrator's secret to a file.
 func (f founding) firstDocuments(r *record) ([]document.Change, error) {
 	logins, secret := user.First(Admin)
 	if err := writeFile(f.secretFile(), []byte(secret+"\n"), 0o600); err != nil {
@@ -116,7 +116,7 @@ func inJSON(key document.Key, audience document.Audience, value any) document.Ch
 	return document.Change{Key: key, Audience: audience, Data: data}
 }
 
-// finish tries a container, creates the first token, and signs the caller in.
+// finish runs a test container, creates the first join token, and signs the caller in.
 func (f founding) finish(ctx context.Context, r *record, result *Result) error {
 	secret, err := readLine(f.secretFile())
 	if err != nil {

@@ -21,14 +21,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxMasterSkew is how far a new master's clock may be from the leader's. The leader checks this too, but only after the token is spent.
+// maxMasterSkew is how far a new master's clock may be from the leader's. The leader also checks the skew, but by then
+// the join token has been used up.
 const maxMasterSkew = time.Minute
 
 // ErrNoToken is returned by Join if the machine needs a token and has none.
 var ErrNoToken = errors.New("this machine needs a token to join; get one with `mezzo cluster token`")
 
-// Join adds this machine to the cluster that a token is for. On a machine that already belongs to that cluster, it only starts the
-// daemons that aren't running. The token may then be nil.
+// Join adds this machine to the token's cluster. If the machine is already a member, Join only starts the daemons that
+// aren't running, and the token may be nil.
 func (m *Machine) Join(ctx context.Context, token *bootstrap.Token, o Options) error {
 	return m.setUp(ctx, o, joining{m, token})
 }
@@ -148,7 +149,7 @@ func (j joining) prepare(ctx context.Context, r *record) error {
 	return j.configure(ctx, r)
 }
 
-// finish runs the trials that need no login.
+// finish runs the doctor's tests of the new machine, except for those that need a login.
 func (j joining) finish(ctx context.Context, r *record, result *Result) error {
 	trial := doctor.Trial{File: j.configFile(agent), New: true}
 	for _, master := range r.Masters {

@@ -73,7 +73,7 @@ func (m *Machine) Leave(ctx context.Context, o LeaveOptions) (_ Departure, err e
 	return m.clear(ctx, r)
 }
 
-// checkNotManual returns an error if the machine has no record, but has a handwritten configuration.
+// checkNotManual returns an error if the machine has a handwritten configuration. Call it only if there's no machine.json.
 func (m *Machine) checkNotManual() error {
 	for _, d := range allDaemons() {
 		if text, err := os.ReadFile(m.configFile(d)); err == nil && !isShipped(d, text) {
@@ -83,7 +83,7 @@ func (m *Machine) checkNotManual() error {
 	return nil
 }
 
-// planLeave explains what leaving does, or says why it's impossible.
+// planLeave returns a message that explains what leaving will do, or an error if the machine can't leave.
 func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string, error) {
 	lines := []string{fmt.Sprintf("%s (%s) leaves its cluster.", r.Hostname, r.Address)}
 	switch {
@@ -109,7 +109,7 @@ func (m *Machine) majorityAdvice(r *record) string {
 	return " If the other masters need this one for a majority, start it with " + m.command("join") + ", and leave without --force."
 }
 
-// askCluster describes the effect of leaving on the cluster, and updates r.Masters.
+// askCluster describes how the cluster will change when this machine leaves. It also refreshes r.Masters.
 func (m *Machine) askCluster(ctx context.Context, r *record) (effect []string, _ error) {
 	c, err := m.leavingClient(r)
 	if err != nil {
@@ -163,7 +163,7 @@ func (m *Machine) withdraw(ctx context.Context, r *record, force bool) error {
 	return m.advance(r, left)
 }
 
-// endTasks makes the agent end its tasks and exit. It starts an agent that isn't running, because tasks outlive their agent.
+// endTasks makes the agent end its tasks and exit. Tasks outlive their agent, so a stopped agent is started first.
 func (m *Machine) endTasks(ctx context.Context, r *record) error {
 	if !m.services.running(ctx, agent) {
 		if err := m.services.start(ctx, agent); err != nil {
@@ -229,5 +229,4 @@ func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	return Departure{Changed: true, Folders: folders, Volumes: volumes}, err
 }
 
-// isGone reports whether err means that the master to remove isn't a member.
 func isGone(err error) bool { return leader.IsStatus(err, http.StatusNotFound) }

@@ -60,8 +60,8 @@ func Open(dir string, log io.Writer) (*Machine, error) {
 	return m, nil
 }
 
-// SchedulerBeside returns the path of the job scheduler's configuration that init or join wrote next to masterFile. It
-// returns "" for a master that was set up by hand.
+// SchedulerBeside returns the path of the job scheduler's configuration file, which Init and Join write next to the
+// master's file. It returns "" if the master was set up by hand.
 func SchedulerBeside(masterFile string) string {
 	m := Machine{config: filepath.Dir(masterFile)}
 	if !exists(m.recordFile()) {
@@ -79,7 +79,7 @@ func (m *Machine) dataDir(d daemon) string    { return filepath.Join(m.data, str
 func (m *Machine) keyFile() string            { return filepath.Join(m.config, "cluster.key") }
 func (m *Machine) secretFile() string         { return filepath.Join(m.config, "admin-secret") }
 
-// tlsDir is in the data folder, because the master renews its certificates, and its systemd unit makes /etc read-only.
+// tlsDir is in the data folder because the master writes renewed certificates there, and its systemd unit makes /etc read-only.
 func (m *Machine) tlsDir() string { return filepath.Join(m.data, "tls") }
 
 // identity says where the machine keeps its certificates, and which names they're for.
@@ -108,7 +108,7 @@ func (m *Machine) command(arguments string) string {
 
 func (m *Machine) say(format string, a ...any) { fmt.Fprintf(m.log, format+"\n", a...) }
 
-// makeFolders creates the machine's two folders. Tasks and plugins that run as other users must be able to traverse them.
+// makeFolders creates the config and data folders. Tasks and plugins that run as other users must be able to traverse them.
 func (m *Machine) makeFolders() error {
 	for _, dir := range []string{m.config, m.data} {
 		isNew := !exists(dir)

@@ -133,7 +133,7 @@ func (m *Machine) joinNetwork(ctx context.Context, r *record, document []byte) e
 	return nil
 }
 
-// planAgentNetwork decides whether the agent gets the network, and says what the machine lacks for it.
+// planAgentNetwork decides whether the agent joins the cluster network. It tells the user about any missing prerequisites.
 func (m *Machine) planAgentNetwork(ctx context.Context, r *record) error {
 	const without = "This machine's agent can't have the network \"cluster\": %s."
 	if !hasContainers() {
@@ -157,7 +157,8 @@ func (m *Machine) planAgentNetwork(ctx context.Context, r *record) error {
 	return checkTunnelPort(r)
 }
 
-// checkTunnelPort checks that WireGuard's port is free. Use it only on new machines: WireGuard holds the port while the agent is down.
+// checkTunnelPort checks that WireGuard's port is free. Use it only on new machines. On a machine that's already set
+// up, WireGuard holds the port even while the agent is down.
 func checkTunnelPort(r *record) error {
 	number := strconv.Itoa(r.Port + int(tunnelPort))
 	packets, err := net.ListenPacket("udp", ":"+number)
@@ -170,7 +171,8 @@ func checkTunnelPort(r *record) error {
 	return packets.Close()
 }
 
-// awaitNetwork returns an error until the first master has published the range. A machine that joined before then would get no network.
+// awaitNetwork is a retried step that fails until the first master has published the containers' address range. Init
+// must wait for the range, because a machine that joined before then would get no cluster network.
 func awaitNetwork(ctx context.Context, c *client.Client, r *record) error {
 	if r.Origin != byInit || !r.hasNetwork() {
 		return nil

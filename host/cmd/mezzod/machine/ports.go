@@ -15,8 +15,8 @@ const firstOffered, lastOffered = 1024, 32767
 
 const socketTables = "/proc/net"
 
-// choosePorts sets the ports that a new machine offers, unless the operator has named some. If choosePorts can't tell
-// which ports are in use, it sets none, and the agent offers its default range.
+// choosePorts picks the unused ports that a new machine offers to tasks, unless the operator has specified ports. If it
+// can't tell which ports are in use, it picks none, and the agent offers its default range.
 func choosePorts(r *record, tables string) {
 	used, known := portsInUse(tables)
 	if !known || namesPorts(r.Resources) {
@@ -36,13 +36,12 @@ func choosePorts(r *record, tables string) {
 	}
 }
 
-// portRange has the form of a range in Mesos's JSON.
 type portRange struct {
 	Begin int `json:"begin"`
 	End   int `json:"end"`
 }
 
-// portsInUse returns the TCP and UDP ports that have a listener, on any address.
+// portsInUse returns the TCP and UDP ports that have a listener on any address. It reads the socket tables in the given folder.
 func portsInUse(tables string) (used map[int]bool, known bool) {
 	const listening, unconnected = "0A", "07"
 	used = map[int]bool{}

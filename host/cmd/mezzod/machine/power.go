@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// syncFolders fsyncs a new machine's folders. The files' contents are already synced, but a power loss could still drop
-// a new folder. That loss would be permanent, because setup writes the files only in the preparing state.
+// syncFolders fsyncs a new machine's folders. The files are already synced, but a power loss could still drop a new
+// folder. Running setup again wouldn't repair that, because setup writes the files only in the "preparing" state.
 func (m *Machine) syncFolders() error {
 	err := errors.Join(atomicfile.SyncDir(m.config), atomicfile.SyncDir(m.data))
 	for _, dir := range m.dataDirs() {
@@ -45,8 +45,8 @@ func syncTree(dir string) error {
 	})
 }
 
-// replaceEmptyLocks rewrites the lock files that a power loss has emptied. Release 0.2.0 didn't sync them. A lock file
-// with any content stays, because it has the checksums that the operator trusts.
+// replaceEmptyLocks rewrites plugin lock files that a power loss has emptied, which can happen because release 0.2.0 didn't
+// sync them. It keeps any lock file that has content, because that file holds the checksums that the operator trusts.
 func (m *Machine) replaceEmptyLocks(ctx context.Context, r *record) error {
 	if r.State == preparing { // all files are about to be written
 		return nil

@@ -34,8 +34,8 @@ func isShipped(d daemon, text []byte) bool {
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// checkUnused returns an error if setting up this machine would overwrite an operator's files, or interrupt work. The
-// shipped configuration files are fine, and so is the data of idle daemons that ran with those files.
+// checkUnused returns an error if setting up this machine would overwrite an operator's files or interrupt work. The package's
+// default configuration files don't count. Neither does the data of daemons that used those files, if the daemons are idle.
 func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	var own []string
 	for _, d := range allDaemons() {
@@ -60,7 +60,7 @@ func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	return m.checkIdle(ctx)
 }
 
-// checkIdle returns an error if the shipped daemons have tasks, jobs or volumes.
+// checkIdle returns an error if the daemons that ran with the package's default configuration have tasks, jobs or volumes.
 func (m *Machine) checkIdle(ctx context.Context) error {
 	const problem = "this machine has run a cluster of its own, "
 	volumes := m.volumes()
@@ -77,7 +77,7 @@ func (m *Machine) checkIdle(ctx context.Context) error {
 	return nil
 }
 
-// hasJobs reports whether the package's default scheduler is running and has jobs, such as cron jobs without a current task.
+// hasJobs reports whether the package's default scheduler is running and has jobs. Even a cron job with no current task counts.
 func (m *Machine) hasJobs(ctx context.Context) bool {
 	if !m.runsUnit(ctx, scheduler) {
 		return false
@@ -97,7 +97,7 @@ func (m *Machine) hasJobs(ctx context.Context) bool {
 // hasTasks reports whether a task of this machine's agent is running, even if the agent itself has stopped.
 func (m *Machine) hasTasks() bool { return hasTasksIn(m.dataDir(agent)) }
 
-// hasTasksIn is like hasTasks, for any agent folder. It looks for an open stdout file, since each container's first process holds one.
+// hasTasksIn is like hasTasks, for any agent folder. It searches /proc for a stdout file that a running container holds open.
 func hasTasksIn(agentDir string) bool {
 	sandboxes, err := filepath.EvalSymlinks(filepath.Join(agentDir, "slaves"))
 	if err != nil {
@@ -134,7 +134,6 @@ func (m *Machine) volumes() (paths []string) {
 	return paths
 }
 
-// hasData reports whether a path is a file, or a folder that isn't empty.
 func hasData(path string) bool {
 	entries, err := dataIn(path)
 	return len(entries) > 0 || err != nil && exists(path)
@@ -148,7 +147,7 @@ func dataIn(dir string) ([]os.DirEntry, error) {
 	}), err
 }
 
-// setAside moves each path that has data into a new private folder next to that path, and returns the new folders.
+// setAside moves each nonempty file or folder into a new, private "old-DATE" folder next to it. It returns the new folders.
 func setAside(paths ...string) (folders []string, _ error) {
 	name := asideMark + time.Now().UTC().Format("20060102-150405.000")
 	for _, path := range paths {

@@ -92,8 +92,8 @@ func (m *Machine) repeat(ctx context.Context, s step) error {
 	return fmt.Errorf("%w for %s: %w", errGaveUp, s.goal, last)
 }
 
-// groupSteps returns the steps that add a master's machine to both Raft groups. They run only during setup, so a
-// removed machine stays out.
+// groupSteps returns the steps that add a machine's master and job scheduler to their Raft groups. The steps run only
+// during setup, because otherwise a removed machine would add itself back.
 func (m *Machine) groupSteps(r *record) []step {
 	if r.Kind != MasterKind {
 		return nil
@@ -142,10 +142,10 @@ func (r *record) scheduler() team.Address {
 	return team.Address{Raft: r.at(groupPort), API: r.at(jobsPort)}
 }
 
-// errUnchanged ends an edit without a write.
+// errUnchanged aborts a document edit, so that nothing is written.
 var errUnchanged = errors.New("unchanged")
 
-// editSchedulers adds to the shared list of schedulers, or removes from it, and returns the result.
+// editSchedulers edits the shared list of schedulers, and returns the new list. It saves the list only if its length changed.
 func editSchedulers(ctx context.Context, c *client.Client, note string, edit func([]team.Address) []team.Address) (result team.Schedulers, _ error) {
 	err := replica.Edit(ctx, replica.Client{Masters: c.Client}, replica.Schedulers, document.Masters, note, func(all *team.Schedulers) error {
 		before := len(all.Schedulers)

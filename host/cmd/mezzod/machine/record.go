@@ -33,11 +33,11 @@ func (k Kind) daemons() []daemon {
 	return []daemon{agent}
 }
 
-// state is the progress of a machine's setup. States advance in this order, except that `following` goes back to `starting`.
+// state is how far a machine's setup has come. States advance in the order below, except that `following` returns to `starting`.
 type state string
 
 const (
-	// preparing means that the machine is getting its keys and files. No daemon has started with them. Joining still needs the token.
+	// preparing means that the machine's keys and files are being written. No daemon has used them, and Join still needs the token.
 	preparing state = "preparing"
 	// starting means that all files are written, and the operator may now edit them. The cluster may not have accepted
 	// all daemons yet.
@@ -89,7 +89,7 @@ type record struct {
 	Hostname string `json:"hostname"`
 	// Alias is the operator's --address, if the daemons can't listen on it.
 	Alias string `json:"alias,omitempty"`
-	// Masters are the addresses of the masters when the machine was set up.
+	// Masters lists the masters' addresses as of the machine's setup.
 	Masters []string `json:"masters"`
 	// Fingerprint is the fingerprint of the cluster's CA. It's empty until init has created the CA.
 	Fingerprint string `json:"fingerprint"`
@@ -103,7 +103,6 @@ type record struct {
 
 func (r *record) at(p port) string { return net.JoinHostPort(r.Address, strconv.Itoa(r.Port+int(p))) }
 
-// portOf returns the port of a host:port, or 0.
 func portOf(address string) int {
 	_, text, _ := net.SplitHostPort(address)
 	number, _ := strconv.Atoi(text)

@@ -18,16 +18,15 @@ import (
 
 // formerAgent is the folder that the agent had until the machine left a cluster.
 type formerAgent struct {
-	dir string
-	// date is when the folder was set aside.
+	dir  string
 	date string
-	// cas are the CAs that identify the agent's cluster. Release 0.2.0 stored nothing else that identifies it.
+	// cas holds the agent's CA certificates. They identify its cluster, because release 0.2.0 stored no other identifier.
 	cas []*x509.Certificate
 }
 
 // formerAgents returns the agent's folders that have been set aside, the newest first.
 func (m *Machine) formerAgents() (all []formerAgent) {
-	// If the agent's folder is a mount point, it can't move, so its content is set aside inside it.
+	// setAside can't move a mount point, so in that case the old data is inside the agent's folder instead of next to it.
 	for parent, below := range map[string]string{m.data: string(agent), m.dataDir(agent): ""} {
 		entries, _ := os.ReadDir(parent) // both have just been written to
 		for _, e := range entries {
@@ -39,7 +38,7 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 		}
 	}
 	slices.SortFunc(all, func(a, b formerAgent) int { return cmp.Compare(b.date, a.date) })
-	// setAside moves entries one at a time. After an interrupted move, the CA can be in an earlier folder than the plugins.
+	// If setAside was interrupted, the CA can be in one folder and the plugins in the next. In that case, use the earlier folder's CA.
 	for n := len(all) - 2; n >= 0; n-- {
 		if earlier := all[n+1]; all[n].cas == nil && !exists(filepath.Join(earlier.dir, "plugins")) {
 			all[n].cas = earlier.cas
@@ -52,9 +51,9 @@ func (f formerAgent) belongedTo(fingerprint string) bool {
 	return slices.ContainsFunc(f.cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })
 }
 
-// returnVolumes gives the agent back the local volumes that it had in this cluster. It skips volumes from other
-// clusters, because an unrelated team in this cluster could have their owner's name. It renames the volumes rather than
-// copying them, to keep the extended attributes that store their IDs.
+// returnVolumes restores the local volumes that the agent used to have in this cluster. It skips volumes from other
+// clusters, because a team here with the same name as their owner would get the data. Volumes are renamed, not copied,
+// because their IDs are stored in extended attributes.
 func (m *Machine) returnVolumes(r *record) error {
 	for _, former := range m.formerAgents() {
 		folder := volumeFolder(former.dir)
@@ -86,7 +85,7 @@ func (m *Machine) takeVolumes(former formerAgent) error {
 	if err := os.MkdirAll(filepath.Dir(plugin), 0o711); err != nil { //nolint:gosec // plugins run as other users
 		return err
 	}
-	// Moving the plugin's whole folder also works if the volumes are on another disk, through a link or a mount.
+	// Move the plugin's whole folder, because that works even if the volumes are on another disk behind a symlink or a mount.
 	if err := renameDurably(volumePlugin(former.dir), plugin); err != nil {
 		return err
 	}

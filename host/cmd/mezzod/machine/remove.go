@@ -23,15 +23,15 @@ import (
 
 const byHostname = "The masters know an unreachable agent only by its host name and its ID, not by its address."
 
-// target holds the daemons that the cluster knows on one machine. It has several agents if the machine came back under new agent IDs.
+// target lists the daemons that the cluster knows on one machine. A machine that rejoined under new agent IDs has several agents.
 type target struct {
 	masters    []raftstore.Member
 	schedulers []team.Address
 	agents     []members.Holder
 }
 
-// Remove takes another machine out of the cluster, whether it's running or not. The name is its host name, its address,
-// or the ID of its agent. The client must be logged in as an administrator.
+// Remove takes another machine out of the cluster, whether or not that machine is running. The name argument is the
+// machine's host name, address or agent ID. The client must be logged in as an administrator.
 func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) (Departure, error) {
 	all, err := survey(ctx, c)
 	if err != nil {
@@ -48,7 +48,7 @@ func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) 
 	if err != nil {
 		return Departure{}, err
 	}
-	// Remove the master last, because a repeated command finds the machine's other daemons through it.
+	// Remove the master last, because a retry of the command needs the master's entry to find the machine's other daemons.
 	for _, a := range t.agents {
 		if err := removeAgent(ctx, c, a); err != nil {
 			return Departure{}, err
@@ -100,7 +100,7 @@ func (t target) find(name string) (found target, _ error) {
 	}
 	certificates := map[string]bool{}
 	for _, a := range t.agents {
-		// The cluster knows only the host name of an unreachable agent.
+		// An unreachable agent has no known address, so match it to the machine's master by host name.
 		beside := a.Address == "" && slices.ContainsFunc(found.masters, func(m raftstore.Member) bool { return m.Hostname == a.Hostname })
 		if name != "" && (beside || slices.Contains([]string{a.ID, a.Hostname, hostOf(a.Address)}, name)) {
 			found.agents = append(found.agents, a)
@@ -193,10 +193,11 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 
 func leavePath(raft string) string { return "/masters/leave?master=" + url.QueryEscape(raft) }
 
-// planMasterRemoval explains how removing the master at a Raft address affects the quorum. The leader refuses to remove
-// the last master, or a master that's needed for a majority.
+// planMasterRemoval explains how removing the master at the given Raft address would affect the quorum. It fails if the
+// leader would refuse, because this master is the last one or is needed for a majority.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
-	// Check the quorum here, since a leader that just lost its majority would still approve. Skip the check if policies hide the masters.
+	// A leader that just lost its majority would still approve the removal, so check the quorum first. The check is
+	// skipped if the masters can't be listed, as when the policies hide them.
 	var all []raftstore.Member
 	if c.GetJSON(ctx, nil, "/masters", &all) == nil {
 		if summary, works := raftstore.Quorum(all); !works {
@@ -216,17 +217,16 @@ func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]st
 	}, nil
 }
 
-// removeMaster takes the master with a Raft address out of the masters' group.
 func removeMaster(ctx context.Context, c *client.Client, raft string) error {
-	// If the leader changes meanwhile, the next one may find that the master has already left.
+	// If the leader changes during the request, the new leader may find that the master has already left. That's not an error.
 	if err := c.PostJSON(ctx, nil, leavePath(raft), &raftstore.Plan{}); err != nil && !isGone(err) {
 		return fmt.Errorf("remove the master at %s: %w", raft, err)
 	}
 	return nil
 }
 
-// removeScheduler takes the job scheduler with a Raft address out of the schedulers' group. Don't stop the scheduler
-// before this returns.
+// removeScheduler removes the job scheduler at the given Raft address from the schedulers' group. Don't stop that
+// scheduler until the call returns.
 func removeScheduler(ctx context.Context, c *client.Client, raft string) error {
 	remaining, err := editSchedulers(ctx, c, "remove scheduler "+raft, func(listed []team.Address) []team.Address {
 		return slices.DeleteFunc(listed, func(a team.Address) bool { return a.Raft == raft && len(listed) > 1 })

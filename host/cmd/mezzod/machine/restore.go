@@ -167,7 +167,8 @@ func (m *Machine) runProgram(ctx context.Context, name string, arguments ...stri
 	return errors.New(strings.TrimSuffix(cmp.Or(lastError(out), string(bytes.TrimSpace(out))), "; "))
 }
 
-// finish lists the backup's agents in result. It signs the caller in if the operator has restored the administrator's secret file.
+// finish adds the backup's time and agents to result. If the operator has restored the administrator's secret file,
+// finish also signs the user in.
 func (s restoring) finish(ctx context.Context, r *record, result *Result) error {
 	result.Restored, result.Agents = r.Restored, s.backup.hostnames()
 	if secret, err := readLine(s.secretFile()); err == nil {
@@ -176,7 +177,6 @@ func (s restoring) finish(ctx context.Context, r *record, result *Result) error 
 	return nil
 }
 
-// hostnames returns the host names of the agents in the backup, sorted.
 func (o *opened) hostnames() []string {
 	names := slices.Collect(maps.Values(o.State.Hostnames))
 	for _, a := range o.State.Agents {

@@ -41,7 +41,7 @@ type services interface {
 	running(ctx context.Context, d daemon) bool
 	// dismissAgent asks the agent to end its tasks, tell the master, and exit. An agent that is still starting may miss the request.
 	dismissAgent(ctx context.Context)
-	// whyEnded says why a daemon has exited, as far as that's known, and where its log is.
+	// whyEnded returns a message with the location of a daemon's log and, if known, the reason that the daemon exited.
 	whyEnded(ctx context.Context, d daemon) string
 }
 
@@ -97,7 +97,7 @@ func (systemd) whyEnded(ctx context.Context, d daemon) string {
 	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
 }
 
-// lastError returns the message with which a daemon has exited, followed by a semicolon, or "".
+// lastError finds the last fatal error in a daemon's log, and returns it followed by "; ". It returns "" if there is none.
 func lastError(log []byte) string {
 	const prefix = "\nmezzo: "
 	log = append([]byte("\n"), log...)

@@ -52,7 +52,7 @@ func (s Settings) Validate() error {
 	return nil
 }
 
-// differsFrom returns the first flag whose value differs from the value that the machine was set up with, or "".
+// differsFrom returns the name of the first flag that conflicts with the machine's original settings, or "" if none does.
 func (s Settings) differsFrom(first *record) string {
 	switch {
 	case s.Address != "" && s.Address != first.Address && s.Address != first.Alias:
@@ -71,7 +71,7 @@ func (s Settings) differsFrom(first *record) string {
 	return ""
 }
 
-// checkPorts returns an error if a daemon couldn't listen.
+// checkPorts returns an error if a port that the daemons need is unavailable.
 func checkPorts(r *record, daemons []daemon) error {
 	for _, d := range daemons {
 		for _, p := range d.ports() {

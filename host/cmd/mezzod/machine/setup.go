@@ -24,8 +24,7 @@ type Options struct {
 	// Report is called once the machine is ready.
 	Report func(Result) error
 
-	// brought lists the files that the operator may have copied to a new machine. Setup accepts them, although it refuses
-	// other existing files.
+	// brought lists the files that the operator may have copied to a new machine. The check that the machine is unused ignores them.
 	brought []string
 }
 
@@ -41,21 +40,21 @@ type Result struct {
 	Fingerprint string   `json:"fingerprint"`
 	// PublicMaster is the host:port at which clients reach this machine's master from outside, if it has a public address.
 	PublicMaster string `json:"public_master,omitempty"`
-	// Token lets agents join, until TokenExpires. Only the call of Init that creates the cluster sets it.
+	// Token is a join token for agents, valid until TokenExpires. It's only set when Init creates the cluster.
 	Token        string    `json:"token,omitempty"`
 	TokenExpires time.Time `json:"token_expires,omitzero"`
-	// SecretFile has the secret of Admin. Only the call of Init that creates the cluster sets it.
+	// SecretFile is the path of the file with the administrator's secret. It's only set when Init creates the cluster.
 	SecretFile string `json:"secret_file,omitempty"`
-	// Restored is the backup's time, and Agents lists its agents' host names. Only the call of Restore that creates the
-	// cluster sets them.
+	// Restored is the time of the backup, and Agents lists the host names of the backup's agents. Both are only set
+	// when Restore creates the cluster.
 	Restored time.Time `json:"restored,omitzero"`
 	Agents   []string  `json:"agents,omitempty"`
-	// Findings are the results of the trial on a machine that has just joined or created a cluster. The daemons keep
-	// running even if a finding is an error.
+	// Findings are the results of doctor.Trial, which runs right after a machine joins or creates a cluster. The
+	// daemons keep running even if a finding is an error.
 	Findings []doctor.Finding `json:"findings,omitempty"`
 }
 
-// procedure holds the steps in which Init, Restore and Join differ.
+// procedure is the set of steps that differ between Init, Restore and Join.
 type procedure interface {
 	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
 	plan(ctx context.Context, r *record) error
@@ -153,16 +152,16 @@ func (m *Machine) plan(ctx context.Context, o Options, p procedure) (*record, er
 	if err := errors.Join(err, m.checkPrograms(r), m.checkOffer(r), checkOfferedPorts(r)); err != nil {
 		return nil, err
 	}
-	// The shipped daemons will be stopped, which frees their ports.
+	// Skip daemons that systemd is already running, because takeOver stops them and so frees their ports.
 	return r, checkPorts(r, slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.runsUnit(ctx, d) }))
 }
 
-// runsUnit reports whether systemd runs one of this machine's daemons.
 func (m *Machine) runsUnit(ctx context.Context, d daemon) bool {
 	return m.installed() && hasSystemd() && systemd{}.running(ctx, d)
 }
 
-// takeOver stops the shipped daemons, sets their data aside, and saves a new machine's record.
+// takeOver stops any daemons that are running with the package's default configuration, and sets their data aside. Then
+// it saves the new machine's record.
 func (m *Machine) takeOver(ctx context.Context, r *record) error {
 	if m.installed() && hasSystemd() {
 		if err := stopAll(ctx, systemd{}); err != nil {
@@ -179,7 +178,7 @@ func (m *Machine) takeOver(ctx context.Context, r *record) error {
 	return m.advance(r, preparing)
 }
 
-// resume returns an error unless the command can continue with a machine that has a record.
+// resume checks whether this command can continue the setup that an earlier command recorded in r.
 func (m *Machine) resume(ctx context.Context, o Options, p procedure, r *record) error {
 	if r.State == leaving || r.State == left {
 		return fmt.Errorf("this machine is in the middle of leaving its cluster; finish that with %s", m.command("leave --yes"))
@@ -250,7 +249,7 @@ func (m *Machine) stopped(ctx context.Context, r *record) []daemon {
 	return slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
 }
 
-// complete moves a machine to the state member, once its daemons have started.
+// complete waits for the started daemons to become ready, and then records that the machine is a member of the cluster.
 func (m *Machine) complete(ctx context.Context, o Options, p procedure, r *record) (Result, error) {
 	if err := m.await(ctx, r, o.Timeout, slices.Concat(m.groupSteps(r), m.healthChecks(r))...); err != nil {
 		err = fmt.Errorf("%w. When that is fixed, run this command again, which needs no token. To give up, run %s", err, m.command("leave"))

@@ -88,7 +88,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 	return nil
 }
 
-// pipeFor returns a pipe that contains a short text, and that the user uid can reopen as /dev/stdin.
+// pipeFor returns a pipe that holds a short text. The pipe belongs to uid, so that this user can reopen it as /dev/stdin.
 func pipeFor(uid int, text string) (*os.File, error) {
 	out, in, err := os.Pipe()
 	if err != nil {

@@ -27,8 +27,8 @@ import (
 
 // Source names the files that a cluster is restored from.
 type Source struct {
-	// File comes from `mezzo cluster backup`. If JobsFile is set, File comes from `mezzo registry backup` instead, and
-	// JobsFile comes from `mezzo job scheduler backup`.
+	// File is a backup from `mezzo cluster backup`. To restore from separate backups instead, set File to one from
+	// `mezzo registry backup`, and JobsFile to one from `mezzo job scheduler backup`.
 	File, JobsFile string
 	// KeyFile is a copy of the cluster's key.
 	KeyFile string
@@ -149,7 +149,7 @@ func (o *opened) fingerprint() (string, error) {
 	return clusterca.Fingerprint(cert), nil
 }
 
-// port returns the first port of the cluster's masters, or 0.
+// port returns the masters' base port (see Settings.Port), or 0 if the backup lists no masters.
 func (o *opened) port() int {
 	for _, member := range o.State.Members {
 		return portOf(member.HTTP)
@@ -171,8 +171,9 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	}
 }
 
-// Equip completes `mezzo registry restore` on a replacement machine, to which a master's configuration and record were copied. It creates
-// the certificates that such a machine lacks, and does nothing on any other machine. The backup must include its private documents.
+// Equip creates the missing certificates on a machine that replaces a master, as part of `mezzo registry restore`. It
+// does nothing unless the operator has copied the old master's configuration and machine.json to this machine. The
+// backup must include the private documents, because they contain the CA.
 func Equip(masterFile string, backup registry.Snapshot) error {
 	m := &Machine{config: installedConfig, data: installedData}
 	dir, err := filepath.Abs(filepath.Dir(masterFile))

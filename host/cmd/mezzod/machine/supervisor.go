@@ -30,8 +30,8 @@ const (
 // supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts daemons that
 // fail. A daemon that somebody has stopped stays down until another init or join asks for it.
 //
-// While a daemon runs, its supervisor holds a lock on the daemon's pid file. That lets another command, such as
-// `leave`, find and stop the daemon, without ever signaling a process that reuses the ID.
+// While a daemon runs, its supervisor holds a lock on the daemon's pid file. Another command, such as `leave`, checks
+// that lock before it stops the daemon, so it never signals an unrelated process that has reused the ID.
 type supervisor struct {
 	machine  *Machine
 	children sync.WaitGroup
@@ -71,7 +71,7 @@ func (s *supervisor) start(ctx context.Context, d daemon) error {
 	return nil
 }
 
-// keep restarts a daemon until it ends without a failure, or the machine no longer needs it.
+// keep restarts a daemon each time it fails. It returns once the daemon exits cleanly, or is no longer needed.
 func (s *supervisor) keep(ctx context.Context, d daemon, log *lumberjack.Logger, wait func() error) {
 	failure := wait()
 	for failure != nil && s.mayRestart() {
@@ -90,7 +90,6 @@ func (s *supervisor) keeps(d daemon) bool {
 	return found
 }
 
-// mayRestart waits for a while, and then reports whether the machine still needs its daemons.
 func (s *supervisor) mayRestart() bool {
 	select {
 	case <-s.closed:
@@ -209,7 +208,7 @@ func (s *supervisor) wait(ctx context.Context) {
 	}
 }
 
-// close stops the daemons that this supervisor has started, even if ctx has ended. Other daemons belong to a later command.
+// close stops the daemons that this supervisor started, even if ctx has ended. It leaves alone the daemons that a later command started.
 func (s *supervisor) close(ctx context.Context) (err error) {
 	close(s.closed)
 	defer s.children.Wait()

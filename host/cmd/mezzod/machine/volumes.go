@@ -69,8 +69,8 @@ func (m *Machine) configuredVolumeFolder() string {
 	return volumeFolder(m.dataDir(agent))
 }
 
-// linkVolumeFolder symlinks the default volume folder to the configured folder. The next join writes a new
-// configuration, so the new agent needs the link to find the volumes.
+// linkVolumeFolder makes the default volume folder a symlink to the configured folder. The next join overwrites the
+// configuration, so without the link, the new agent wouldn't find the volumes.
 func (m *Machine) linkVolumeFolder() error {
 	configured, link := m.configuredVolumeFolder(), volumeFolder(m.dataDir(agent))
 	if len(volumeFiles(configured)) == 0 || sameFile(configured, link) || !exists(filepath.Dir(link)) {
@@ -96,7 +96,7 @@ func (m *Machine) explainVolumes() []string {
 	return lines
 }
 
-// explainVolumes says what becomes of the local volumes of another machine, and names them if its agent answers.
+// explainVolumes describes what happens to a removed machine's local volumes. If the machine's agent answers, the text lists the volumes.
 func (t target) explainVolumes(ctx context.Context, c *client.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, listingTime)
 	defer cancel()

@@ -14,7 +14,8 @@ type Needs struct {
 	Address netip.Addr `json:"address"`
 	TCP     []int      `json:"tcp"`
 	UDP     []int      `json:"udp"`
-	// Range is the containers' address range, if the machine has containers. They connect to the machine's TCP ports in Services.
+	// Range is the containers' address range, if the machine has containers. Services lists the machine's TCP ports
+	// that containers connect to.
 	Range    netip.Prefix `json:"range"`
 	Services []int        `json:"services"`
 }
@@ -56,5 +57,5 @@ func AddressOf(ctx context.Context, host string) netip.Addr {
 	return netip.Addr{}
 }
 
-// ownName is what Debian and Ubuntu resolve a machine's own name to.
+// ownName is the address that a machine's own host name resolves to on Debian and Ubuntu.
 var ownName = netip.MustParseAddr("127.0.1.1")

@@ -24,14 +24,14 @@ const MetadataRanges = `["169.254.0.0/16", "100.100.100.200/32", "168.63.129.16/
 
 // Lacks describes what a machine is missing for the network. Each field explains a problem, or is empty if there is none.
 type Lacks struct {
-	// NFTables keeps teams apart. Without nftables, no container can join the network.
+	// NFTables says why nftables is unusable. Containers can't join the network without nftables, because it keeps teams apart.
 	NFTables string `json:"nftables"`
-	// WireGuard connects machines. Without WireGuard, containers reach only containers on the same machine.
+	// WireGuard says why WireGuard is unusable. Without it, containers can only reach containers on the same machine.
 	WireGuard string `json:"wireguard"`
 }
 
-// Probe finds out what this machine lacks. It needs root, and changes nothing. programs is the folder with Mezzo's programs, and
-// wireguardGo is the isolator's setting of that name, or empty.
+// Probe finds out what this machine lacks. It needs root, and changes nothing. programs is the folder with Mezzo's
+// programs. wireguardGo is the isolator's wireguard_go setting, which may be empty.
 func Probe(ctx context.Context, programs, wireguardGo string) (lacks Lacks, _ error) {
 	out, err := runIsolator(ctx, programs, "probe", wireguardGo)
 	if err == nil {
@@ -55,7 +55,7 @@ func Remove(ctx context.Context, programs, workDir string) error {
 	return nil
 }
 
-// runIsolator runs the isolator's program as a command. If programs is empty, it looks next to this program.
+// runIsolator runs the isolator's binary, which is in the given folder. The folder defaults to that of the running executable.
 func runIsolator(ctx context.Context, programs string, arguments ...string) ([]byte, error) {
 	if self, err := os.Executable(); err == nil && programs == "" {
 		programs = filepath.Dir(self)

@@ -47,7 +47,7 @@ func ParseRange(text string) (netip.Prefix, error) {
 // Key returns the key of the document in which the masters publish the range.
 func Key() document.Key { return document.Key{Owner: clusternet.Name, Name: "network"} }
 
-// RangeIn returns the range in the document that Key names. The range is invalid if the cluster doesn't have the network.
+// RangeIn parses the network's document (see Key), and returns its range. If the cluster has no network, it returns an invalid prefix.
 func RangeIn(data []byte) netip.Prefix {
 	var network struct {
 		Range netip.Prefix `json:"range"`
@@ -92,8 +92,8 @@ func (rs Routes) Foreign() (foreign Routes) {
 	return foreign
 }
 
-// Check returns an error if a route's destination lies within p. A wider route, such as to all of 10.0.0.0/8, is fine,
-// because the operator may have set the range aside.
+// Check returns an error if a route's destination lies within p. A wider route, such as one to all of 10.0.0.0/8, is
+// fine, because the operator may have reserved p within that network.
 func (rs Routes) Check(p netip.Prefix) error {
 	for _, r := range rs {
 		if r.To.Bits() >= p.Bits() && r.To.Overlaps(p) {

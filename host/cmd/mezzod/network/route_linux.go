@@ -24,7 +24,7 @@ func kernelRoutes() (all Routes) {
 	return all
 }
 
-// parseRoute returns the route in a message, unless it's for the machine's own addresses or only leads to another table.
+// parseRoute parses a netlink route message. It rejects routes to the machine's own addresses, and routes that only lead to another table.
 func parseRoute(m *syscall.NetlinkMessage, interfaces map[int]string) (r Route, ok bool) {
 	var header syscall.RtMsg
 	if _, err := binary.Decode(m.Data, binary.NativeEndian, &header); err != nil || m.Header.Type != syscall.RTM_NEWROUTE {

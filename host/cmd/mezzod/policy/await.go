@@ -47,7 +47,7 @@ func (x *push) awaitMachines(ctx context.Context) error {
 	return cli.ExitError(exitIncomplete)
 }
 
-// awaitLeader waits until the leading master uses the pushed revision. The recovery token can't ask about other machines.
+// awaitLeader waits until the leading master uses the pushed revision. It's for --recover, whose token can't query other machines.
 func (x *push) awaitLeader(ctx context.Context) error {
 	for end := time.Now().Add(x.timeout); time.Now().Before(end); {
 		if revision, err := x.cluster.documents.LeaderPolicies(ctx); err == nil && revision == x.result.Revision {

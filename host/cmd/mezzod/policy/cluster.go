@@ -26,11 +26,11 @@ type policyCluster struct {
 	documents replica.Client
 	// recovering is set with --recover, whose token is only valid for documents.
 	recovering bool
-	// config is the path of the configuration file whose authorizer provides the policy tools. Empty means authorizer-opa.
+	// config is the path of a configuration file, whose authorizer provides the policy tools. If it's empty, authorizer-opa is used.
 	config string
 }
 
-// onCluster adds --recover to a command, and makes it call run with the cluster's shared policies.
+// onCluster adds the --recover flag to cmd, and sets cmd.RunE to load the cluster's shared policies and pass them to run.
 func (p *policies) onCluster(cmd *cobra.Command, run func(c *policyCluster, args []string) error) *cobra.Command {
 	connect := clusteradmin.DocumentClient(p.Options, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -91,8 +91,8 @@ func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, team
 	)
 }
 
-// checkSettings returns an error if the authorizer is configured to ignore pushed policies. It reads the tools'
-// settings, because the command can't ask the master with --recover.
+// checkSettings returns an error if the authorizer is configured to ignore pushed policies. With --recover, the command
+// can't ask the master about that, so checkSettings reads the settings from t.
 func (c *policyCluster) checkSettings(t *policytools.Tools) error {
 	text, err := t.Settings()
 	if err != nil {

@@ -19,10 +19,10 @@ import (
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// errLockOut means that the sender of a change couldn't undo it.
+// errLockOut means that a change would take away the access that the user needs to undo it.
 var errLockOut = errors.New("this would lock you out")
 
-// checkLockOut returns errLockOut unless the tools' policies let the caller make the requests that change policies and teams.
+// checkLockOut returns errLockOut if the policies loaded in t wouldn't let the caller change policies and teams.
 func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, who client.Identity) error {
 	needed := [][2]string{{http.MethodGet, "/plugins"}, {http.MethodGet, replica.Path}}
 	for _, key := range append(c.Keys(), replica.Teams) {
@@ -47,7 +47,7 @@ func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, 
 	return nil
 }
 
-// CheckTeamsLockOut returns an error if a command's user couldn't change the teams again after replacing them with next.
+// CheckTeamsLockOut returns an error if the proposed teams would keep the user from changing the teams again.
 func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.Document) error {
 	ctx, c := cmd.Context(), &policyCluster{documents: documents}
 	if clusteradmin.RecoverFile(cmd) != "" {
@@ -70,9 +70,9 @@ func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.D
 	return c.checkTeamsWithoutPolicies(ctx, teams)
 }
 
-// checkTeamsWithoutPolicies checks for a lockout when the policies are in a folder or a bundle, which only the daemons
-// can read. It uses the shipped rules in their place. It refuses the change only if those rules admit the caller with
-// the current teams, but not with the new teams.
+// checkTeamsWithoutPolicies checks for a lockout when the real policies are in a folder or a bundle, which only the
+// daemons can read. It uses Mezzo's default policies as a stand-in. If the defaults lock the user out even with the
+// current teams, the check proves nothing, so the change is allowed.
 func (c *policyCluster) checkTeamsWithoutPolicies(ctx context.Context, next []byte) error {
 	now, err := c.documents.Get(ctx, replica.Teams)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 type policies struct {
 	*cli.Options
 	config string
-	// shared makes the tools use the documents of the cluster.
+	// shared is set if the tools should use the cluster's shared teams and, by default, its pushed policies.
 	shared bool
 }
 
@@ -44,8 +44,8 @@ policies of an existing configuration. In a cluster with shared policies, push a
 	return cmd
 }
 
-// use starts the authorizer, and calls f with the authorizer's tools and the absolute form of paths. If that takes over
-// a second, use prints a progress message with the text in doing.
+// use starts the authorizer, and calls f with the authorizer's tools and the absolute form of the paths. If the work
+// takes more than a second, it prints the doing argument as a progress message.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}

@@ -163,7 +163,6 @@ func (x *push) prepare(ctx context.Context) (changes []document.Change, err erro
 	return changes, x.review(ctx)
 }
 
-// finish waits for the machines, and prints the result as JSON if that was asked for.
 func (x *push) finish(ctx context.Context) (err error) {
 	if !x.dryRun {
 		err = x.awaitMachines(ctx)

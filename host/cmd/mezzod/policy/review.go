@@ -14,8 +14,8 @@ import (
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// review shows what the policies would change, and returns an error if they must not be pushed. The tools get the policies as a
-// document, so they see exactly what the daemons will.
+// review shows what the policies would change, and returns an error if they must not be pushed. The authorizer's tools
+// receive the policies as a shared document, so they see exactly what the daemons will see.
 func (x *push) review(ctx context.Context) error {
 	teams, err := x.cluster.documents.Get(ctx, replica.Teams)
 	if err != nil {

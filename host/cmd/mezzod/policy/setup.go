@@ -22,8 +22,8 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// toolSetup returns the authorizer that provides the tools, and the shared documents to give it. With --shared, the documents come from the
-// cluster. Otherwise, they come from the local copy of the daemon that --config names. The authorizer may be configured to ignore them.
+// toolSetup returns the authorizer that provides the tools, and the shared documents to give it. With --shared, the documents
+// come from the cluster. Otherwise, --config names a daemon's configuration, and they come from that daemon's local copy.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {
@@ -41,7 +41,7 @@ func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, [
 	return spec, documents, err
 }
 
-// toolsOf returns the authorizer in a configuration file. Without a file, it returns authorizer-opa, with shared as its only setting.
+// toolsOf returns the authorizer in a configuration file. If file is empty, it returns authorizer-opa, with only the shared option set.
 func toolsOf(file string, shared bool) (_ plugin.Spec, settings *config.Settings, err error) {
 	settings = &config.Settings{Plugins: []config.Plugin{{Kind: "authorizer", Name: "opa"}}}
 	if file != "" {
@@ -67,7 +67,6 @@ func toolsOf(file string, shared bool) (_ plugin.Spec, settings *config.Settings
 	return plugin.Spec{}, nil, fmt.Errorf("%s has no authorizer", file)
 }
 
-// sharedSetting is a plugin configuration that only sets shared = true.
 type sharedSetting struct{ plugin.Values }
 
 // JSON implements plugin.Config.
@@ -85,7 +84,7 @@ func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	return stored.All(), err
 }
 
-// clusterDocuments returns the cluster's teams. If paths is empty and the authorizer uses pushed policies, it returns those too.
+// clusterDocuments returns the cluster's teams. It adds the pushed policies if the authorizer uses them and paths is empty.
 func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, paths []string) ([]document.Document, error) {
 	c, err := p.Client()
 	if err != nil {
@@ -109,8 +108,8 @@ func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, path
 	return existing(teams, pushed), err
 }
 
-// hasSharedTeams reports whether the cluster's authorizer uses shared teams that the user may read. It leaves errors to
-// the command's later steps.
+// hasSharedTeams reports whether the cluster's authorizer uses shared teams, and the user may read them. It returns no
+// error, because the command's later steps report any failure.
 func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 	c, err := p.Client()
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// RefusedTasks describes the running tasks that the shared policies would refuse with the given teams, in one text per reason.
+// RefusedTasks checks the running tasks against the shared policies and the given teams. It returns a message for each
+// group of tasks that couldn't start again.
 func RefusedTasks(ctx context.Context, o *cli.Options, documents replica.Client, teams team.Document) (texts []string, _ error) {
 	shared := &policyCluster{documents: documents}
 	if err := shared.load(ctx); err != nil || shared.Files == nil {

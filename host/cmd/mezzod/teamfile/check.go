@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// groupPrefix marks a group among principals.
+// groupPrefix marks an entry in a list of principals as a group.
 const groupPrefix = "group:"
 
 // checkValue returns the problems of a key's value. value must be a pointer.
@@ -44,7 +44,7 @@ func checkValue(key string, value any) []error {
 	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 }
 
-// checkJobPatterns returns an error unless the shipped policies understand a deployer's list.
+// checkJobPatterns checks that a deployer has job name patterns, and that the default policies support them.
 func checkJobPatterns(deployer string, patterns []string) error {
 	if len(patterns) == 0 {
 		return fmt.Errorf(`%q has no jobs; list their names, or "*" for all`, deployer)
@@ -57,7 +57,7 @@ func checkJobPatterns(deployer string, patterns []string) error {
 	return nil
 }
 
-// checkItem returns an error if a string can't be the value of a key, or an item in its list.
+// checkItem validates one string for the given key. The string is either the key's whole value or an item in a list.
 func checkItem(key, item string) error {
 	if item == "" || item == groupPrefix || item != strings.TrimSpace(item) || strings.ContainsFunc(item, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return fmt.Errorf("%q is empty, has spaces around it, or has an unprintable character", item)

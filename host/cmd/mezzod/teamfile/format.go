@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Format returns a file that declares a cluster's teams, so that applying it changes nothing. It leaves out IDs and defaults.
+// Format writes a cluster's teams as a teams.hcl file, without IDs and default values. Applying the file changes nothing.
 func Format(c Cluster) []byte {
 	var b bytes.Buffer
 	for key, items := range listsOf(&c.Teams) {
@@ -42,7 +42,7 @@ func writeKeys(b *bytes.Buffer, name string, t team.Team) {
 	t.ID, t.Limits, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, nil, "", nil
 	values, omitted := literals(t), map[string]bool{}
 	for key := range keys(&t) {
-		// Some defaults depend on other keys. So omit this key only if the defaults then yield the same values.
+		// Some defaults depend on other keys, so try omitting this key, and check that all values stay the same.
 		omitted[key] = true
 		omitted[key] = maps.Equal(values, literals(withDefaults(name, without(t, omitted), func(k string) bool { return !omitted[k] })))
 	}

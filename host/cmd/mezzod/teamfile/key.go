@@ -25,7 +25,6 @@ func keys(t *team.Team) iter.Seq2[string, reflect.Value] {
 	}
 }
 
-// literals returns a team's values in HCL, by their keys.
 func literals(t team.Team) map[string]string {
 	all := map[string]string{}
 	for key, value := range keys(&t) {
@@ -34,7 +33,7 @@ func literals(t team.Team) map[string]string {
 	return all
 }
 
-// literal returns the value of a key in HCL, or "" if it isn't set.
+// literal formats a value as an HCL expression. It returns "" if the value is unset.
 func literal(value any) string {
 	switch v := value.(type) {
 	case string:

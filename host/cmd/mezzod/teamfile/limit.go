@@ -7,11 +7,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
-// impliedLimits is what the shipped policies allow a team whose document has no limits.
+// impliedLimits returns the limits that the default policies assume for a team whose Limits field is nil.
 func impliedLimits() []string { return []string{"cpus"} }
 
-// limitsOf returns a team's limits, given the limits that its block declares. If the block declares none, an existing team keeps its
-// limits. That way, applying an unchanged file doesn't give a team from an earlier release a right that's meant only for new teams.
+// limitsOf returns the limits to store for a team. If the team's block declares none, an existing team keeps its current limits. A
+// team from an earlier release may have fewer rights than a new team gets, and applying an unchanged file must not grant it more.
 func (c Cluster) limitsOf(name string, declared []string) []string {
 	before, exists := c.Teams.Teams[name]
 	switch {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// anyNetwork stands for all networks in a file. In the document, it becomes a nil list, which all versions of the
-	// policies understand.
+	// anyNetwork is how a file allows all networks. The teams document stores it as a nil list, which all versions of
+	// the policies understand.
 	anyNetwork = "*"
 	// hostNetwork is the network of the machine itself.
 	hostNetwork = "host"
@@ -53,7 +53,7 @@ func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	return t, nil
 }
 
-// newTeam returns the networks and ports that a new team starts with. The default team may use all of them, as in a new cluster.
+// newTeam returns a new team's initial network and port settings. The default team is unrestricted, as it is in a new cluster.
 func (c Cluster) newTeam(name string) team.Team {
 	switch {
 	case name == team.Default:
@@ -137,7 +137,7 @@ func (p *Plan) warnOfNetworkRights(name string, before team.Team) {
 	}
 }
 
-// covers reports whether the host pattern matches every host that other matches.
+// covers reports whether the first host pattern matches every host that the second one matches.
 func covers(pattern, other string) bool {
 	pattern, other = strings.ToLower(pattern), strings.ToLower(other)
 	suffix, isWildcard := strings.CutPrefix(pattern, "*")

@@ -19,7 +19,7 @@ type Cluster struct {
 	Teams team.Document
 	// Quotas maps roles to quotas. It's nil if quotas can't be read or changed.
 	Quotas map[string]Quota
-	// Users lists the shared logins. It's nil if the cluster has none.
+	// Users lists the user names of the cluster's shared logins. It's nil if the cluster has none.
 	Users []string
 	// HasNetwork is set if jobs can run on the cluster network.
 	HasNetwork bool
@@ -44,7 +44,7 @@ type Change struct {
 	Keys []Key  `json:"keys,omitempty"`
 }
 
-// Key is a key whose value changes. The values are in HCL, and empty where the key isn't set.
+// Key describes a change to one attribute. Old and New are HCL expressions, or empty if the attribute is unset.
 type Key struct {
 	Key string `json:"key"`
 	Old string `json:"old,omitempty"`
@@ -54,7 +54,7 @@ type Key struct {
 // Plan says what applying a file does.
 type Plan struct {
 	Changes []Change `json:"changes"`
-	// Unnamed lists the teams that stay although the file doesn't name them.
+	// Unnamed lists the existing teams that the file doesn't mention. These teams are kept.
 	Unnamed  []string `json:"unnamed"`
 	Warnings []string `json:"warnings"`
 	// Teams is the new teams document. Quotas maps roles to the quotas that change.
@@ -103,7 +103,7 @@ func listsOf(d *team.Document) iter.Seq2[string, *[]string] {
 	}
 }
 
-// setLists replaces the lists that aren't nil in declared.
+// setLists replaces the cluster's lists of administrators and monitors with the declared lists. A nil list means no change.
 func (p *Plan) setLists(declared team.Document) {
 	var changed []Key
 	next := maps.Collect(listsOf(&declared))
@@ -159,7 +159,8 @@ func (p *Plan) removeTeam(name string) error {
 	return nil
 }
 
-// setQuotas sets the file's quotas. It removes the quotas of roles that no team uses anymore, because they would keep resources idle.
+// setQuotas adds the file's quotas to the plan. It also removes the quotas of roles that no team uses anymore, because
+// those quotas would keep resources idle.
 func (p *Plan) setQuotas(f *File, c Cluster) {
 	if c.Quotas == nil {
 		return
@@ -188,7 +189,7 @@ func (p *Plan) setQuotas(f *File, c Cluster) {
 	}
 }
 
-// usesRole reports whether any team still has a role, or one below it.
+// usesRole reports whether any team still uses the given role or one of its child roles.
 func (p *Plan) usesRole(role string) bool {
 	for _, t := range p.Teams.Teams {
 		if t.Role == role || slices.ContainsFunc(t.Roles, func(r string) bool { return owns([]string{role}, r) }) {
@@ -213,8 +214,9 @@ func (p *Plan) Removed() (names []string) {
 	return names
 }
 
-// CheckReuse returns an error if a new team has a removed team's name that isn't in allowed. The new team would get the old team's volumes
-// and sandboxes. CheckReuse doesn't look for leftover volumes, because agents can be offline, and some drivers can't list their volumes.
+// CheckReuse returns an error if a new team takes a removed team's name, because the new team would inherit the old
+// team's volumes and sandboxes. Names in the allowed list are exempt. CheckReuse doesn't check whether any volumes are
+// actually left, because agents can be offline, and some drivers can't list their volumes.
 func (p *Plan) CheckReuse(allowed []string) error {
 	var refusals []error
 	for _, name := range added(allowed, p.reused) {

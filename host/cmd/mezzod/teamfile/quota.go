@@ -89,7 +89,8 @@ func (p *parser) readAmounts(a *hcl.Attribute) (amounts Amounts) {
 	return amounts
 }
 
-// misspelledResource returns a suggestion for a common misspelling, or "". Any other name, such as tpus, may be a site's own resource.
+// misspelledResource returns a "did you mean" hint, or "". It only knows common misspellings, because any other name,
+// such as tpus, may be a custom resource.
 func misspelledResource(name string) string {
 	right := map[string]string{"cpu": "cpus", "cpus": "cpus", "cores": "cpus", "gpu": "gpus", "gpus": "gpus", "mem": "mem", "memory": "mem", "ram": "mem"}
 	if meant := right[strings.ToLower(name)]; meant != "" && meant != name {

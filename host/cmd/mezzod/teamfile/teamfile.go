@@ -82,7 +82,7 @@ func (p *parser) content(body hcl.Body, schema *hcl.BodySchema) *hcl.BodyContent
 	return content
 }
 
-// decode stores and checks the value of an attribute, which can be nil.
+// decode decodes an attribute into the given pointer, and validates the value. It does nothing if the attribute is nil.
 func (p *parser) decode(a *hcl.Attribute, into any) {
 	if a == nil {
 		return
@@ -96,7 +96,6 @@ func (p *parser) decode(a *hcl.Attribute, into any) {
 	}
 }
 
-// reportUnreadable shows an example if an attribute has the wrong type.
 func (p *parser) reportUnreadable(a *hcl.Attribute, into any, problem *hcl.Diagnostic) {
 	if problem.Summary == "Unsuitable value type" {
 		switch into.(type) {
@@ -158,7 +157,7 @@ func (p *parser) readTeam(name string, block *hcl.Block) {
 	}
 }
 
-// withDefaults fills in the keys that a team block doesn't have, except for the ID.
+// withDefaults sets each key that the team's block omits to its default value. It doesn't fill in the ID.
 func withDefaults(name string, t team.Team, has func(key string) bool) team.Team {
 	usual := team.New(name)
 	usual.ID, usual.Limits = "", nil // see limitsOf

@@ -52,8 +52,8 @@ func (p *Plan) warnOfLogins(principals, users []string) {
 	}
 }
 
-// warnOfPeople warns that the jobs and volumes of people who leave a team remain. It also warns if personal_users keeps
-// someone from running jobs.
+// warnOfPeople warns about each person who leaves a team, because that person's jobs and volumes remain. It also warns
+// if personal_users keeps someone from running jobs.
 func (p *Plan) warnOfPeople(name string, before team.Team) {
 	t := p.Teams.Teams[name]
 	people := slices.Concat(t.Owners, t.Members, slices.Sorted(maps.Keys(t.Deployers)))

@@ -11,7 +11,7 @@ import (
 type ManagedVolumes interface {
 	// ListVolumes returns the volumes of all plugins that can list theirs.
 	ListVolumes(ctx context.Context) ([]ManagedVolume, error)
-	// GrowVolume gives a volume a new size in bytes, unless the volume is already larger.
+	// GrowVolume grows a volume to the given size in bytes. It never shrinks a volume.
 	GrowVolume(ctx context.Context, v VolumeRef, size uint64) error
 	// DeleteVolume deletes a volume and its data, unless a container uses it.
 	DeleteVolume(ctx context.Context, v VolumeRef) error

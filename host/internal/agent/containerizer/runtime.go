@@ -32,7 +32,7 @@ func (p InProcess) Can(a isolator.Ability) bool { return slices.Contains(p, a) }
 // Launches returns true.
 func (InProcess) Launches() bool { return true }
 
-// Bug returns an error.
+// Bug formats an error for a response that breaks the contract. Unlike a plugin's Bug method, it doesn't count the violation.
 func (InProcess) Bug(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
 // Prepare is never called for the built-in runtime.

@@ -12,7 +12,7 @@ type Access interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	// Start starts one of the operator's programs.
 	Start(cmd *exec.Cmd) error
-	// Open opens a regular file. For the ID, see Config.FilesAs.
+	// Open opens a regular file. A nonzero id is the user and group ID to open it as; see Config.FilesAs.
 	Open(name string, id uint32) (*os.File, error)
 }
 

@@ -169,7 +169,7 @@ func (u *unpacker) gunzip(file io.Reader, name string) error {
 	return u.file(name, r, 0o644, time.Time{})
 }
 
-// admit returns the path in the sandbox for an entry.
+// admit validates an archive entry's name, and returns the entry's path in the sandbox.
 func (u *unpacker) admit(name string) (string, error) {
 	local, err := localName(name)
 	if err == nil && local == u.archive {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// addEscapedName gives a fetched file a second name if the URI has escapes in it, such as app%2B1.jar next to app+1.jar. Mesos
-// doesn't decode names, so existing commands may expect either name. The name omits the URI's query, which often has a secret.
+// addEscapedName gives a fetched file a second name, spelled as in the URI: app+1.jar also becomes app%2B1.jar. Mesos doesn't
+// decode names, so existing commands may expect either one. The second name omits the URI's query, which often holds a secret.
 func addEscapedName(r Request, u URI) {
 	name, err := target(u)
 	if err != nil || u.OutputFile != "" {

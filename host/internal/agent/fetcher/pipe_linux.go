@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// makePipe makes a named pipe, which os.Root can't.
+// makePipe creates a named pipe. os.Root has no method for that.
 func makePipe(root *os.Root, name string) error {
 	folder, err := root.OpenFile(path.Dir(name), os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {

@@ -15,7 +15,8 @@ type sparse struct {
 	size int64
 }
 
-// isSparse reports whether an entry should be written with holes. It's false on Windows, where holes would use uncounted disk space.
+// isSparse reports whether an entry should be written with holes. It's always false on Windows, where holes would take
+// up disk space that doesn't count against the limit.
 func isSparse(h *tar.Header) bool {
 	marked := h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.size"] != ""
 	return marked && runtime.GOOS != "windows"

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// uploadScheme duplicates a constant of package uploaduri, which only mezzo-fetch imports.
+// uploadScheme is copied from package uploaduri, because only mezzo-fetch imports that package.
 const uploadScheme = "mezzo-upload"
 
-// IsUpload reports whether a URI is a job's upload. Its OutputFile is the folder that it's unpacked into.
+// IsUpload reports whether a URI refers to a job's upload. For such a URI, OutputFile is the folder to unpack the upload into.
 func IsUpload(uri string) bool { return strings.HasPrefix(uri, uploadScheme+":") }
 
 // unpackUpload unpacks an upload into a folder of the sandbox, without storing the archive.

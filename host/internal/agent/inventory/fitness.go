@@ -101,8 +101,8 @@ func (f *Fitness) pluginRefusal() agent.Refusal {
 	return agent.Refusal{Cause: agent.PluginDown, Reason: name + " is down"}
 }
 
-// Fault returns what is wrong with the machine right after a failed launch, or "" if the task is to blame. If the launch's own
-// downloads filled the disk, that's the task's fault: the task would fill the next agent's disk too. It's safe for concurrent use.
+// Fault returns what is wrong with the machine right after a failed launch, or "" if the task is to blame. A task whose own
+// downloads filled the disk is to blame, because it would fill the next agent's disk too. Fault is safe for concurrent use.
 func (f *Fitness) Fault(sandbox string) string {
 	r := f.diskRefusal(1)
 	if r.Reason == "" || r.Cause == agent.DiskFull && f.workDir.filledBy(sandbox) {

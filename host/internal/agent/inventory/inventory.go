@@ -1,5 +1,5 @@
-// Package inventory detects and monitors what an agent has: its resources, operating system and free disk space, and what it can lend.
-// It includes the changes that isolators and hooks make. It imports the plugin host, the configuration, and the state machine's events.
+// Package inventory detects and monitors an agent's resources, operating system, free disk space and capacity for oversubscription.
+// It applies the changes from isolators and hooks. It imports the plugin host, the configuration, and the state machine's events.
 package inventory
 
 import (
@@ -34,7 +34,7 @@ type Inventory struct {
 	Post func(agent.Event)
 
 	isolators []*agentIsolator
-	// contributing protects what the isolators contribute, once the agent is running.
+	// contributing guards the isolators' contributed resources after the agent has started.
 	contributing sync.Mutex
 	// changes is what the hooks have changed about the agent at its start.
 	changes hook.AgentChanges
@@ -71,8 +71,8 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	return withDefaults(all, systemAttributes()), err
 }
 
-// Compatible returns an error if the agent has changed too much since it registered under this ID. Detected resources,
-// such as the machine's memory, may change. An isolator's resources may change only if they have failed.
+// Compatible returns an error if the agent has changed too much to keep its saved ID. Detected resources, such as the
+// machine's memory, may change. An isolator's resources may change only because some of them have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
 	saved := v.Store.Agent()
 	if saved.ID == "" {

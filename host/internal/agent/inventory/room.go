@@ -19,7 +19,7 @@ type folder struct {
 	least uint64
 }
 
-// refusal returns why new tasks can't use the folder, or zero. factor scales the required free space.
+// refusal returns why new tasks can't use the folder, or the zero Refusal if they can. The required free space is multiplied by factor.
 func (f folder) refusal(factor uint64) agent.Refusal {
 	refuse := func(cause agent.RefusalCause, format string, value any) agent.Refusal {
 		return agent.Refusal{Cause: cause, Reason: f.setting + " " + f.path + " " + fmt.Sprintf(format, value)}
@@ -38,7 +38,7 @@ func (f folder) refusal(factor uint64) agent.Refusal {
 	return agent.Refusal{}
 }
 
-// filledBy reports whether a sandbox uses at least as much space, or as many inodes, as the agent keeps free in the folder.
+// filledBy reports whether a sandbox uses at least as many bytes or inodes as the folder must have free.
 func (f folder) filledBy(sandbox string) (filled bool) {
 	var bytes, inodes uint64
 	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // what can't be read doesn't count
@@ -61,9 +61,9 @@ func (f folder) filledBy(sandbox string) (filled bool) {
 // diskGlance is how often WatchDisk checks whether the disk is filling up.
 const diskGlance = 250 * time.Millisecond
 
-// WatchDisk periodically tells the state machine how full the sandboxes' disk is, until ctx ends. While free space is
-// below the headroom and shrinking, WatchDisk reports every diskGlance, and calls dropCache. A disk that's full but
-// stable gets only the normal reports, so that the output of short tasks isn't deleted before anybody can read it.
+// WatchDisk periodically tells the state machine how full the sandboxes' disk is, until ctx ends. While free space is below
+// GCDiskHeadroom and shrinking, it reports every diskGlance, and calls dropCache. Reports make the agent delete sandboxes, so a disk
+// that's full but stable stays on the normal schedule. Otherwise, a short task's output would be gone before anyone could read it.
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)

@@ -9,8 +9,8 @@ import (
 // sendBuffer limits the unread data in a connection, which the kernel charges to the agent. Linux allows twice this amount.
 const sendBuffer = 16 << 10
 
-// listener merges the sockets of all principals. Each socket offers one connection at a time, and the channel serves
-// senders in order, so the sockets take turns. A flood of connections only fills its own socket's queue.
+// listener merges the sockets of all principals. Each socket sends one connection at a time on a shared channel, which
+// serves senders in order, so the sockets take turns. A flood of connections only fills the backlog of the flooded socket.
 type listener struct {
 	address net.Addr
 	next    chan accepted
@@ -23,7 +23,7 @@ type accepted struct {
 	err  error
 }
 
-// feed passes a socket's connections to l, until the socket or l is closed. key names the socket.
+// feed passes a socket's connections to l, until the socket or l is closed. The connections report the key as their remote host.
 func (l *listener) feed(key string, socket *net.UnixListener) {
 	from := &net.UnixAddr{Net: "unix", Name: net.JoinHostPort(key, "0")}
 	for {

@@ -37,7 +37,7 @@ type Authorizer struct {
 	// Audit records the tasks that are refused. It may be nil.
 	Audit *auth.Auditor
 
-	// decoded limits each principal's concurrent requests, because a decoded request can be many times larger than its wire form.
+	// decoded limits how many tasks of each principal are checked at once, because decoding can make a task many times larger.
 	decoded turn.Lines
 }
 
@@ -88,7 +88,7 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	ctx = p.Tracer.Resume(ctx, telemetry.SpanKey{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
 	object := taskObject(framework, task, p.TaskUser)
 	object.AgentAttributes, object.Group = p.Attributes, q.Group
-	// Without authentication, anybody could claim the framework's principal, so ignore the principal.
+	// If the agent has no authentication, anybody could claim the framework's principal, so treat the caller as anonymous.
 	who := auth.Anonymous
 	if p.Authenticates {
 		if err := json.Unmarshal(q.Caller, &who); err != nil && len(q.Caller) > 0 {

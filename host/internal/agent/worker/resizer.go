@@ -20,7 +20,7 @@ type Resizer struct {
 	hurries    sync.Map        // by container: the channel that tells its Update to stop waiting
 }
 
-// Hurry tells a running Resize not to wait any longer.
+// Hurry tells the container's running Resize to stop waiting for persistent volumes.
 func (p *Resizer) Hurry(container string) {
 	if hurry, ok := p.hurries.LoadAndDelete(container); ok {
 		close(hurry.(chan struct{}))

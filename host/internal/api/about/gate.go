@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// gateMetrics returns the gate's metrics. As in /metrics/snapshot, they name only the caller, and the principals of the
-// frameworks that the caller may see. A caller who may see all frameworks gets all names.
+// gateMetrics returns the gate's metrics. As in /metrics/snapshot, a principal's name appears only if it's the caller's
+// own, or if the caller may see one of that principal's frameworks. A caller who may see all frameworks gets all names.
 func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) measure.Gate {
 	all, known := false, map[string]bool{who.Name: true}
 	if view, err := d.Control.View(ctx, who, authorizer.ViewFramework); err == nil { // the other metrics matter most when the authorizer fails

@@ -28,8 +28,8 @@ func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action autho
 	return nil
 }
 
-// Guard returns a function for an agent's routes in other packages. The function refuses requests that would get around
-// the master's authentication or policies, and otherwise returns the agent's ID.
+// Guard returns a check for agent routes that are defined in other packages. The check refuses requests that would
+// bypass the master's authentication or policies. If a request passes, the check returns the agent's ID.
 func Guard(a Agent, c *auth.Control) func(*http.Request, auth.Principal, authorizer.Action) (string, error) {
 	e := &Endpoints{Config: Config{Agent: a, Control: c}}
 	return func(r *http.Request, who auth.Principal, action authorizer.Action) (string, error) {

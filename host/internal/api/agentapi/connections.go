@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// connectionLinger is how long a connection still counts after it has ended, so that a client that polls doesn't miss a short one.
+// connectionLinger is how long a closed connection is still counted, so that polling clients don't miss short connections.
 const connectionLinger = 30 * time.Second
 
 // connections counts the sessions and the forwarded connections of each outermost container. The zero value is ready.

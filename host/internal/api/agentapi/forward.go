@@ -65,7 +65,7 @@ func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Pri
 	return nil
 }
 
-// relay carries a connection until both sides close it. On failure, it aborts the response, so that the client sees that data is missing.
+// relay copies data both ways until both sides close. On failure, it aborts the response so the client knows that data is missing.
 func relay(w http.ResponseWriter, r *http.Request, conn *net.TCPConn) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(r.Context())

@@ -92,15 +92,14 @@ func answerEmpty(w http.ResponseWriter, err error) error {
 	return volumeError(err)
 }
 
-// permittedVolume is the volume that a request is about, and the manager of the agent's volumes.
 type permittedVolume struct {
 	all containerizer.ManagedVolumes
 	ref containerizer.VolumeRef
 }
 
-// permitVolume returns the volume that the query names, if the caller may perform action on it. The argument parameters
-// lists the query parameters that name volumes. The first volume needs permission for action, and any others need write
-// permission. On success, the request gives up its admission seat, because the plugin does the work.
+// permitVolume authorizes a request and returns the volume that it names. The parameters are the query keys that hold
+// volume names. The caller needs permission for the action on the first volume, and write permission on any others. On
+// success, the request gives up its seat at the gate, because the plugin does the work.
 func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action authorizer.Action, parameters ...string) (v permittedVolume, _ error) {
 	query := r.URL.Query()
 	v.ref = containerizer.VolumeRef{Driver: query.Get("driver"), Name: query.Get("name"), ID: query.Get("id"), Principal: who.Name}
@@ -129,7 +128,7 @@ func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action aut
 	return v, nil
 }
 
-// explainOldPolicies adds upgrade advice to a denial if the policies of earlier releases deny the action to all teams.
+// explainOldPolicies adds upgrade advice when reading or writing a volume is denied. Policies before 0.3.0 deny both to all teams.
 func explainOldPolicies(err error, action authorizer.Action) error {
 	refusal, ok := errors.AsType[*endpoint.Error](err)
 	if !ok || refusal.Status != http.StatusForbidden || action != authorizer.ReadLocalVolume && action != authorizer.WriteLocalVolume {
@@ -139,7 +138,6 @@ func explainOldPolicies(err error, action authorizer.Action) error {
 		"updates them with 'mezzo policy pull' and 'mezzo policy push', as docs/upgrade.md#policies shows", refusal.Text)
 }
 
-// volumeError converts a plugin's error, which may be nil, to a response.
 func volumeError(err error) error {
 	switch code := sdk.CodeOf(err); {
 	case err == nil:

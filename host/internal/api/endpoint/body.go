@@ -22,7 +22,7 @@ import (
 
 const maxBody = server.MaxBody
 
-// ReadBody reads a request body that isn't a call.
+// ReadBody reads a raw request body. For API calls, use Calls.Read.
 func ReadBody(r *http.Request) ([]byte, error) { return readBody(r) }
 
 // readBody reads a request body. If it's longer than Guard allows, the error is a 413 that names the limit.
@@ -44,7 +44,7 @@ func readBody(r *http.Request) ([]byte, error) {
 	}
 }
 
-// spareRoom is extra capacity in a body's buffer, so that the last read, which only finds the end, doesn't make the buffer grow.
+// spareRoom is extra capacity in a body's buffer, so that the buffer doesn't have to grow for the final read that returns EOF.
 const spareRoom = 128
 
 func readError(err error) error {
@@ -71,8 +71,8 @@ type Calls struct{}
 // NewCalls returns a reader of calls.
 func NewCalls() *Calls { return &Calls{} }
 
-// Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. Call done to
-// release the memory charge before the request ends, which matters for streams. done is idempotent.
+// Read decodes a request body into a `Call` message of one of the v1 APIs. Errors use Mesos's wording. The done
+// function releases the call's memory charge, and is idempotent. Long requests such as streams should call it early.
 func (c *Calls) Read(r *http.Request, who auth.Principal, call proto.Message) (done func(), err error) {
 	_, done, err = c.ReadSized(r, who, call)
 	return done, err
@@ -124,7 +124,8 @@ func (c *Calls) Decode(ctx context.Context, _ auth.Principal, media Media, body 
 	return done, err
 }
 
-// decodeHeld decodes a body. The decoded call's memory charge replaces booked, the charge for the body.
+// decodeHeld decodes body into call, and charges the request for the memory that call needs. That charge replaces booked, the number of
+// bytes already charged for the body. done releases the charge.
 func decodeHeld(ctx context.Context, media Media, body []byte, call proto.Message, booked int64) (size int64, done func(), err error) {
 	if size, err = decodedSize(media, body, call); err != nil {
 		return 0, nil, err
@@ -163,12 +164,12 @@ func decodeCall(media Media, body []byte, call proto.Message, floats int) error 
 	return checkStrings(call.ProtoReflect(), false)
 }
 
-// decode decodes a body into a message. Errors use Mesos's wording, with the name of the message's type. floats is maxFloats or noFloats.
+// decode decodes a body into m. Errors use Mesos's wording. The floats argument limits floats in JSON: pass maxFloats or noFloats.
 func decode(media Media, body []byte, m proto.Message, floats int) error {
 	name := m.ProtoReflect().Descriptor().Name()
 	if media == Protobuf {
-		// As in JSON, fields that this release doesn't know have no effect, so don't keep them. Unmarshal misses required
-		// fields in some maps and oneofs, so check those again.
+		// Discard unknown fields, as for JSON, because they have no effect. Unmarshal doesn't notice missing required
+		// fields in some maps and oneofs, so check again with CheckInitialized.
 		if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, m); err != nil || proto.CheckInitialized(m) != nil {
 			return BadRequest("Failed to parse body into %s protobuf", name)
 		}
@@ -194,7 +195,7 @@ const (
 	noFloats  = -1
 )
 
-// DecodeJSON is like mesosjson.Unmarshal, but limits map entries and numbers, which are slow to parse. Use it for input from clients.
+// DecodeJSON is like mesosjson.Unmarshal, but for input from clients. It limits map entries and numbers, which are slow to parse.
 func DecodeJSON(text []byte, m proto.Message) error { return decodeJSON(text, m, maxFloats) }
 
 func decodeJSON(text []byte, m proto.Message, floats int) error {

@@ -44,11 +44,11 @@ const watchAfter = 100 * time.Millisecond
 
 type rightKey struct{}
 
-// lostRight holds a function that reports whether the caller has lost the right to an open request.
+// lostRight holds the EndWhen callback, which reports whether the caller has lost permission for an open request.
 type lostRight = atomic.Pointer[func(context.Context) bool]
 
-// EndWhen ends a long-lived request, such as a shell, once the function lost returns true. It's called each time the
-// credentials are checked.
+// EndWhen ends a long-lived request, such as a shell, once the callback returns true. The callback runs each time the
+// request's credentials are checked again.
 func EndWhen(r *http.Request, lost func(context.Context) bool) {
 	if right, ok := r.Context().Value(rightKey{}).(*lostRight); ok {
 		right.Store(&lost)
@@ -74,7 +74,7 @@ func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, sto
 // recheck is how often the credentials of an open request are checked again.
 const recheck = 10 * time.Second
 
-// outlives waits for the request to end, and reports whether the principal lost its credentials or its permission first.
+// outlives blocks until the request ends (false), or until the principal loses its credentials or its permission (true).
 func outlives(ctx context.Context, who auth.Principal, right *lostRight) bool {
 	var expired <-chan time.Time
 	if !who.Expires.IsZero() {

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// shortBody is the length up to which a body is quick to decode, whatever it contains.
+// shortBody is the size limit for a short body. A short body is quick to decode, whatever it contains.
 const shortBody = 8 << 10
 
 // In returns a Route.Class that puts all requests in one class.
@@ -17,9 +17,8 @@ func In(c admit.Class) func(*http.Request) admit.Class {
 	return func(*http.Request) admit.Class { return c }
 }
 
-// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter once it has
-// decoded the call. Until then, ByType treats a short call as an acknowledgement, so that the call doesn't wait behind
-// the principal's requests in the Changes class.
+// ByType is the Route.Class for calls whose class depends on their type, so the handler must call Enter after decoding. Short calls start
+// in the Agents class, because they may be acknowledgements, which shouldn't wait behind the principal's requests in the Changes class.
 func ByType(r *http.Request) admit.Class {
 	if r.ContentLength <= shortBody && r.ContentLength >= 0 || isRecords(r) {
 		return admit.Agents
@@ -49,8 +48,8 @@ func (route *Route) class(r *http.Request) admit.Class {
 
 func isRecords(r *http.Request) bool { return r.Header.Get("Content-Type") == TypeRecordIO }
 
-// bodyCost returns how many bytes the gate charges for a request's body. A stream of records costs 0: its reader
-// charges each record.
+// bodyCost returns how many bytes the gate charges for a request's body. A RecordIO stream costs 0 here, because its
+// records are charged as they're read.
 func bodyCost(r *http.Request) int64 {
 	switch {
 	case r.ContentLength == 0, isRecords(r):

@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// LargeObject is the size in bytes above which a piece of a response is assumed to hold a single large object.
+// LargeObject is a size threshold in bytes. A piece of a response that's larger is assumed to hold a single large object.
 const LargeObject = 256 << 10
 
-// maxStall is how long a client may take to read a piece of a response, plus a millisecond for each byte.
+// maxStall is how long a client may take to read a piece of a response. The client gets an extra millisecond per byte.
 const maxStall = 5 * time.Minute
 
 // longResponse is a response that is built piece by piece. It charges its buffers to the request's ticket. It aborts if
@@ -24,7 +24,7 @@ type longResponse struct {
 	written int
 	largest int // size of the largest piece
 	held    int
-	// borrowed is the number of buffers (pieces) that the response holds. own is how many of them are charged to its ticket.
+	// borrowed counts the piece buffers that the response holds, and own counts the buffers charged to its ticket.
 	borrowed, own int
 }
 
@@ -57,7 +57,7 @@ func (l *longResponse) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// setDeadline sets the deadline for writes, but doesn't undo InterruptWrites.
+// setDeadline sets the write deadline. If the request has ended, it uses the deadline of server.InterruptWrites instead.
 func (l *longResponse) setDeadline(t time.Time) {
 	control := http.NewResponseController(l.ResponseWriter)
 	if _ = control.SetWriteDeadline(t); l.ctx.Err() != nil {
@@ -71,7 +71,7 @@ func (l *longResponse) hold(bytes int) error {
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created charges for the buffers that a piece of this size needed. Buffers never shrink, so it charges more only for the largest
+// created charges for the buffers that were needed to build a piece. Buffers never shrink, so the charge depends only on the largest
 // piece so far. A piece above LargeObject costs several times its size, because its object is decoded and encoded all at once.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
@@ -83,7 +83,7 @@ func (l *longResponse) created(piece int) error {
 	return l.hold(more)
 }
 
-// measured charges for a piece that was built but not written. It then lets other read requests take a turn, as a write does.
+// measured charges for a piece that was built only to measure its size. Like a write, it then yields to other read requests.
 func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
-// Handler answers a request from the caller who. If it returns an error, the error becomes the response (see Fail), so
-// the handler must not have written anything by then.
+// Handler answers a request from the given principal. If it returns an error, the error becomes the response (see
+// Fail), so a handler that fails must not have written anything.
 type Handler func(w http.ResponseWriter, r *http.Request, who auth.Principal) error
 
 // Route is an endpoint.
@@ -30,29 +30,28 @@ type Route struct {
 	Realm string
 	// NoGuests requires credentials even if the realm is one of Mux.GuestRealms.
 	NoGuests bool
-	// Also optionally checks credentials that only this route accepts. The function must return auth.ErrNoCredentials for
-	// other kinds of credentials, and an *Error for wrong credentials.
+	// Also is an optional authenticator for credentials that only this route accepts. It must return
+	// auth.ErrNoCredentials for other kinds of credentials, and an *Error for wrong credentials.
 	Also func(*http.Request) (auth.Principal, error)
 	// Exact restricts the route to Path itself. Without Exact, the route also gets requests for paths below Path, unless a
 	// longer route matches.
 	Exact bool
 	// Body says whether the body of a request may be a stream.
 	Body Body
-	// Class returns a request's class at the gate; see In and ByType. If Class is nil, a request is a read if it uses GET or HEAD,
-	// or if Methods is empty. Otherwise, it's a change. Requests to a route without a Realm are always in the Strangers class.
+	// Class returns a request's class at the gate; see In and ByType. If Class is nil, the class is Reads for GET, HEAD
+	// and routes without Methods, and Changes for the rest. A route without a Realm always uses the Strangers class.
 	Class func(*http.Request) admit.Class
 	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind the principal's other requests.
 	Apart string
-	// Exempt lets requests bypass the gate. It's for handlers that take less time than a refusal, or that pass the request to another Mux.
+	// Exempt lets requests bypass the gate. Use it if the handler is cheaper than a refusal, or passes the request to another Mux.
 	Exempt  bool
 	Handler Handler
 }
 
-// Mux routes requests as libprocess does: to the longest route that is a prefix of the request's path, segment by
-// segment. Trailing slashes and unknown segments at the end are ignored, and so is a first segment that is one of the
-// server's names, as in /master/state.
+// Mux routes requests as libprocess does. It picks the longest route that is a prefix of the path, comparing whole segments.
+// It ignores trailing slashes and unknown segments at the end. It also skips a leading server name, as in /master/state.
 //
-// It admits each request at the gate. A handler finds the request's ticket with admit.From.
+// Requests pass through the gate. A handler finds the request's ticket with admit.From.
 type Mux struct {
 	// Gate admits requests; nil admits all. Set it before the Mux serves requests.
 	Gate *admit.Gate
@@ -86,8 +85,8 @@ func (m *Mux) Handle(routes ...Route) {
 // Paths returns the registered paths, sorted.
 func (m *Mux) Paths() []string { return slices.Sorted(maps.Keys(m.routes)) }
 
-// daemonHeader is a response header that names the daemon: master or slave(1). Masters and agents answer some of the
-// same calls, so a client with the wrong address wouldn't notice otherwise.
+// daemonHeader is a response header that names the daemon: master or slave(1). It lets a client notice that it has the
+// wrong address, since masters and agents answer some of the same calls.
 const daemonHeader = "Mezzo-Daemon"
 
 // ServeHTTP implements http.Handler.
@@ -158,7 +157,7 @@ func forbiddenText(err error) string {
 	return ""
 }
 
-// isPlain reports whether a request's route has no class of its own.
+// isPlain reports whether the request's route has no Class function. AllowHalfClose takes that to mean it isn't a stream.
 func (m *Mux) isPlain(r *http.Request) bool {
 	route, _ := m.find(r.URL.Path)
 	return route.Class == nil

@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 )
 
-// piece buffers part of an encoded list between measuring the list and writing it.
+// piece holds part of an encoded list from the time the list is measured until it's written.
 type piece [pieceSize]byte
 
 const (
-	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. These shared pieces
-	// are only a cache, so they aren't charged to a ticket, and never cause a reader to be shed.
+	// maxPieces limits the pool that all responses share to 64 MiB, which is enough for about 130,000 tasks. The pool
+	// is only a cache, so it isn't charged to tickets and never makes the gate drop a request.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many pieces a response can always get, even if maxPieces is reached. Only these pieces are charged to its ticket.
+	// ownPieces is how many pieces a response can get even after maxPieces is reached. Only these are charged to its ticket.
 	ownPieces = 8
 )
 

@@ -15,11 +15,11 @@ type Limits = server.Limits
 // DefaultLimits returns the limits of every listener.
 func DefaultLimits() Limits { return server.DefaultLimits() }
 
-// Guard returns a handler that protects next, and the listener, from malicious requests. It limits request bodies and
-// refuses cross-origin requests that could change something. On loopback, it also refuses unknown hosts in the Host
-// header: a web page could otherwise reach a daemon on the browser's machine.
+// Guard wraps a handler to protect it and its listener from malicious requests. It limits request bodies and refuses
+// cross-origin requests that could change something.
 //
-// The argument loopback says whether the listener is on loopback. The argument hosts lists extra names that clients may use.
+// Set loopback if the listener is on a loopback address. Guard then also refuses unknown names in the Host header, so
+// that a web page can't reach a daemon on the browser's machine. The hosts argument lists extra names to accept.
 func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

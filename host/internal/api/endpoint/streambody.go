@@ -17,8 +17,8 @@ type Body int
 const (
 	// OneMessage is a body that has to arrive within the listener's limits on length and time.
 	OneMessage Body = iota
-	// MessageOrStream is like OneMessage, but allows an endless body in an authenticated request that is a PUT or has the type
-	// TypeRecordIO. The handler may respond before such a body ends. It has to limit what it buffers, and charge that memory to the ticket.
+	// MessageOrStream also allows an endless body, if the request is authenticated and is either a PUT or of type TypeRecordIO. The
+	// handler may respond before such a body ends. The handler must limit what it buffers, and charge that memory to the ticket.
 	MessageOrStream
 )
 
@@ -42,7 +42,7 @@ func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.EnableFullDuplex()
 	w.Header().Set("Connection", "close") // the rest of the stream isn't another request
-	// The server reads a little more before it closes the connection. A silent client mustn't keep it waiting.
+	// The server reads a little more before it closes the connection, so set a deadline in case the client is silent.
 	return func() { _ = control.SetReadDeadline(time.Now().Add(time.Second)) }
 }
 
@@ -66,5 +66,5 @@ func (f flushing) Write(p []byte) (int, error) {
 // WaitStatusTrailer is the HTTP trailer that holds the wait status of a session's command.
 const WaitStatusTrailer = "Mezzo-Wait-Status"
 
-// TunnelWindow is how many unread bytes of a body HTTP/2 buffers. Only the master's tunnels to agents use HTTP/2.
+// TunnelWindow is the HTTP/2 buffer size for a body's unread bytes. Only the master's tunnels to agents use HTTP/2.
 const TunnelWindow = 256 << 10

@@ -1,5 +1,5 @@
-// Package events answers the operator's SUBSCRIBE call with a snapshot, and then an event for each change in a feed. A slow client
-// doesn't make its subscriber fall behind the feed: the events are queued in a stream, and charged to the request's ticket.
+// Package events answers the operator's SUBSCRIBE call. It sends a snapshot, and then an event for each change in a feed. Events are
+// queued in a stream and charged to the request's ticket, so the subscription keeps up with the feed even if the client is slow.
 //
 // It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/server/admit.
 package events
@@ -27,15 +27,15 @@ const (
 	pageSize = 250
 )
 
-// Pending creates the events for a change that a subscriber may see.
+// Pending is a change that a subscriber is allowed to see. Its events are created on demand.
 type Pending struct {
 	Events func() []*operator.Event
 }
 
-// Source is a daemon's state S and its changes C, as one subscriber may see them.
+// Source provides one subscriber's view of a daemon. S is the type of the daemon's state, and C is the type of a change.
 type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
-	// Snapshot returns the get_state field as part. Call failed after writing the part: it returns an error if anything was left out.
+	// Snapshot returns the get_state field. After writing it, call the failed function, which returns an error if it's incomplete.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)
@@ -88,8 +88,8 @@ func (s *follower[S, C]) begin(ctx context.Context, w http.ResponseWriter, media
 	}, failed))
 }
 
-// start fills the stream on another goroutine, and closes the subscription if that fails. stop waits for the goroutine.
-// If the goroutine panicked, stop panics too, which ends only this response.
+// start fills the stream on another goroutine, and closes the subscription on failure. The returned function waits for
+// the goroutine and re-raises any panic from it. That way, a panic ends only this response.
 func (s *follower[S, C]) start(ctx context.Context, sub *feed.Subscription[S, C]) (stop func()) {
 	ended := make(chan error, 1)
 	go func() {
@@ -139,7 +139,7 @@ func (s *follower[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C
 	return err
 }
 
-// send sends the events for changes. It returns the changes if the authorizer couldn't decide about them, or else nil.
+// send sends the events for the given changes. If the authorizer is down, it returns the changes so that the caller can retry.
 func (s *follower[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
 	seat, err := s.gate.Await(ctx, admit.Reads, s.who.Name, 0) // the request's own seat is for the snapshot
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// DefaultMost is how many subscribers there may be by default, as in Mesos.
+// DefaultMost is the default limit on the number of subscribers. It's the same as in Mesos.
 const DefaultMost = 1000
 
 var errTooMany = errors.New("there are too many subscribers")
@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns an empty set whose size is limited to most. Subscribers pass through gate whenever they create events.
+// NewSubscribers returns an empty set with the given size limit. Subscribers pass through the gate whenever they create events.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

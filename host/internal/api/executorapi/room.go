@@ -10,12 +10,12 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary updates never wait.
+// smallUpdate is the largest update that skips the link's flow control. It's big enough that ordinary updates never wait.
 const smallUpdate = 4 << 10
 
-// awaitRoom applies the link's flow control to executors. While the link is backed up, it blocks a call that carries a
-// message or a large update. Call leave once the agent has handled the call. Each principal's calls proceed one at a
-// time, because releasing all waiting calls at once would make the link drop messages.
+// awaitRoom applies flow control to executors. While the link to the master is backed up, it blocks calls that carry a
+// message or a large update. Each principal's calls proceed one at a time, because releasing them all at once would
+// make the link drop messages. Call leave once the agent has handled the call.
 func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
 	hasData := call.GetType() == executorv1.Call_MESSAGE || isLarge(call.GetUpdate()) ||
 		slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)

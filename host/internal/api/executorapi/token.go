@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// claimContainer is the claim that names the container which a caller's token belongs to.
+// claimContainer is the claim that names the caller's container.
 const claimContainer = "cid"
 
 // authenticate returns the principal of an executor's framework. The error is an *endpoint.Error.

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// keepGrace is how long a new reader isn't charged for other principals' changes. Without this grace period, those
-// principals could get the reader's request shed by making many changes.
+// keepGrace is how long a new reader is charged only for its own principal's changes. Without this grace period,
+// another principal could get the reader's request dropped just by making many changes.
 const keepGrace = 30 * time.Second
 
 // reader is a request that keeps a state in memory.
@@ -21,9 +21,9 @@ type reader struct {
 	held     int64 // bytes charged to ticket
 }
 
-// Keep tracks a request that reads the current state. Such a reader keeps old objects in memory after they change, so
-// Keep charges for them. A principal's oldest reader is never charged, because it pins at most one copy of the state.
-// The second oldest reader is charged for all changes since it began, which also covers the later readers. f may be nil.
+// Keep charges a request for keeping the current state in memory, which pins the old versions of objects that change
+// later. A principal's oldest reader is free, because it pins at most one copy of the state. Its second-oldest reader
+// pays for all changes since that reader began, which also covers whatever newer readers pin. The Feed may be nil.
 func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()) {
 	if f == nil {
 		return func() {}
@@ -48,7 +48,7 @@ func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()
 	}
 }
 
-// charge adds changes with a total size of `all` to what the readers keep in memory. The caller holds the lock.
+// charge charges the readers for new changes. The last argument is the total size of those changes. The caller holds the lock.
 func (f *Feed[S, C]) charge(changes []C, all int64) {
 	for principal, readers := range f.readers {
 		if len(readers) < 2 {

@@ -68,8 +68,8 @@ func explainRejection(ctx context.Context, who auth.Principal, control *auth.Con
 	return text, viewer.Err()
 }
 
-// Explain responds with the reasons why a framework's tasks were refused, and why it gets no more offers. The query
-// parameter "framework" is the framework's ID. The function ask queries the allocator, and is nil if there is none.
+// Explain responds with why a framework's tasks were refused, and why the framework gets no more offers. The query
+// parameter "framework" is the framework's ID. The ask function queries the allocator. Pass nil if there's no allocator.
 func Explain(w http.ResponseWriter, r *http.Request, who auth.Principal, control *auth.Control, state func() *master.State,
 	ask func(ctx context.Context, framework string) (allocator.Explanation, error),
 ) error {

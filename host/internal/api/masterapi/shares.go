@@ -21,7 +21,7 @@ type Reporter interface {
 	Usage(ctx context.Context, r allocator.UsageRequest) (allocator.Usage, error)
 }
 
-// Shares responds with the shares of the roles that the caller may see, and with the waiting frameworks that the caller may see.
+// Shares responds with the roles' shares and their waiting frameworks. It omits roles and frameworks that the caller may not see.
 func Shares(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter) error {
 	ctx := r.Context()
 	all, err := from.Shares(ctx)
@@ -91,7 +91,7 @@ func visibleUsage(ctx context.Context, v *view.Viewer, all []allocator.UsageReco
 	return records
 }
 
-// usageRequest reads the parameters of /usage. Without them, it asks for the sum of all that has been recorded.
+// usageRequest parses the query of /usage. By default, the request covers all recorded usage as a single period.
 func usageRequest(query url.Values, now time.Time) (r allocator.UsageRequest, err error) {
 	if r.Since, err = timeParameter(query, "since", time.Time{}); err != nil {
 		return r, err
@@ -122,7 +122,7 @@ func timeParameter(query url.Values, name string, otherwise time.Time) (time.Tim
 	return t, nil
 }
 
-// reportError converts the allocator's error to a response. unable is the message if the allocator doesn't implement the call.
+// reportError converts the allocator's error to a response. The last argument is the message for an unimplemented call.
 func reportError(err error, unable string) error {
 	switch sdk.CodeOf(err) {
 	case sdk.Unimplemented:

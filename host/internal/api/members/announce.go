@@ -17,7 +17,7 @@ func NotMember(c *config.Master) string {
 	return fmt.Sprintf("this master belongs to no cluster: add it with `mezzo master join %s`, or stop it and create one with `mezzo master init`", c.RaftAddress())
 }
 
-// Problems says why a master in a group can neither serve nor redirect clients, or why it shouldn't become the leader.
+// Problems returns this master's cluster problems: it isn't a member, there's no leader, or its region differs from the leader's.
 func (a *API) Problems() []string {
 	if !a.Store.IsMember() {
 		return []string{NotMember(a.Conf)}
@@ -34,7 +34,7 @@ func (a *API) Problems() []string {
 // mastersHeader lists all masters' addresses, if there are several, so that clients can find the next leader.
 const mastersHeader = "Mezzo-Masters"
 
-// Announce sets header to the masters' addresses, if there are several. address picks which address to use for each master.
+// Announce lists the masters in the given header, if there are several. The address function picks each master's address.
 func (a *API) Announce(w http.ResponseWriter, header string, address func(registry.Member) string) {
 	var all []string
 	for _, member := range a.Store.Addresses() {

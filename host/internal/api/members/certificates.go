@@ -15,7 +15,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// CertificatesPath is the endpoint that lists the Holders.
+// CertificatesPath is the endpoint that lists the agents that hold certificates; see Holder.
 const CertificatesPath = "/agent-certificates"
 
 // Holder is an agent that has registered with a certificate.

@@ -12,7 +12,7 @@ const inactivePath = "/inactive-agents"
 // inactiveAgent is an agent that is missing, or that an operator has taken out of service.
 type inactiveAgent struct {
 	ID string `json:"id"`
-	// Hostname is empty for an agent that a master of release 0.1.0 has marked unreachable.
+	// Hostname is empty if the agent was marked unreachable by a master running release 0.1.0.
 	Hostname string `json:"hostname"`
 	State    string `json:"state"`
 }
@@ -38,7 +38,7 @@ func (m Machines) inactiveAgents(context.Context, auth.Principal) (any, error) {
 	return all, nil
 }
 
-// inactivity returns the state of a registered agent, or "" if it's connected and in service.
+// inactivity returns why a registered agent is inactive, or "" if it's connected and in service.
 func inactivity(a *master.Agent) string {
 	switch {
 	case !a.Connected:

@@ -26,7 +26,7 @@ type Machines struct {
 	*API
 
 	Documents *replica.Replica
-	// Revisions returns what a connected agent has reported, or nil.
+	// Revisions returns the document revisions that a connected agent has reported, or nil.
 	Revisions func(*master.Agent) *replica.Revisions
 }
 
@@ -64,14 +64,14 @@ func (m Machines) agents(context.Context, auth.Principal) (any, error) {
 	return all, nil
 }
 
-// targetGroup is an element of the answer for Prometheus's http_sd_configs.
+// targetGroup is one entry in a Prometheus HTTP service discovery response (http_sd_configs).
 type targetGroup struct {
 	Targets []string          `json:"targets"`
 	Labels  map[string]string `json:"labels"`
 }
 
-// targets lists the daemons for Prometheus, which asks all masters. Each master lists the masters and the job schedulers, so that
-// they're monitored even without a leader. Only the leader lists the agents, because only it can pass requests on to them.
+// targets lists the daemons for Prometheus, which queries every master. Any master lists the masters and job schedulers,
+// so they're monitored even without a leader. Agents are scraped through the leader, so only the leader lists them.
 func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 	groups := []targetGroup{}
 	add := func(address string, labels map[string]string) {
@@ -89,8 +89,8 @@ func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 		return groups, err
 	}
 	addAgent := func(id, hostname string, port int32) {
-		// Prometheus keeps the last list of a master that is down. The "via" label distinguishes those targets from the
-		// next leader's.
+		// While a master is down, Prometheus keeps using that master's last list, so an agent can be listed twice. The
+		// "via" label distinguishes the old leader's targets from the new leader's.
 		add(m.Advertised, map[string]string{
 			"daemon": "agent", "instance": net.JoinHostPort(hostname, strconv.Itoa(int(port))), "via": m.Advertised,
 			"__metrics_path__": "/agents/" + url.PathEscape(id) + "/metrics",

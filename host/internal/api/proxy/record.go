@@ -24,8 +24,8 @@ import (
 const (
 	// reportsHeader is set in the responses of agents that report their audit records. Agents of release 0.1.0 don't.
 	reportsHeader = "Mezzo-Reports"
-	// reportTime is how long an agent may take to report an audit record. The master keeps waiting that long after a
-	// client disconnects, so that the client can't avoid the record by disconnecting.
+	// reportTime is how long an agent may take to report an audit record. The master waits this long even after the
+	// client disconnects, so that a client can't escape auditing by hanging up.
 	reportTime = 5 * time.Second
 	// maxReport is the length of the longest report, in bytes.
 	maxReport = 64 << 10
@@ -40,7 +40,7 @@ type report struct {
 	Revision string `json:"revision"`
 }
 
-// reporter returns the agent's audit.Reporter. It sends a request's record to the master with ask, and waits for the reply.
+// reporter returns the agent's audit.Reporter, which sends a request's record to the master and waits for the reply.
 func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
 	return func(ctx context.Context, r audit.Record) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
@@ -54,7 +54,7 @@ func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
 
 // pendingRecord is a request's only audit record. The agent can fill it in, but can't choose the principal or write a second record.
 type pendingRecord struct {
-	// name is random, and only the request's agent learns it.
+	// name is a random key for the record. Only the agent that serves the request is told the key.
 	name  string
 	agent audit.Daemon
 	// posted is set if the request may change something.
@@ -77,7 +77,7 @@ func (p *Proxy) expectRecord(who auth.Principal, agent string, r *http.Request) 
 	return pending
 }
 
-// take returns the record's entry if nobody has taken it yet.
+// take claims the record and returns its entry. Only the first call returns ok, so the record is written at most once.
 func (p *Proxy) take(pending *pendingRecord) (e auth.Entry, asked, ok bool) {
 	_, ok = p.records.LoadAndDelete(pending.name)
 	pending.mu.Lock()
@@ -117,8 +117,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	}
 }
 
-// note updates the record from a question that the agent asked. The first question about a change sets the record's
-// action. If any change is denied, the record shows the request as denied.
+// note updates the record with one of the agent's authorization requests. The first request about a change sets the
+// record's action. If any change is denied, the whole record is marked as denied.
 func (pending *pendingRecord) note(q auth.Question, o auth.Opinion) {
 	if !isChange(q) {
 		return

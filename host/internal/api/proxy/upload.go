@@ -55,7 +55,7 @@ func (b *detachedBody) Close() error {
 	return nil
 }
 
-// interrupt closes the body, ends the underlying read within a grace period, and waits for it.
+// interrupt closes the body, and waits at most the grace period for the underlying read to end.
 func (b *detachedBody) interrupt(control *http.ResponseController, grace time.Duration) {
 	b.close()
 	_ = control.SetReadDeadline(time.Now().Add(grace))

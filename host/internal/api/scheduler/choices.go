@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// ChoicesPath is the path of Choices.
+// ChoicesPath is the URL path that Endpoint.Choices serves.
 const ChoicesPath = "/auth/choices"
 
-// largestIntent limits the size of a decoded Choices request, in bytes. It's small because the task is sent to the
-// authorizer once per user.
+// largestIntent limits the size of a decoded Choices request, in bytes. The limit is small because Choices sends the
+// task to the authorizer once for each user that it tries.
 const largestIntent = 256 << 10
 
 // Choices responds with the roles and users that the caller may use; see auth.Control.Choices. The body is a scheduler call whose

@@ -21,10 +21,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// reuseTime is how long a client may cache an answer about a read. It's short, because clients aren't told of new policies.
+// reuseTime is how long a client may cache an authorization decision for a read. It's short because clients aren't told
+// when the policies change.
 const reuseTime = 2 * time.Second
 
-// Consult serves remoteauth.AuthorizePath: it says what the policies allow the caller. It changes nothing, so it isn't audited.
+// Consult serves remoteauth.AuthorizePath, which returns authorization decisions. It changes nothing, so it isn't audited.
 func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	var q remoteauth.EncodedQuestion
 	done, err := endpoint.ReadJSON(r, remoteauth.MaxQuestion, &q)
@@ -90,8 +91,8 @@ func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *remoteaut
 	return e.Control.Rule(ctx, who, q.Action, objects)
 }
 
-// maxNesting limits an object's depth. With thousands of levels, the authorizer couldn't decode the request, and would
-// seem to be down.
+// maxNesting limits an object's depth. The authorizer can't decode a request with thousands of levels, and that failure
+// would look like an outage.
 const maxNesting = 16
 
 func deeperThan(levels int, value any) bool {
@@ -124,7 +125,7 @@ func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *remot
 	return auth.Ruling{Verdict: v, Jobs: e.Control.Revision().Jobs}, nil
 }
 
-// addTask sets the field "task" of a question's objects.
+// addTask copies the question's task into the "task" field of each of its objects.
 func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
 	if len(q.Objects)*(len(q.Tasks[0])+len(q.Framework)+len(q.Executor)) > remoteauth.MaxQuestion {
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "Each object gets a copy of the task, and together they can have %d bytes", remoteauth.MaxQuestion)
@@ -142,7 +143,7 @@ func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
 	return nil
 }
 
-// intended returns the launches that a question describes, as if on a Linux agent. The default role is the framework's first role.
+// intended builds the launches that a question describes, assuming a Linux agent. Tasks default to the framework's first role.
 func intended(who auth.Principal, q *remoteauth.EncodedQuestion) (launchParts, error) {
 	info := &mesos.FrameworkInfo{}
 	if err := endpoint.DecodeJSON(q.Framework, info); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// launchPart is a task of an ACCEPT, or its executor.
+// launchPart is either a task in an ACCEPT call or that task's executor.
 type launchPart struct {
 	cache      *launchCache
 	info       *mesos.TaskInfo
@@ -29,7 +29,7 @@ type launchPart struct {
 // launchParts are in the order of the call. An executor follows its task.
 type launchParts []*launchPart
 
-// eachLaunch calls do for each task that an ACCEPT launches. group is the executor of its group, or nil.
+// eachLaunch calls the function for each task that an ACCEPT launches. The group argument is the task group's executor, or nil.
 func eachLaunch(accept *scheduler.Call_Accept, do func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo)) {
 	for op, operation := range accept.GetOperations() {
 		tasks := operation.GetLaunch().GetTaskInfos()
@@ -43,7 +43,7 @@ func eachLaunch(accept *scheduler.Call_Accept, do func(op, index int, info *meso
 	}
 }
 
-// trustAll returns master.Call.Trusted for a master without an authorizer.
+// trustAll allows every possible trust level. It computes master.Call.Trusted when the master has no authorizer.
 func trustAll(accept *scheduler.Call_Accept) map[*mesos.TaskInfo]runas.Trusts {
 	trusted := map[*mesos.TaskInfo]runas.Trusts{}
 	eachLaunch(accept, func(_, _ int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
@@ -83,7 +83,7 @@ func (parts launchParts) objects() (objects []auth.Object) {
 	return objects
 }
 
-// judge stores the results in event. decisions has one entry for each element of objects().
+// judge records the denied tasks and the allowed trust levels in event. The decisions slice has an entry for each element of objects().
 func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Call) {
 	event.Trusted = map[*mesos.TaskInfo]runas.Trusts{}
 	explained := -1 // the last group whose Denial has a reason
@@ -117,7 +117,7 @@ func (p *launchPart) refusal() string {
 	return fmt.Sprintf("Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), task.Framework.User, task.AgentUser))
 }
 
-// launchCache caches the description of the most recently read launchPart. Keeping all descriptions could double the call's memory.
+// launchCache holds the auth.Task of only the last launchPart used, because keeping them all could double the call's memory.
 type launchCache struct {
 	describe func(*mesos.TaskInfo) *auth.Task
 	last     *launchPart

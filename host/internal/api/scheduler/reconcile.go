@@ -17,9 +17,9 @@ import (
 // pageSize is how many tasks of a reconciliation are sent to the state machine at a time.
 const pageSize = 200
 
-// reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads.
-// The calls are accepted at once, because a framework might not read events until its call returns. The framework's
-// other calls don't wait for the pages. It is safe for concurrent use.
+// reconciler answers one subscription's large RECONCILE calls. It sends the answers a page at a time, as fast as the
+// framework reads them. The call itself returns at once, because a framework might not read events until then. The
+// framework's other calls don't wait for the pages. A reconciler is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint
 	ctx      context.Context //nolint:containedctx // the subscription's, with its ticket
@@ -44,7 +44,8 @@ func isLarge(state *master.State, framework string, call *scheduler.Call_Reconci
 	return n > pageSize
 }
 
-// reconcile is like send, for a large RECONCILE. It sends the call without its tasks, and the reconciler then sends those in pages.
+// reconcile is like send, for a large RECONCILE. It first sends the call to the state machine without any tasks. If the
+// state machine accepts the call, the reconciler then sends the tasks in pages.
 func (e *Endpoint) reconcile(r *http.Request, c caller, id master.StreamID, call *scheduler.Call_Reconcile) error {
 	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_RECONCILE)
 	defer queued.done()
@@ -132,7 +133,7 @@ func (r *reconciler) answer(call master.Reconcile) error {
 	return r.hold(tasks, -1)
 }
 
-// send waits until the framework has caught up, and then until the state machine has answered a page.
+// send waits for the framework to catch up on its events. It then gives a page to the state machine and waits for the reply.
 func (r *reconciler) send(page master.Reconcile) error {
 	if err := r.events.Await(r.ctx); err != nil {
 		return err

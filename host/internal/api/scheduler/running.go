@@ -17,22 +17,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// LaunchesPath is the path of Launches.
+// LaunchesPath is the URL path that Endpoint.Launches serves.
 const LaunchesPath = "/auth/launches"
 
-// Launch holds the authorization requests that relaunching a running task would cause. It's empty if the caller may not
-// see the task.
+// Launch holds the authorization requests that would be made if a running task were launched again. It's empty if the
+// caller may not see the task.
 type Launch struct {
 	Framework string `json:"framework_id,omitempty"`
 	Task      string `json:"task_id,omitempty"`
 	// Entries are in the decision log's format, with every result set to allowed.
 	Entries []json.RawMessage `json:"entries,omitempty"`
-	// Ways lists, for each trust level, the indexes of the entries that must be allowed. A launch is allowed if any one level is.
+	// Ways has one list of indexes into Entries per trust level. The launch is allowed if all entries in any one list are allowed.
 	Ways [][]int `json:"ways,omitempty"`
 }
 
-// Launches writes a line with a Launch for each task that hasn't ended. The lines have other principals' groups and
-// claims, so they're only for callers who may read the master's log.
+// Launches writes one Launch per line for each task that hasn't ended. The output reveals other principals' groups and
+// claims, so the caller needs permission to read the master's log.
 func (e *Endpoint) Launches(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	ctx := r.Context()
 	if _, err := e.Control.Check(ctx, who, authorizer.AccessMesosLog, auth.Cluster{}); err != nil {
@@ -72,7 +72,8 @@ func (e *Endpoint) Launches(w http.ResponseWriter, r *http.Request, who auth.Pri
 	})
 }
 
-// launchOf describes a task as an ACCEPT would. Without authentication, launches are anonymous, whatever principal a framework names.
+// launchOf returns the authorization requests that an ACCEPT of the task would cause. Without authentication, the
+// launch is anonymous, even if the framework names a principal.
 func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Task, authenticated bool) Launch {
 	var unknown []string
 	who, subscribed := e.streams.subscriber(f.Stream)

@@ -25,12 +25,12 @@ type subscription struct {
 	pages  *reconciler
 	// framework is empty until the state machine sends the first event. It stays empty if the subscription is refused.
 	framework string
-	// answered is closed with the first event, or when the stream ends without one.
+	// answered is closed when the first event is sent, or when the stream ends without any event.
 	answered chan struct{}
 	answer   func()
 }
 
-// NewStreams returns Streams with none open.
+// NewStreams returns an empty set of streams.
 func NewStreams() *Streams {
 	return &Streams{counts: newCounter(), seed: maphash.MakeSeed(), open: map[master.StreamID]*subscription{}}
 }
@@ -54,7 +54,7 @@ func (s *Streams) reconciler(id master.StreamID) *reconciler {
 	return nil
 }
 
-// end removes a stream. It returns the stream's framework, or "" if the state machine doesn't think that it's open.
+// end removes a stream and returns its framework. It returns "" if the state machine has closed the stream or hasn't accepted it.
 func (s *Streams) end(id master.StreamID) (framework string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,8 +82,8 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 	}
 }
 
-// queue adds an event to a stream. Events from agents may be dropped, because a single agent could send any number of them. These
-// events are executors' messages, executors' failures and status updates. The agent repeats an update until it's acknowledged.
+// queue adds an event to a stream. Executor messages, executor failures and status updates may be dropped, because a single
+// agent can send any number of them. Dropping an update is safe, because the agent resends it until it's acknowledged.
 func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool) bool {
 	switch status := e.GetUpdate().GetStatus(); {
 	case len(status.GetUuid()) > 0:
@@ -94,7 +94,7 @@ func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool)
 	return events.Send(e)
 }
 
-// Close ends a stream after the events that were sent to it.
+// Close ends a stream once its queued events have been sent.
 func (s *Streams) Close(id master.StreamID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

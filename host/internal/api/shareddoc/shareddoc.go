@@ -1,5 +1,5 @@
-// Package shareddoc serves the shared documents on the leading master. internal/cluster/replica has the client. It imports the registry,
-// host/internal/auth and other packages of host/internal/api.
+// Package shareddoc serves the shared documents on the leading master. The client is in internal/cluster/replica.
+// Package shareddoc imports the registry, host/internal/auth and other packages of host/internal/api.
 package shareddoc
 
 import (
@@ -27,16 +27,15 @@ import (
 const (
 	// longPoll is how long a read waits for a document to change.
 	longPoll = 20 * time.Second
-	// maxValues limits the JSON values in a write, because a decoded value takes far more memory than its text. It's
-	// enough for 1,000 changes.
-	maxValues = 8192
-	// maxWriteID is the maximum length of a write's ID.
+	// maxValues limits the number of JSON values in a write, because a decoded value takes far more memory than its
+	// text. The limit is enough for 1,000 changes.
+	maxValues  = 8192
 	maxWriteID = 64
-	// recoveryName is the principal in the audit log for whoever has the recovery token.
+	// recoveryName is the principal that the audit log shows for requests with the recovery token.
 	recoveryName = "mezzo:recovery"
 )
 
-// API is one master's view of the documents.
+// API serves the shared documents from one master.
 type API struct {
 	endpoint.Leadership
 
@@ -125,8 +124,8 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	return respond(w, r, d)
 }
 
-// read returns a document if the caller may read it. Policies usually allow every GET, so a read is authorized as if it
-// were a POST. The exception is the list of job schedulers, because all of their clients need it.
+// read returns a document if the caller may read it. Policies usually allow every GET, so reads are authorized as POSTs.
+// The exception is the list of job schedulers, which is authorized as a GET because all of their clients need it.
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
 	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):
@@ -216,7 +215,7 @@ func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
 	return request, nil
 }
 
-// describe returns the object of a write's audit record. The note comes last, because the client controls its text.
+// describe returns the Object field for a write's audit record. The note comes last, because the client controls its text.
 func describe(request replica.WriteRequest) string {
 	var keys []string
 	for _, c := range request.Changes {

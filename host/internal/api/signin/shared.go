@@ -27,7 +27,7 @@ func readJSON(r *http.Request, into any) error {
 	return nil
 }
 
-// withShared returns a handler that calls next only on a leading master with shared logins.
+// withShared wraps a handler so that it runs only on the leader, and only if shared logins are configured.
 func (a *API) withShared(next endpoint.Handler) endpoint.Handler {
 	if a.config.Shared != nil {
 		return endpoint.LeaderOnly(a.config.Leadership, next)
@@ -56,7 +56,7 @@ func (a *API) loginsRevision() string {
 	return strconv.FormatUint(a.config.Documents.Get(replica.Logins).Version, 10)
 }
 
-// awaitLogins responds with the revision of the logins, as soon as it differs from the revision that the client knows.
+// awaitLogins is a long poll. It responds with the logins' revision once that differs from the "known" query parameter.
 func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	admit.From(r.Context()).Pause()
 	ctx, cancel := context.WithTimeout(r.Context(), checker.LoginsWait)

@@ -17,8 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 )
 
-// In a single sign-on from a terminal, the browser may be on another machine. So the provider sends the browser to the usual
-// callback, which shows the code, and the user pastes the code into the terminal. The master keeps nothing between the steps.
+// When single sign-on starts in a terminal, the browser may be on another machine. So the usual callback shows the
+// authorization code, and the user pastes it into the terminal. The master keeps no state between these steps.
 
 // terminalState tells the callback that a sign-on began in a terminal.
 const terminalState = "mezzo-login"
@@ -30,7 +30,7 @@ const codePage = `Paste this code into the terminal where you have run 'mezzo lo
 Don't give it to anybody else. If you haven't just run that command, close this page.
 `
 
-// terminalAttempt derives the nonce from the verifier, which ties the token to the terminal even if the provider ignores PKCE.
+// terminalAttempt derives the nonce from the PKCE verifier, so the token is tied to the terminal even if the provider ignores PKCE.
 func terminalAttempt(verifier string) bearer.Attempt {
 	nonce := sha256.Sum256([]byte(terminalState + verifier))
 	return bearer.Attempt{State: terminalState, Nonce: hex.EncodeToString(nonce[:]), Verifier: verifier}
@@ -66,7 +66,7 @@ func (a *API) orShowCode(next endpoint.Handler) endpoint.Handler {
 		if query.Get("state") != terminalState {
 			return next(w, r, who)
 		}
-		// The callback's path identifies the provider, so the code is never sent to another provider. See callbackPathOf.
+		// Identify the provider by the callback's path, so that the code is never sent to the wrong provider. See callbackPathOf.
 		provider := slices.IndexFunc(a.config.Providers, func(p Provider) bool {
 			return r.URL.Path == a.callbackPathOf(p) && (!query.Has("iss") || query.Get("iss") == p.Issuer)
 		})
@@ -79,7 +79,7 @@ func (a *API) orShowCode(next endpoint.Handler) endpoint.Handler {
 	}
 }
 
-// issueToken trades a code or a refresh token for an ID token. Only the master has the OAuth client secret that this needs.
+// issueToken exchanges a code or refresh token for an ID token. This needs the OAuth client secret, which only the master has.
 func (a *API) issueToken(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	step, p, err := a.readStep(r)
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 	overhead = 112
 	// pieceSize is roughly how many bytes a stream renders and writes at a time.
 	pieceSize = 64 << 10
-	// window is how many unread bytes a client may have before it counts as behind.
+	// window is the number of unread bytes at which a client counts as falling behind.
 	window = 1 << 20
 )
 
@@ -58,16 +58,16 @@ func Open(ctx context.Context) *Stream {
 	return &Stream{ticket: admit.From(ctx), wake: make(chan struct{}, 1)}
 }
 
-// Send queues an event and reports whether the stream accepted it. It never blocks. If the ledger is full, the gate may shed the request,
-// which ends the stream.
+// Send queues an event and reports whether the stream accepted it. It never blocks. If the gate's memory ledger is
+// full, the gate may shed the request, which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
-// SendLosable is like Send, for events that may be dropped. While the client is behind, it drops events that would fill
-// more than half of the ledger. That way, a flood of such events can't make the gate shed the stream.
+// SendLosable is like Send, but drops the event if the client is behind and the gate's memory ledger would be more than
+// half full. That way, a flood of such events can't make the gate shed the stream.
 func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
-// SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while
-// an event with the same key is queued. Otherwise, a client that is behind would get ever more repeats, and never catch up.
+// SendOnce is like SendLosable, but also drops the event if one with the same key is still queued. Use it for events that
+// are resent until the client answers. Otherwise, the repeats would pile up, and a slow client would never catch up.
 func (s *Stream) SendOnce(m proto.Message, key uint64) bool { return s.send(m, true, key) }
 
 func (s *Stream) send(m proto.Message, losable bool, key uint64) bool {
@@ -100,7 +100,7 @@ func (s *Stream) remember(key uint64) {
 	s.keys[key] = true
 }
 
-// Await waits until the client isn't behind. A producer of many events calls it before each page. The error is ctx's.
+// Await blocks while the client is behind, and fails only if ctx ends. A producer of many events calls it before each page.
 func (s *Stream) Await(ctx context.Context) error {
 	s.mu.Lock()
 	if s.bytes >= window && s.caughtUp == nil {
@@ -177,7 +177,6 @@ func (s *Stream) Drain(ctx context.Context, w http.ResponseWriter, media endpoin
 	}
 }
 
-// take returns the next events, and whether there may be more.
 func (s *Stream) take() (piece []queued, more bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,7 +191,7 @@ func (s *Stream) take() (piece []queued, more bool, err error) {
 	return piece, !s.closed, s.err
 }
 
-// write writes events. It keeps no buffers afterwards, because there can be many streams that stay idle for a long time.
+// write writes events. It keeps no buffers afterward, because many streams may sit idle for a long time.
 func (s *Stream) write(w http.ResponseWriter, conn *Conn, media endpoint.Media, piece []queued) error {
 	size := 0
 	for _, q := range piece {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// keepIndex is how long the index is kept up to date after the last page was closed. It's also the length of the index's history.
+// keepIndex is how long the census index keeps running after the last page closes. It matches the length of the index's history.
 const keepIndex = time.Hour
 
 // demand runs the index only while a page is open, because the index costs time and memory for every task.
@@ -19,7 +19,6 @@ type demand struct {
 	idle  *time.Timer        // nil unless the index runs without pages
 }
 
-// run calls follow whenever there are pages, until ctx ends.
 func (d *demand) run(ctx context.Context, follow func(context.Context)) {
 	for {
 		select {
@@ -40,7 +39,6 @@ func (d *demand) watch() (leave func()) {
 	return func() { d.change(func() { d.pages-- }) }
 }
 
-// change calls edit while holding the lock. It then starts the index, or the timer that stops the index.
 func (d *demand) change(edit func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

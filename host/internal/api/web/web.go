@@ -44,15 +44,15 @@ type Config struct {
 	Control    *auth.Control
 	// Audit has the recent denials.
 	Audit *auth.Auditor
-	// Realm is the authentication realm of the data. The client's files are open to everybody.
+	// Realm is the authentication realm for the UI's data. The static files are open to everybody.
 	Realm string
 	// Cluster is the name of the cluster. It may be empty.
 	Cluster string
 	// Problems returns the reasons why the master is unhealthy.
 	Problems func() []string
-	// Masters returns the HTTP addresses of all masters, so that a page can switch to another master if the one that served it is down.
+	// Masters returns the HTTP addresses of all masters, so that a page can fail over if its own master goes down.
 	Masters func() []string
-	// Agent sends a request to the agent with the given ID, on behalf of who.
+	// Agent sends a request to the agent with the given ID, on behalf of the given principal.
 	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)
 	// Schedulers lists the job schedulers. Transport connects to them, and Scheme is http or https.
 	Schedulers *replica.Decoded[team.Schedulers]
@@ -72,7 +72,7 @@ type UI struct {
 	scheduler atomic.Uint32
 }
 
-// New returns a UI, which shows nothing until it runs.
+// New returns a UI. It shows no data until you call Run.
 func New(c Config) *UI {
 	u := &UI{Config: c, index: census.NewIndex(c.Control), demand: demand{wanted: make(chan struct{}, 1)}}
 	u.kinds = u.table()

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// MaxUses is the most uses that a limited token can have. It's low because each use rewrites the token's whole list of machines.
+	// MaxUses is the highest use limit for a token. It's low because each use rewrites the token's whole list of machines.
 	MaxUses = 1000
 	// longestLifetime is the highest join_certificate_lifetime, plus a day for clock skew.
 	longestLifetime = 366 * 24 * time.Hour
@@ -113,8 +113,8 @@ func describe(ctx context.Context, masters *leader.Client) (cluster join.Cluster
 	return cluster, timeOf(resp), nil
 }
 
-// timeOf returns the server's time, from the Date header. The header has only whole seconds, so timeOf returns the
-// local time if the two are within two seconds.
+// timeOf returns the server's time from the Date header. The header is only accurate to a second, so timeOf prefers the
+// local time if the clocks agree within two seconds.
 func timeOf(resp *http.Response) time.Time {
 	now := time.Now()
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil && now.Sub(date).Abs() > 2*time.Second {
@@ -140,7 +140,7 @@ type TokenStatus struct {
 	Role    join.Role  `json:"role"`
 	State   TokenState `json:"state"`
 	Expires time.Time  `json:"expires"`
-	// Uses is 0 for an unlimited token, whose users aren't recorded.
+	// Uses is 0 for an unlimited token. The machines that use such a token aren't recorded.
 	Uses   int      `json:"uses"`
 	UsedBy []string `json:"used_by"`
 }

@@ -34,7 +34,7 @@ func Recognize(ctx context.Context, workDir, master string) (Joined, error) {
 	return joinedTo(cluster, "")
 }
 
-// greet returns an error unless a master answers, with a certificate from one of the CAs.
+// greet checks that a master is reachable and that its certificate comes from one of the given CAs.
 func greet(ctx context.Context, master string, cas []*x509.Certificate) error {
 	dialer := tls.Dialer{
 		NetDialer: &net.Dialer{Timeout: dialTimeout},
@@ -50,8 +50,8 @@ func greet(ctx context.Context, master string, cas []*x509.Certificate) error {
 	return conn.Close()
 }
 
-// Serves reports whether a GET of path returns status 200 from master or from its leader. It returns false if the agent
-// in workDir doesn't trust that master.
+// Serves reports whether a GET of the given path returns status 200, following a redirect to the leader. It returns
+// false if the agent in workDir doesn't trust the master.
 func Serves(ctx context.Context, workDir, master, path string) bool {
 	cas, _ := tlsconfig.ReadCAs(AgentCAFile(workDir)) // without them, no master is trusted
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+master+path, nil)

@@ -22,7 +22,7 @@ const (
 	caYears = 100
 	// firstLifetime is the lifetime of a new cluster's first certificates. Renewed certificates get the master's configured lifetime.
 	firstLifetime = 30 * 24 * time.Hour
-	// firstToken is the token ID in the audit log for the first agent, which joins without a token.
+	// firstToken is a placeholder token ID for the audit log. It's used for the first agent, which joins without a token.
 	firstToken = "init"
 	// clusterKeySize is the size of a cluster key, in bytes.
 	clusterKeySize = 32
@@ -32,13 +32,13 @@ const (
 type Cluster struct {
 	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
-	// CA is the change that creates the document with the CA's key. The key exists nowhere else, so the caller must
-	// store this change.
+	// CA is a pending write of the document that holds the CA's private key. The key exists nowhere else, so the caller
+	// must store this change.
 	CA document.Change
 }
 
-// Found creates a CA, and the certificates for the master and the agent on a cluster's first machine. It also creates the
-// cluster key if m.KeyFile doesn't exist. Each call makes a new CA, so don't call Found again once the CA is in the registry.
+// Found sets up a new cluster's first machine. It creates a CA, certificates for the master and the agent, and the cluster
+// key if m.KeyFile doesn't exist. Each call makes a new CA, so don't call Found again once the CA is in the registry.
 func Found(m Machine) (Cluster, error) {
 	if err := certificate.Machine(m.Hosts).Check(); err != nil {
 		return Cluster{}, err
@@ -57,8 +57,8 @@ func Found(m Machine) (Cluster, error) {
 	return Cluster{Fingerprint: clusterca.Fingerprint(cert), CA: document.Change{Key: join.CAKey, Audience: document.Private, Data: data}}, err
 }
 
-// Refound creates the certificates for the master and the agent on a machine that restores a cluster, using the
-// cluster's CA. The machine must have the cluster key. Refound keeps any private keys that already exist.
+// Refound is like Found, but for restoring a cluster. It uses the existing CA to create certificates for the machine's
+// master and agent. The machine must already have the cluster key. Existing private keys are kept.
 func Refound(m Machine, ca certificate.CA) error {
 	if err := m.makeMasterFolders(); err != nil {
 		return err

@@ -27,7 +27,7 @@ type Joined struct {
 	Network []byte
 }
 
-// Try checks the masters, the clocks and the token as Join does, but it writes nothing and doesn't count as a use of the token.
+// Try is a dry run of Join. It checks the masters, the clocks and the token, but writes nothing and doesn't count as a token use.
 func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	s, err := m.connect(ctx, t)
 	if err != nil {
@@ -49,8 +49,8 @@ func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	return joinedTo(e.Cluster, "")
 }
 
-// Join trades a token for the certificate of the machine's agent. With a master's token, it also stores the cluster key and the
-// master's certificate. It doesn't store the token. Repeating it with the same folders doesn't count as another use of the token.
+// Join trades a token for the certificate of the machine's agent. With a master's token, Join also stores the cluster key and the
+// master's certificate. The token isn't stored. Joining again with the same folders doesn't count as another use of the token.
 func Join(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	s, err := m.connect(ctx, t)
 	if err != nil {
@@ -94,7 +94,7 @@ func (m Machine) connect(ctx context.Context, t *Token) (*session, error) {
 	return discover(ctx, t)
 }
 
-// openKeys returns the machine's keys, once they're on disk. masterKey is nil for an agent.
+// openKeys loads the machine's private keys, or creates and saves them if they're missing. masterKey is nil for an agent.
 func (m Machine) openKeys(role join.Role) (agentKey, masterKey *ecdsa.PrivateKey, err error) {
 	if agentKey, err = m.openAgentKey(); err != nil || role != join.MasterRole {
 		return agentKey, nil, err

@@ -40,7 +40,7 @@ type Machine struct {
 	Hosts []string
 }
 
-// AgentCAFile returns the file in which an enrolled agent has the cluster's CA.
+// AgentCAFile returns the path of an enrolled agent's copy of the cluster's CA.
 func AgentCAFile(workDir string) string { return store(workDir).CAFile }
 
 // HasCertificate reports whether the agent in a work_dir is enrolled.
@@ -116,7 +116,8 @@ func (m Machine) saveAgent(key *ecdsa.PrivateKey, cert, cas []byte) error {
 	return os.RemoveAll(m.pendingKey())
 }
 
-// saveMaster stores a master's files. If a cluster key file exists, it must share a key with the new file, as it does in a rotation.
+// saveMaster stores a master's files. It refuses to replace an existing cluster key file unless the old and new files
+// have a key in common, as they do during a key rotation.
 func (m Machine) saveMaster(e join.Enrollment, cas []byte) error {
 	old, err := os.ReadFile(m.KeyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -35,10 +35,10 @@ const (
 
 var errNoEnrollment = errors.New("the master doesn't enroll machines: it needs release 0.2.0 or later, a tls block and join_key_file")
 
-// ErrUnreachable means that a master accepts no connection.
+// ErrUnreachable means that a connection to a master couldn't be established.
 var ErrUnreachable = errors.New("it's unreachable")
 
-// busyError is the answer of a master that may accept the same request later.
+// busyError is a temporary error from a master, so the request is worth retrying.
 type busyError struct{ error }
 
 // refusedError is a refusal that isn't worth retrying.
@@ -49,7 +49,7 @@ type session struct {
 	client  *http.Client
 }
 
-// newSession returns a session with masters that have a certificate from one of the CAs.
+// newSession returns a session that trusts a master only if its certificate comes from one of the given CAs.
 func newSession(masters []string, cas []*x509.Certificate) *session {
 	return &session{masters, newClient(&tls.Config{RootCAs: certificate.SignedBy(cas).CAs(), MinVersion: tls.VersionTLS12})}
 }
@@ -91,8 +91,8 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 	return verified, err
 }
 
-// verify returns the CA with the given fingerprint, if that CA signed the responding master's certificate. It ignores
-// validity dates, so that a wrong clock gets its own error. The session checks the dates later.
+// verify finds the CA with the given fingerprint, and checks that it signed the responding master's certificate. It
+// ignores validity dates so that a wrong clock can be reported as such. The verified session checks the dates later.
 func verify(resp *http.Response, cluster join.Cluster, fingerprint string) (*x509.Certificate, error) {
 	cas, _ := x509.ParseCertificates(cluster.CAs) // on error, no CA matches
 	i := slices.IndexFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })

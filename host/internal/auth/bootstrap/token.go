@@ -34,14 +34,14 @@ type Token struct {
 	Masters []string
 	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
-	// Expires is zero in a token that was parsed, because only the masters know it.
+	// Expires is zero after ParseToken, because the token's text doesn't include the expiry. Only the masters know it.
 	Expires time.Time
 
 	secret []byte
 }
 
-// String returns the line to paste, which includes the secret: mezzo-ROLE.ID.DATA. The data ends with a checksum, so
-// that a token that was cut off or mistyped is noticed before any request is sent.
+// String returns the token as mezzo-ROLE.ID.DATA, including the secret. The data ends with a checksum, so a truncated
+// or mistyped token is caught before any request is sent.
 func (t *Token) String() string {
 	head := fmt.Sprintf("mezzo-%s.%s.", t.Role, t.ID)
 	hash, _ := hex.DecodeString(strings.TrimPrefix(t.Fingerprint, hashPrefix)) // on error, the token won't parse
@@ -55,7 +55,7 @@ func checksum(head string, data []byte) []byte {
 
 var tokenFormat = regexp.MustCompile(`^(mezzo-(agent|master)\.([0-9a-f]{12})\.)([\w-]+)$`)
 
-// ParseToken parses a token. It ignores white space, such as line breaks, and a byte order mark. Errors never repeat the text.
+// ParseToken parses a token, ignoring all white space and a byte order mark. Errors never quote the input.
 func ParseToken(text string) (*Token, error) {
 	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "\ufeff")), "")
 	if strings.HasPrefix(text, "mezzo1.") {

@@ -33,8 +33,8 @@ type claims struct {
 	Job      string `json:"job,omitempty"`
 }
 
-// subject returns the "sub" claim. Services match on its prefix, so it begins with the parts that the tenant can't choose. The parts
-// are escaped, so they contain no colon, wildcard or "#". A "#" marks the hash in a truncated subject.
+// subject returns the "sub" claim. Services match on its prefix, so the parts that a tenant can't choose come first. Colons,
+// wildcards and "#" are escaped in each part. If the subject is too long, it's truncated and ends with "#" and a hash.
 func (c *claims) subject() string {
 	parts := []string{"principal", c.Principal, "framework", c.Framework, "task", c.Task}
 	switch {
@@ -55,8 +55,8 @@ func (c *claims) subject() string {
 	return whole[:maxSubject-len(hash)] + hash
 }
 
-// jobOf returns the team and the job in a task's labels, if any. It returns an error unless that team's scheduler set the
-// labels. The framework's description is no proof of that, because after a failover any agent can supply the description.
+// jobOf returns the team and job from a task's labels, if any. It fails unless that team's scheduler set the labels. It
+// identifies the scheduler by its principal, because after a failover any agent can supply the framework's description.
 func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job string, err error) {
 	teamName, job = label(info, team.TeamLabel), label(info, team.JobLabel)
 	if teamName == "" && job == "" {
@@ -66,7 +66,8 @@ func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job st
 		return "", "", fmt.Errorf("the task's labels name team %.100q, but %q isn't the job scheduler's login for that team; "+
 			"if the scheduler has a team block, add the team to identity_teams in the masters' configuration", teamName, principal)
 	}
-	// Schedulers of release 0.1.0 let a job set any label. But they also begin an instance's ID with the job's name, so check that.
+	// Schedulers of release 0.1.0 let a job set any label, so the job label could be forged. Compare the label with the
+	// instance's ID, because the scheduler begins that ID with the job's name.
 	instance := cmp.Or(info.GetExecutor().GetExecutorId().GetValue(), info.GetTaskId().GetValue())
 	named := strings.ReplaceAll(instance[:max(0, strings.LastIndexByte(instance, '.'))], "_", "/")
 	if teamName == "" || job == "" || job != named {
@@ -75,7 +76,7 @@ func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job st
 	return teamName, job, nil
 }
 
-// isScheduler reports whether principal is the login that the job scheduler uses to run the team's jobs.
+// isScheduler reports whether the job scheduler runs the team's jobs as the given principal.
 func (i *Issuer) isScheduler(principal, teamName string) bool {
 	if configured, found := i.Teams[teamName]; found {
 		return principal == configured

@@ -29,9 +29,9 @@ type Settings struct {
 	// URL is where clients reach this master.
 	URL                        string
 	TokenLifetime, KeyLifetime time.Duration
-	// Teams maps each team that is configured only in the job scheduler to that team's principal.
+	// Teams maps team names to principals, for teams that are configured only in the job scheduler.
 	Teams map[string]string
-	// NoLogins is set if the master doesn't authenticate frameworks. Anybody can then be any team's scheduler.
+	// NoLogins is set if the master doesn't authenticate frameworks. Anybody can then act as any team's scheduler.
 	NoLogins bool
 }
 
@@ -65,9 +65,9 @@ func New(c Config) *Issuer {
 // name returns the "iss" claim. It's empty if there are no keys and Settings.Issuer isn't set.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
-// Maintain creates and rotates the keys until ctx ends. Call it while this master is the leader. It does nothing while
-// the cluster has no documents, because older releases can't open a registry that has any. In such a cluster, the first
-// token request or an operator's command creates the keys.
+// Maintain creates and rotates the keys until ctx ends. Call it only on the leader. Older releases can't open a
+// registry that contains documents, so Maintain never writes a cluster's first document. If there are no documents yet,
+// the keys are created by the first token request or by an operator's command.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
 		if shares = shares || len(i.Documents.All()) > 0; !shares {
@@ -79,7 +79,7 @@ func (i *Issuer) Maintain(ctx context.Context) {
 	}
 }
 
-// edit applies change if it isn't nil, and does any maintenance that is due. It writes the keys if they have changed.
+// edit calls the optional change function, and then does any maintenance that is due. It saves the keys if they've changed.
 func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time) error) (keyring, error) {
 	i.editing.Lock()
 	defer i.editing.Unlock()

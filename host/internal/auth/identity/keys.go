@@ -1,5 +1,5 @@
-// Package identity signs the tokens with which tasks prove who they are. It also manages the signing keys, and publishes them as an
-// OpenID Connect issuer does. It runs beside the master's state machine, and reads the published state.
+// Package identity signs the tokens that tasks use to prove who they are. It also manages the signing keys, and publishes
+// them like an OpenID Connect issuer. It runs outside the master's state machine, and reads the master's published state.
 //
 // It may import host/internal/auth, the master, the link and the packages of host/internal/api.
 package identity
@@ -22,10 +22,10 @@ import (
 // DocumentKey names the private document with the keys.
 var DocumentKey = document.Key{Owner: document.Host, Name: "identity"}
 
-// algorithm is accepted by Vault, AWS and Google Cloud. It signs much faster than RSA.
+// algorithm is ES256 because Vault, AWS and Google Cloud all accept it, and it signs much faster than RSA.
 const algorithm = jose.ES256
 
-// clockSkew is how far the clocks of the masters and of the services that check tokens may differ.
+// clockSkew is the tolerated clock difference between the masters and the services that check tokens.
 const clockSkew = time.Minute
 
 // KeyState says what a key is used for. Keys are published in all states.
@@ -37,11 +37,11 @@ const (
 	Next KeyState = "next"
 	// Current signs all new tokens.
 	Current KeyState = "current"
-	// Retired has signed tokens that may still be valid.
+	// Retired no longer signs, but its tokens may still be valid.
 	Retired KeyState = "retired"
 )
 
-// keyring is the content of the document. Once it has been written, it has one Current key and one Next key.
+// keyring is the content of the DocumentKey document. A stored keyring always has one Current key and one Next key.
 type keyring struct {
 	// Issuer is the default for the "iss" claim. It never changes.
 	Issuer string `json:"issuer"`
@@ -53,7 +53,7 @@ type key struct {
 	State   KeyState        `json:"state"`
 	// Since is when the key got its state.
 	Since time.Time `json:"since"`
-	// TokenLifetime is the longest lifetime of the key's tokens. The setting may have become shorter since they were signed.
+	// TokenLifetime is the longest lifetime of this key's tokens. It's stored because the setting may be lowered later.
 	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
 }
 
@@ -70,7 +70,6 @@ func (k key) expires() time.Time {
 	return k.Since.Add(k.TokenLifetime + min(clockSkew, k.TokenLifetime))
 }
 
-// find returns the first key in a state, or nil.
 func (r *keyring) find(state KeyState) *key {
 	if i := slices.IndexFunc(r.Keys, func(k key) bool { return k.State == state }); i >= 0 {
 		return &r.Keys[i]
@@ -97,7 +96,8 @@ func (r *keyring) drop(ids []string) error {
 
 // maintain rotates the keys if that's due, removes keys whose tokens have expired, and adds missing keys.
 func (r *keyring) maintain(s Settings, now time.Time) {
-	// Rotate by the Next key's age, so that even a key that replaced a dropped key is published for a whole lifetime before it signs.
+	// Rotate by the Next key's age, not the Current key's. That way, if a Next key is dropped, its replacement is still
+	// published for a whole lifetime before it signs.
 	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {
 		r.retire(now)
 	}

@@ -67,8 +67,8 @@ func (i *Issuer) Routes() []endpoint.Route {
 	}
 }
 
-// discovery responds with the OpenID Connect Discovery metadata. Unless an issuer is configured, the response points to
-// the keys on this master, because the default issuer is the URL of one master that may be down.
+// discovery responds with the OpenID Connect Discovery metadata. Unless an issuer is configured, jwks_uri points to
+// this master. That's because the default issuer is the URL of one particular master, which may be down.
 func (i *Issuer) discovery(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	keys, _ := i.keys.Get() // an invalid document has no keys
 	if i.name(keys) == "" {
@@ -117,7 +117,7 @@ func (i *Issuer) serveKeys(w http.ResponseWriter, r *http.Request, who auth.Prin
 	return respond(w, r, listing)
 }
 
-// change authorizes a request's Change, makes it, and records it in the audit log.
+// change authorizes and applies the Change in a request, and records it in the audit log.
 func (i *Issuer) change(r *http.Request, who auth.Principal) error {
 	var c Change
 	body, err := endpoint.ReadBody(r)

@@ -51,7 +51,7 @@ func describe(agent string, r link.TokenRequest) string {
 
 func refuse(reason any) error { return fmt.Errorf("%w: %v", link.ErrTokenRefused, reason) }
 
-// decide returns the identity claims for a token, if the agent may have that token. It fills in the audit entry as it goes.
+// decide checks that the agent may have the requested token, and returns its claims. It also fills in the audit entry.
 func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r link.TokenRequest, entry *auth.Entry) (*claims, error) {
 	f := s.Framework(r.Framework)
 	size, decode := s.Launched(a.ID, r.Framework, r.Task, r.Executor, time.Now())
@@ -128,7 +128,7 @@ func (i *Issuer) sign(ctx context.Context, c *claims) (link.Token, error) {
 	if err != nil {
 		return link.Token{}, fmt.Errorf("sign the token: %w", err)
 	}
-	// Renew early, so that two thirds of the lifetime are left for an outage of the masters. Jitter spreads out the renewals.
+	// Renew early, so that two thirds of the lifetime remain to ride out a master outage. Jitter spreads out the renewals.
 	renew := i.TokenLifetime/4 + mathrand.N(i.TokenLifetime/12)
 	return link.Token{JWT: text, Renew: now.Add(renew), Expires: c.Expiry.Time()}, nil
 }

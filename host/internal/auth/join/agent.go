@@ -24,21 +24,21 @@ import (
 const (
 	// patience is the timeout for one master's answer.
 	patience = 30 * time.Second
-	// renewal is the longest time between renewals. It's short so that an agent can be off for nearly its certificate's
-	// whole lifetime, and so that a new join key reaches all agents within a day.
+	// renewal is the longest time between renewals. Because renewals are frequent, an agent can be offline for nearly a
+	// certificate's whole lifetime. It also takes at most a day for agents to move to a new join key.
 	renewal = 24 * time.Hour
 )
 
 // Agent gets and renews an agent's certificate.
 type Agent struct {
 	Store Store
-	// Token is the token's text. If TokenFile is set, that file is read instead, for each request, so another program can replace it.
+	// Token is the join token. If TokenFile is set, the token is reread from there for each request, so it can be replaced.
 	Token, TokenFile string
 	// Masters are the host:port addresses of the masters' HTTP APIs.
 	Masters []string
-	// Current, if it isn't nil, returns the current addresses to use instead of Masters.
+	// Current is optional. If it's set, it returns the masters' current addresses, and Masters is ignored.
 	Current func() []string
-	// Enrolled is set if the agent has no token, because `mezzo cluster join` has stored its first certificate.
+	// Enrolled is set if the agent got its first certificate from `mezzo cluster join`. Such an agent has no token.
 	Enrolled bool
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -92,9 +92,9 @@ func (a *Agent) Try(ctx context.Context, master string) (time.Time, error) {
 	return a.ask(ctx, master, id.cas, req, &response{})
 }
 
-// Start joins the cluster if necessary, and then renews the certificate in the background until ctx ends. While
-// joining, it waits for masters that are down, and fails if all masters refuse. If the agent has joined before, Start
-// doesn't wait, because there may be tasks to supervise.
+// Start joins the cluster if necessary, and then renews the certificate in the background until ctx ends. A first join
+// retries while masters are down, and fails if all of them refuse. An agent that has already joined doesn't wait for a
+// master, because it may have tasks to supervise.
 func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
 	if a.Store.Exists() {
 		if _, err := a.Store.load(); err != nil {
@@ -137,10 +137,10 @@ func untilRenewal(cert *x509.Certificate) time.Duration {
 	return min(max(time.Until(cert.NotAfter)/2, time.Second), renewal)
 }
 
-// jitter shortens a wait by up to half, so that a group's machines don't all ask at once.
+// jitter shortens a wait by up to half, so that machines that started together don't all ask at once.
 func jitter(d time.Duration) time.Duration { return d - mathrand.N(d/2+1) }
 
-// obtain asks one master after another for a certificate, and stores it. The error is temporary if any master's error is.
+// obtain asks each master in turn for a certificate, and stores it. If any master fails temporarily, the error is temporary.
 func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	id, req, err := a.prepare()
 	if err != nil {
@@ -165,8 +165,8 @@ func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	return nil, err
 }
 
-// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its certificate
-// is no longer accepted. If that token has expired, the agent doesn't trust the CAs in it, because they may have been retired.
+// prepare loads the agent's identity and builds a certificate request. An agent that has already joined still sends its token, in
+// case the masters reject its certificate. If that token has expired, its CAs aren't trusted, because they may have been retired.
 func (a *Agent) prepare() (id identity, req request, err error) {
 	if id, err = a.Store.load(); err != nil {
 		return id, req, err
@@ -188,7 +188,7 @@ func (a *Agent) prepare() (id identity, req request, err error) {
 	return id, req, err
 }
 
-// ask sends a request to a master that has a certificate from one of the CAs, and returns the master's time.
+// ask sends a request to a master, which it verifies against the given CAs. It returns the master's time.
 func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req request, into *response) (date time.Time, err error) {
 	body, _ := json.Marshal(req) // can't fail: only strings and bytes
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))

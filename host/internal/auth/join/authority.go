@@ -22,17 +22,17 @@ import (
 const (
 	// minKey is the minimum length of a join key.
 	minKey = 32
-	// clockSkew is how far certificates are backdated, for masters whose clocks are behind.
+	// clockSkew is how far certificates are backdated, so that masters with slow clocks accept them.
 	clockSkew = time.Hour
 )
 
 // Config configures an Authority.
 type Config struct {
-	// KeyFile has the join keys, one on each line. The first one signs, and all are accepted.
+	// KeyFile has the join keys, one per line. The first key is used for signing, and all of them for verifying.
 	KeyFile string
 	// ClusterCAs are the CAs that agents use to verify masters.
 	ClusterCAs []*x509.Certificate
-	// ReadCAs, if it isn't nil, returns the CAs to use instead of ClusterCAs. It's for a master that writes its CA file itself.
+	// ReadCAs optionally overrides ClusterCAs. A master that writes its own CA file sets it, because the file can change.
 	ReadCAs func() []*x509.Certificate
 	// Lifetime is how long a certificate is valid.
 	Lifetime time.Duration
@@ -53,7 +53,7 @@ type Authority struct {
 	revoked   *replica.Decoded[Revocations]
 }
 
-// key holds the token key and the CA that are derived from one join key.
+// key holds what is derived from one join key: a key for signing tokens, and a CA for signing agents' certificates.
 type key struct {
 	tokens []byte
 	signer ed25519.PrivateKey
@@ -84,8 +84,8 @@ func Open(c Config) (*Authority, error) {
 	return a, nil
 }
 
-// derive derives a key and its certificate from a secret. Ed25519 signatures are deterministic, so every master gets
-// the same bytes. That matters because TLS sessions can only be resumed with masters that have the same CAs.
+// derive derives the token key and the CA from a join key. Ed25519 signatures are deterministic, so all masters get an
+// identical CA certificate. That matters because a TLS session can only be resumed with a master that has the same CAs.
 func derive(secret string) (key, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "mezzo join v1", 2*ed25519.SeedSize)
 	if err != nil {
@@ -112,7 +112,7 @@ func (a *Authority) CAs() (cas []*x509.Certificate) {
 	return cas
 }
 
-// NewToken returns a token that is valid until expires.
+// NewToken returns a token that expires at the given time.
 func (a *Authority) NewToken(expires time.Time) (*Token, error) {
 	id := make([]byte, 6)
 	_, _ = rand.Read(id) // never fails
@@ -135,7 +135,7 @@ func (a *Authority) clusterCAs() (der []byte) {
 	return der
 }
 
-// CheckRevoked returns an error if a certificate belongs to an agent that joined and has been revoked.
+// CheckRevoked returns an error if the certificate belongs to a revoked agent.
 func (a *Authority) CheckRevoked(cert *x509.Certificate) error {
 	return a.checkAgent(cert.Subject.CommonName, cert.Subject.SerialNumber)
 }
@@ -155,8 +155,8 @@ func nameFor(csr *x509.CertificateRequest) string {
 	return fmt.Sprintf("agent-%x", sum[:16])
 }
 
-// issue signs a certificate. It takes only the key from the request. The subject's serial number is the ID of the token that the agent
-// joined with.
+// issue signs a certificate for the public key in csr, and ignores the rest of csr. The token argument is the ID of the
+// token that the agent joined with. That ID is stored as the subject's serial number.
 func (a *Authority) issue(csr *x509.CertificateRequest, token string, units ...string) ([]byte, error) {
 	name, now := nameFor(csr), time.Now()
 	return x509.CreateCertificate(rand.Reader, &x509.Certificate{

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// The shared documents of a cluster that machines enroll in.
+// The keys of the shared documents that enrollment uses.
 var (
 	// CAKey names the private document with a certificate.CA.
 	CAKey = document.Key{Owner: document.Host, Name: "ca"}
@@ -55,12 +55,12 @@ type Grant struct {
 	Revoked bool     `json:"revoked,omitempty"`
 }
 
-// refusal is an error that trying again won't change.
+// refusal is a permanent error, so the request isn't worth retrying.
 type refusal struct{ error }
 
 const anotherToken = "create another with `mezzo cluster token`"
 
-// find returns the grant of a token, if the secret is right.
+// find looks up a token's Grant by ID, and checks the secret.
 func (t Tokens) find(id string, secret []byte) (Grant, error) {
 	g, hash := t.ByID[id], sha256.Sum256(secret)
 	if subtle.ConstantTimeCompare(g.Hash, hash[:]) != 1 {
@@ -69,7 +69,7 @@ func (t Tokens) find(id string, secret []byte) (Grant, error) {
 	return g, nil
 }
 
-// admits returns an error unless the agent of that name can use the token now.
+// admits returns an error unless the named agent can use the token now.
 func (g Grant) admits(id, name string) error {
 	switch {
 	case g.Revoked:
@@ -89,11 +89,11 @@ func (g Grant) counts(name string) bool {
 
 // Revocations has the agents whose certificates no master accepts.
 type Revocations struct {
-	// Agents maps each revoked name to the time after which it can be forgotten, because its certificates can't be renewed anymore.
+	// Agents maps each revoked name to the time when its certificates can no longer be renewed. After that, the name can be forgotten.
 	Agents map[string]time.Time `json:"agents"`
 }
 
-// Add revokes a name. expires is when the name's last certificate expires. Add also removes names that are too old to be renewed.
+// Add revokes a name whose last certificate expires at the given time. It also prunes entries that are no longer needed.
 func (r *Revocations) Add(name string, expires time.Time) {
 	if r.Agents == nil {
 		r.Agents = map[string]time.Time{}

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// enrolledUnit marks the certificates of enrolled agents, as their organizational unit.
+	// enrolledUnit is the organizational unit (OU) that marks the certificates of enrolled agents.
 	enrolledUnit = "enrolled"
 	// renewalGrace is how long after expiry an enrolled agent can still renew its certificate. Such an agent has no token to fall back on.
 	renewalGrace = 90 * 24 * time.Hour
-	// joinAgain is the remedy for an enrolled agent whose certificate is of no use anymore.
+	// joinAgain is the advice for an enrolled agent whose certificate is no longer usable.
 	joinAgain = "on that machine, run `mezzo cluster leave`, and then `mezzo cluster join` with a new token"
 )
 
@@ -29,7 +29,7 @@ func renewableUntil(cert *x509.Certificate) time.Time {
 	return cert.NotAfter
 }
 
-// Follow gives the authority a master's documents, with the tokens and the revocations. Call it before the authority is used.
+// Follow makes the authority read tokens and revocations from a master's shared documents. Call it before using the authority.
 func (a *Authority) Follow(documents *replica.Replica) {
 	a.documents, a.tokens, a.revoked = documents, replica.Decode[Tokens](documents, TokensKey), replica.Decode[Revocations](documents, RevokedKey)
 }
@@ -44,7 +44,7 @@ func (a *Authority) Revoked(name string) bool {
 	return found
 }
 
-// Enroll returns the certificate of an enrolled agent, in DER. token is the ID of the agent's token.
+// Enroll issues a DER certificate to an enrolling agent. The token argument is the token's ID, not its secret.
 func (a *Authority) Enroll(csr *x509.CertificateRequest, token string) ([]byte, error) {
 	return a.issue(csr, token, enrolledUnit)
 }

@@ -78,7 +78,7 @@ func (a *Authority) units(req request, csr *x509.CertificateRequest) []string {
 	return nil
 }
 
-// parseCSR parses and verifies a certificate request. It accepts only P-256 keys, so that a stranger can't send one that's slow to verify.
+// parseCSR parses and verifies a certificate request. It accepts only P-256, so strangers can't send keys that are slow to verify.
 func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	csr, err := x509.ParseCertificateRequest(der)
 	if err != nil {
@@ -90,8 +90,8 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	return csr, csr.CheckSignature()
 }
 
-// decide returns an error if a request must be refused. The token result is the ID of the token that the agent is
-// joining with, or originally joined with. It's empty unless the request has an authentic token or certificate.
+// decide returns an error if a request must be refused. It also returns the ID of the token that the agent is joining
+// with, or originally joined with. The ID is empty unless the request has an authentic token or certificate.
 func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, token string, err error) {
 	const joining, renewing = "JOIN_AGENT", "RENEW_AGENT_CERTIFICATE"
 	old, oldErr := a.previous(req.Certificate, csr)
@@ -107,7 +107,7 @@ func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, t
 	return renewing, old, fmt.Errorf("%w, and %w", oldErr, err)
 }
 
-// previous checks an agent's certificate for renewal. It returns the ID of the agent's token if the certificate is authentic.
+// previous checks that a certificate may be renewed. If it's authentic, previous returns its token ID, even along with an error.
 func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token string, err error) {
 	cert, err := a.authentic(der, csr)
 	if err != nil {
@@ -129,7 +129,7 @@ func (a *Authority) authentic(der []byte, csr *x509.CertificateRequest) (*x509.C
 	return cert, nil
 }
 
-// checkToken checks a token for joining. It returns the token's ID if the token is authentic.
+// checkToken checks that a token may be used to join. If the token is authentic, its ID is returned even along with an error.
 func (a *Authority) checkToken(text string) (id string, err error) {
 	if text == "" {
 		return "", errors.New("the agent has no valid join token")

@@ -23,7 +23,7 @@ const (
 	ClusterPath = "/enroll/cluster"
 	// EnrollPath answers an Application with an Enrollment.
 	EnrollPath = "/enroll/join"
-	// LeavePath takes a Departure.
+	// LeavePath accepts a Departure, which revokes an agent's certificate.
 	LeavePath = "/enroll/leave"
 )
 
@@ -43,25 +43,25 @@ type Application struct {
 	Secret []byte `json:"secret"`
 	// CSR is for the agent's key, which identifies the machine.
 	CSR []byte `json:"csr"`
-	// MasterCSR and Hosts are for the certificate of a master.
+	// MasterCSR and Hosts request a master's certificate. They're only used with a master's token.
 	MasterCSR []byte   `json:"master_csr,omitempty"`
 	Hosts     []string `json:"hosts,omitempty"`
 	// DryRun asks only whether the master would accept the machine.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Enrollment is what a machine gets. After a dry run, it has only the Cluster.
+// Enrollment is the response to an Application. After a dry run, only Cluster is set.
 type Enrollment struct {
 	Cluster
 
-	// Certificate is the agent's, in DER.
+	// Certificate is the agent's certificate, in DER.
 	Certificate []byte `json:"certificate,omitempty"`
-	// MasterChain and ClusterKey are the contents of a master's files.
+	// MasterChain and ClusterKey are the contents of a new master's certificate file and cluster key file.
 	MasterChain []byte `json:"master_chain,omitempty"`
 	ClusterKey  []byte `json:"cluster_key,omitempty"`
 }
 
-// Departure asks to revoke an enrolled agent's certificate. The certificate request proves that the sender has its key.
+// Departure asks to revoke an enrolled agent's certificate. CSR proves that the sender has the certificate's key.
 type Departure struct {
 	Certificate []byte `json:"certificate"`
 	CSR         []byte `json:"csr"`
@@ -74,7 +74,7 @@ type Registrar struct {
 	Audit     *auth.Auditor
 	// Masters returns the addresses of the masters' HTTP APIs.
 	Masters func() []string
-	// ClusterKeyFile is the file with the key that new masters get. It's empty if join_key_file and raft_key_file are different files.
+	// ClusterKeyFile holds the key that new masters get. It's set only if join_key_file and raft_key_file are the same file.
 	ClusterKeyFile string
 
 	// counting serializes updates of tokens' use counts, so that concurrent joins don't conflict.
@@ -92,7 +92,7 @@ func (g *Registrar) cluster() Cluster {
 	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
 }
 
-// Enroll answers a request to EnrollPath. A request with a wrong token costs one hash, and isn't logged.
+// Enroll serves EnrollPath. Requests with a wrong token are cheap to reject: they take one hash and aren't logged.
 func (g *Registrar) Enroll(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	var app Application
 	if !decode(w, r, &app) {
@@ -215,7 +215,7 @@ func decode(w http.ResponseWriter, r *http.Request, into any) bool {
 	return err == nil
 }
 
-// answer responds with the result, or with the error. Clients repeat a request after any error that isn't a refusal.
+// answer writes the result or the error. A refusal becomes a 403. Any other error becomes a 503, which clients retry.
 func answer(w http.ResponseWriter, result any, err error) {
 	switch {
 	case errors.As(err, &refusal{}):

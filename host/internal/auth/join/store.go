@@ -18,7 +18,7 @@ import (
 
 // Store names the files in which an agent keeps its certificate, key and CAs after joining.
 type Store struct {
-	// File has the agent's certificate and its key, so that one rename replaces both.
+	// File has both the agent's certificate and its key, so that they can be replaced together atomically.
 	File string
 	// CAFile has the cluster's CAs.
 	CAFile string

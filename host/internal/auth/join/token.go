@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// maxToken is the maximum length of a token. It leaves room in a request for a certificate.
+// maxToken is the maximum length of a token. It's half of maxMessage, so that a request has room for a certificate, too.
 const maxToken = maxMessage / 2
 
 // Token lets any number of agents join until it expires.

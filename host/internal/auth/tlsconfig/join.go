@@ -27,5 +27,5 @@ func JoinAuthority(m *config.Master) (*join.Authority, error) {
 	return join.Open(c)
 }
 
-// JoinStore returns the files of an agent that has a join token.
+// JoinStore returns the Store for an agent that gets its certificate by joining.
 func JoinStore(c *config.TLS) join.Store { return join.Store{File: c.CertFile, CAFile: c.CAFile} }

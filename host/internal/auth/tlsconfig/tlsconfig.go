@@ -52,9 +52,9 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	return conf, cas, nil
 }
 
-// ForAgents returns the TLS handshake for agents' connections, or nil without a tls block. The handshake uses Mutual's
-// settings, logs failures, and reloads the files when they change. If key isn't nil, agents can resume sessions that
-// they began with other masters. If joined isn't nil, agents that joined with a token are accepted, too.
+// ForAgents returns the TLS handshake for agents' connections, or nil without a tls block. It uses Mutual's settings,
+// logs failures, and reloads the files when they change. The optional key lets agents resume sessions that they began
+// with other masters. The optional join authority also admits agents that joined with a token.
 func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
 	if c == nil {
 		return nil, nil
@@ -166,8 +166,8 @@ func AddCAs(pool *x509.CertPool, path string) error {
 	return err
 }
 
-// ticketKeys returns the keys for session tickets. They depend on the CAs, so that an agent can't keep resuming its session after its CA
-// has been removed.
+// ticketKeys returns the keys for TLS session tickets. The keys change with the set of CAs, so that an agent can't
+// resume a session after its CA has been removed.
 func ticketKeys(key *peer.Key, cas []*x509.Certificate) (keys [][32]byte) {
 	for _, secret := range key.TicketSecrets() {
 		mac := hmac.New(sha256.New, secret)

@@ -16,9 +16,9 @@ const ClusterImages = "cluster-images"
 // reuses the FrameworkInfo of the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
 
-// Credits is a master capability, sent in Welcome: the master answers CreditRequest, which only older agents send. The
-// immediate answer tells the agent that the master has read its earlier messages. Without this capability, an older
-// agent would drop executors' messages instead of slowing the executors down.
+// Credits is a master capability, sent in Welcome: the master answers CreditRequest at once. Only older agents send
+// that request, to learn that the master has read their earlier messages. Without this capability, those agents would
+// drop executors' messages instead of slowing the executors down.
 const Credits = "credits"
 
 // NewAddresses is a master capability, sent in Welcome: an agent may reconnect with a new address. A master without

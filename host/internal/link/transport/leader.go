@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// LeaderOnly returns a listener for one of several masters; see leaderListener for the parameters.
+// LeaderOnly wraps l so that it accepts connections only while this master is the leader. See leaderListener for the parameters.
 func LeaderOnly(l net.Listener, leads func() bool, heard func() time.Time, patience time.Duration) net.Listener {
 	return &leaderListener{Listener: l, leads: leads, heard: heard, patience: patience}
 }
 
-// leaderListener closes agents' connections unless this master is the leader, so an agent that tries all masters does only one
-// TLS handshake. During an election, the listener keeps the connections waiting, so that agents don't have to keep retrying.
+// leaderListener accepts agents' connections only if this master is the leader. Otherwise, it closes them before the TLS handshake, so an
+// agent that tries every master does a handshake only with the leader. During an election, it keeps connections waiting, so agents don't
+// have to keep retrying.
 type leaderListener struct {
 	net.Listener
 
 	leads func() bool
 	// heard returns when this master last heard from a leader or voted for a candidate.
 	heard func() time.Time
-	// patience is how long an election may take, counted from the time that heard returns.
+	// patience is how long to wait for an election, counted from the last contact with a leader or candidate.
 	patience time.Duration
 	// following is the time until which we assume that another master is the leader.
 	following time.Time
@@ -29,8 +30,8 @@ type leaderListener struct {
 // Accept implements net.Listener. It isn't safe for concurrent use.
 func (l *leaderListener) Accept() (net.Conn, error) {
 	for {
-		// When all agents come at once, most have to stay in the listener's queue. Otherwise Raft's heartbeats would wait behind
-		// thousands of handshakes, and the new leader would be deposed.
+		// If all agents connect at once, leave most of them in the listener's queue. Otherwise, Raft's heartbeats would
+		// wait behind thousands of handshakes, and the new leader would lose its leadership.
 		awaitCalm()
 		conn, err := l.Listener.Accept()
 		if err != nil || l.awaitElection() {
@@ -40,8 +41,8 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitElection waits for any election to end, and reports whether this master is the leader. It believes that another master
-// leads only after hearing from that master during the call, because agents notice a dead leader before the masters do.
+// awaitElection waits for any election to end, and reports whether this master is the leader. Agents notice a dead
+// leader before the masters do, so a follower waits to hear from its leader again before it turns agents away.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

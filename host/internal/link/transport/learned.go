@@ -17,13 +17,13 @@ type Masters struct {
 	Agents []string `json:"agents"`
 }
 
-// Before returns m.HTTP, followed by the addresses in configured that aren't in m.HTTP.
+// Before returns the addresses in m.HTTP, followed by any configured addresses that m.HTTP lacks.
 func (m Masters) Before(configured []string) []string {
 	others := slices.DeleteFunc(slices.Clone(configured), func(address string) bool { return slices.Contains(m.HTTP, address) })
 	return slices.Concat(m.HTTP, others)
 }
 
-// learn adopts the masters' agent listeners from the shared document, if they have changed.
+// learn updates the addresses that the agent connects to, if the list in the shared document has changed.
 func (f *Finder) learn() {
 	if f.Learned == nil {
 		return

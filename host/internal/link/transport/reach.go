@@ -18,9 +18,9 @@ func Joiner(c *config.Agent, masters []string) *join.Agent {
 	}
 }
 
-// ReachMaster tests an agent's connection: it finds the leader through master, connects, and disconnects without
-// registering. If the agent hasn't joined yet, it only asks whether the master accepts the token. The skew result is
-// how far the local clock is ahead of that master's clock, or 0 if the master didn't answer.
+// ReachMaster tests an agent's connection. It asks the given master for the leader, connects, and disconnects without
+// registering. If the agent hasn't joined yet, it only asks whether the master accepts the join token. It returns how
+// far the local clock is ahead of the given master's clock, or 0 if that master didn't answer.
 func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time.Duration, err error) {
 	if c.TLS.Joined() && !tlsconfig.JoinStore(c.TLS).Exists() {
 		date, err := Joiner(c, nil).Try(ctx, master)

@@ -38,7 +38,7 @@ func (d Documents) clone() Documents {
 // List returns the documents in no particular order.
 func (d Documents) List() []document.Document { return slices.Collect(maps.Values(d.All)) }
 
-// Written returns the version that the recent write with this ID produced, or 0.
+// Written returns the version produced by the write with the given ID, or 0 if that write isn't among the recent ones.
 func (d Documents) Written(id string) uint64 {
 	i := slices.Index(d.Writes, id)
 	if i < 0 || id == "" {
@@ -47,8 +47,8 @@ func (d Documents) Written(id string) uint64 {
 	return d.Version - uint64(len(d.Writes)-1-i) //nolint:gosec // not negative
 }
 
-// SkipVersions raises the version counter to at least the time in milliseconds. Call it if the registry has lost its
-// latest changes, so that no later write reuses one of the lost versions.
+// SkipVersions raises the version counter to at least the current Unix time in milliseconds. Call it if the registry
+// has lost its latest changes, so that no later write reuses one of the lost versions.
 func (d *Documents) SkipVersions(now time.Time) {
 	const unseenWrites = 1 << 24 // in case the clock is behind
 	if d.Version > 0 {
@@ -62,8 +62,8 @@ type WriteDocuments struct {
 	// ID is random. It lets the registry distinguish a repeated write from somebody else's write with the same changes.
 	ID      string            `json:"id"`
 	Changes []document.Change `json:"changes"`
-	// Limit is how many bytes all documents may take afterward, unless the write shrinks them. It's part of the operation so that
-	// masters of different releases come to the same result. 0 means no limit.
+	// Limit caps the total size in bytes of all documents, but a write that shrinks them is always allowed. 0 means no
+	// limit. The limit is part of the operation so that masters on different releases reach the same result.
 	Limit int `json:"limit,omitempty"`
 }
 

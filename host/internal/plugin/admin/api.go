@@ -20,7 +20,7 @@ type API struct {
 	Path, Dir string
 	Control   *auth.Control
 	Audit     *auth.Auditor
-	// Read and Write are the realms of authentication.
+	// Read and Write are the authentication realms for the read-only endpoints and for those that make changes.
 	Read, Write string
 }
 
@@ -49,7 +49,7 @@ func (p *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	return json.NewEncoder(w).Encode(all)
 }
 
-// reload reads the configuration again and restarts a plugin with it. The parameters are the plugin's kind and name. It
+// reload rereads the configuration and restarts the plugin that the query parameters "kind" and "name" select. It
 // responds with the new plugin.Status.
 func (p *API) reload(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	kind, name := r.URL.Query().Get("kind"), r.URL.Query().Get("name")

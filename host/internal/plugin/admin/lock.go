@@ -85,7 +85,8 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 	return d, st.Platforms, nil
 }
 
-// inspect asks a local program to describe itself. Under root, the program runs as a dynamic user unless its block has a checksum.
+// inspect asks a local program to describe itself. If we're root and the plugin's block has no checksum, the program
+// runs as an unprivileged dynamic user.
 func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error) {
 	info, err := os.Stat(spec.Binary)
 	if spec.SHA256 != "" || !process.HasDynamicUsers() {

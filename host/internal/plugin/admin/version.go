@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Guard returns the agent's ID, or an error if the request would bypass the master's authentication or policies.
+// Guard rejects a request that would bypass the master's authentication or policies. Otherwise, it returns the agent's ID.
 type Guard func(*http.Request, auth.Principal, authorizer.Action) (agent string, err error)
 
-// VersionRoute returns the agent endpoint that rollouts use. Its parameters are kind, name, version and an optional
-// plugin.Reason. It responds with the new plugin.Status.
+// VersionRoute returns the agent endpoint that rollouts use to change a plugin's version. The query parameters are
+// "kind", "name", "version" and an optional "reason" (a plugin.Reason). It responds with the new plugin.Status.
 func (p *API) VersionRoute(guard Guard) endpoint.Route {
 	handler := func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		q := r.URL.Query()

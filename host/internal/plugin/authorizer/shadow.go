@@ -13,7 +13,7 @@ import (
 
 var _ contract.Shadower = (*Authorizer)(nil)
 
-// Shadow reports the decisions on which the shadow policies differ. The report is empty if the plugin has no shadow policies.
+// Shadow reports the decisions on which the shadow policies disagree with the active ones. Without shadow policies, the report is empty.
 func (a *Authorizer) Shadow(ctx context.Context, _ contract.ShadowRequest) (contract.ShadowReport, error) {
 	if Lacks(a.plugin, authorizerv1.ShadowService_ServiceDesc.ServiceName) {
 		return contract.ShadowReport{}, nil

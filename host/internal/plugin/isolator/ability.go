@@ -14,7 +14,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// Can reports whether a launcher's process has an ability. If no process is running, it uses the last process's description.
+// Can reports whether the plugin has a launcher ability. If the plugin is down, the answer comes from its last process.
 func (i *Isolator) Can(a contract.Ability) bool {
 	d := i.plugin.Description()
 	return d != nil && slices.Contains(d.Capabilities, string(a))
@@ -55,7 +55,7 @@ func (i *Isolator) atOnce() isolatorv1.RuntimeServiceClient {
 	return isolatorv1.NewRuntimeServiceClient(i.plugin.Conn())
 }
 
-// Enter runs a command in a container. The command ends with the plugin's process.
+// Enter runs a command in a container. If the plugin's process ends, so does the command.
 func (i *Isolator) Enter(ctx context.Context, r contract.EnterRequest, started func(pid int)) (contract.ExitStatus, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,7 +71,7 @@ func (i *Isolator) Enter(ctx context.Context, r contract.EnterRequest, started f
 	return isolatorconv.ExitStatusFromProto(response.GetStatus()), i.wrapStream("Enter", err)
 }
 
-// wrapStream wraps an error from a stream on which another message was expected.
+// wrapStream wraps an error from receiving on a stream. It treats io.EOF as a bug in the plugin, because a message was expected.
 func (i *Isolator) wrapStream(method string, err error) error {
 	if errors.Is(err, io.EOF) {
 		return i.plugin.Bug("%s ended without a result", method)
@@ -85,7 +85,7 @@ func (i *Isolator) Inspect(ctx context.Context, r contract.InspectRequest) (cont
 	return isolatorconv.InspectionFromProto(response.GetInspection()), i.plugin.Wrap(err)
 }
 
-// Check makes one attempt of a check. It doesn't wait for a plugin that is down.
+// Check runs a check once. It doesn't wait for a plugin that is down.
 func (i *Isolator) Check(ctx context.Context, r contract.CheckRequest) (contract.CheckResult, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

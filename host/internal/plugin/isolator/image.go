@@ -16,7 +16,7 @@ import (
 
 var _ contract.ImageStore = (*Isolator)(nil)
 
-// OpenImages keeps the store open until ctx or the plugin's process ends. It doesn't wait for a plugin that is down.
+// OpenImages keeps the image store open until ctx or the plugin's process ends. It doesn't wait for a plugin that is down.
 func (i *Isolator) OpenImages(ctx context.Context, r contract.OpenImagesRequest, opened func(), pulled func(time.Duration)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

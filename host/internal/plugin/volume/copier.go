@@ -15,14 +15,15 @@ import (
 // Copies reports whether the plugin has CopyService. It's false for a plugin that has never been up.
 func (d *Driver) Copies() bool { return d.serves(volumev1.CopyService_ServiceDesc.ServiceName) }
 
-// copier returns a client for CopyService. Its calls have no deadline, so they fail at once instead of waiting for a plugin that is down.
+// copier returns a client for CopyService. Its calls fail at once if the plugin is down, because they have no deadline
+// and could otherwise wait forever.
 func (d *Driver) copier() (client volumev1.CopyServiceClient, instance string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return volumev1.NewCopyServiceClient(d.plugin.Conn()), d.instance
 }
 
-// Snapshot copies a volume. Like the other calls of CopyService, it sets the request's instance itself.
+// Snapshot copies a volume. Like the other CopyService methods, it fills in the Instance field, so callers don't have to.
 func (d *Driver) Snapshot(ctx context.Context, r contract.SnapshotVolumeRequest) (none contract.Snapshot, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

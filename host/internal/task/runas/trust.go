@@ -9,8 +9,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Label turns Docker's rule for users on or off for a task with an image. Mesos has no field for that. Without the label, the rule
-// applies to containers of type DOCKER.
+// Label is the task label that says whether a task's image may choose the user, as in Docker. Mesos has no field for
+// that. The default is "true" for containers of type DOCKER, and "false" for others.
 const Label = "image_user"
 
 // Trusts is a set of trust levels at which a task can run. A master asks its policy about each possible level, and sends the allowed
@@ -53,7 +53,7 @@ func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 }
 
 // Possible returns the trust levels at which a task could run. For a task in a group, info must include the group's
-// executor. The agent parameter is the same as for Task.
+// executor. If the agent runs all tasks as one user, pass that user as the agent argument. Otherwise, pass "".
 func Possible(info *mesos.TaskInfo, agent string) Trusts {
 	c := info.GetContainer()
 	if e := info.GetExecutor(); e.GetCommand() != nil {
@@ -102,12 +102,13 @@ type Choice struct {
 	ImageUser bool
 }
 
-// Choose returns the Choice for a task that runs with t.
+// Choose returns the Choice for a task that runs at trust level t.
 func Choose(t containerizer.Trust, info *mesos.TaskInfo) Choice {
 	return Choice{Trust: t, ImageUser: t != containerizer.AsUser && Named(info) == ""}
 }
 
-// User returns the container's user for policies, given the result of Task. If the image decides, it's root: an image can choose any user.
+// User returns the user that policies should see for the container. Normally that's the task argument, which is the
+// result of [Task]. But an image can choose any user, so User returns root if the image decides.
 func (c Choice) User(task string) string {
 	if c.ImageUser {
 		return Root

@@ -14,8 +14,8 @@ type Amounts map[string]float64
 // Unlimited is the largest amount. It stands for infinity, which JSON can't express.
 const Unlimited = 1e15
 
-// Round rounds a quantity to thousandths, as a task gets it, and caps it at Unlimited. Invalid quantities become 0
-// here; masters and agents refuse them.
+// Round rounds a quantity to thousandths, the precision that tasks get, and caps it at Unlimited. NaN and negative
+// quantities become 0. Masters and agents refuse such quantities elsewhere.
 func Round(v float64) float64 {
 	if math.IsNaN(v) || v < 0 {
 		return 0
@@ -23,7 +23,7 @@ func Round(v float64) float64 {
 	return min(math.Round(v*1000)/1000, Unlimited)
 }
 
-// AmountsOf returns what tasks request together with their executor, which may be nil.
+// AmountsOf returns the total resources that the tasks and their executor request. The executor may be nil.
 func AmountsOf(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) Amounts {
 	a := Amounts{}
 	a.add(executor.GetResources())

@@ -59,20 +59,21 @@ type About struct {
 	// API is the URL of its API.
 	API     string `json:"api,omitempty"`
 	Version string `json:"version,omitempty"`
-	// SharedTeams is set if it follows the shared teams. Teams is then their revision, once it has them.
+	// SharedTeams is set if the scheduler follows the shared teams. Teams is their revision, once the scheduler has received them.
 	SharedTeams bool   `json:"shared_teams,omitempty"`
 	Teams       string `json:"teams,omitempty"`
 	// TeamBlocks is a revision of the team blocks, admins and monitors in the scheduler's configuration. It's empty if there are none.
 	TeamBlocks string `json:"team_blocks,omitempty"`
-	// Unencrypted is set if it stores secrets in plain text.
+	// Unencrypted is set if the scheduler stores secrets in plain text.
 	Unencrypted bool `json:"unencrypted,omitempty"`
-	// CopyingUploads is set from its start until it has tried once to copy all the jobs' uploads that it lacks.
+	// CopyingUploads is set from startup until the scheduler has finished its first attempt to copy missing job uploads.
 	CopyingUploads bool `json:"copying_uploads,omitempty"`
-	// MissingUploads is the number of uploads that it lacks and couldn't copy from the other schedulers.
+	// MissingUploads is the number of uploads that this scheduler lacks and couldn't copy from the others.
 	MissingUploads int `json:"missing_uploads,omitempty"`
-	// ReachesMasters is set once the leading master has answered all its calls for some seconds. Such a scheduler can take over.
+	// ReachesMasters is set once the leading master has answered all of the scheduler's calls for some seconds. The
+	// scheduler is then able to take over.
 	ReachesMasters bool `json:"reaches_masters,omitempty"`
-	// CannotRun says why it can't run jobs, or couldn't if it were the leader.
+	// CannotRun says why the scheduler can't run jobs, or couldn't if it were the leader.
 	CannotRun string `json:"cannot_run,omitempty"`
 }
 
@@ -152,7 +153,7 @@ func (c Client) viewOf(ctx context.Context, api string, delay time.Duration) (se
 	return seen
 }
 
-// Answered reports whether an error is a scheduler's own answer. Members prefers such an error to a failure to connect.
+// Answered reports whether err is an error response from a scheduler, rather than a failure to connect.
 func Answered(err error) bool {
 	_, answered := errors.AsType[*leader.StatusError](err)
 	return answered
@@ -184,8 +185,8 @@ func hasLeader(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.Role == Leader })
 }
 
-// AwaitJoined waits until the group has a leader, and the scheduler at the Raft address raft has a vote, the teams and
-// the uploads. If ctx ends first, the error says what was missing.
+// AwaitJoined waits until the group has a leader and the scheduler with the given Raft address has joined. A scheduler
+// has joined once it can vote and has the teams and the uploads. If ctx ends first, the error says what was missing.
 func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft string) error {
 	return c.await(ctx, all, raft, func(m *Member) error {
 		switch {
@@ -202,8 +203,8 @@ func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft strin
 	})
 }
 
-// AwaitLeft waits until the remaining schedulers have a leader and have dropped the member at the Raft address raft.
-// That member can then be stopped.
+// AwaitLeft waits until the remaining schedulers have a leader and have removed the member with the given Raft address.
+// After that, it's safe to stop the removed member.
 func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft string) error {
 	return c.await(ctx, remaining, raft, func(m *Member) error {
 		if m != nil {
@@ -213,7 +214,7 @@ func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft s
 	})
 }
 
-// await polls until the group has a leader and check accepts the member at the address raft. If there is no such member, check gets nil.
+// await polls until the group has a leader and check returns nil. check gets the member with the given Raft address, or nil.
 func (c Client) await(ctx context.Context, ask team.Schedulers, raft string, check func(*Member) error) error {
 	for last := error(nil); ; {
 		members, err := c.Members(ctx, apisOf(ask)...)

@@ -1,4 +1,4 @@
-// Package ulimit parses limits as `docker run --ulimit` takes them. It imports only the standard library, so that the job scheduler's core can use it.
+// Package ulimit parses the values of `docker run --ulimit`. It imports only the standard library, so the job scheduler's core can use it.
 package ulimit
 
 import (
@@ -14,7 +14,7 @@ import (
 // names are the limits of setrlimit(2).
 var names = strings.Fields("AS CORE CPU DATA FSIZE LOCKS MEMLOCK MSGQUEUE NICE NOFILE NPROC RSS RTPRIO RTTIME SIGPENDING STACK")
 
-// Limit is a limit of setrlimit(2). Unlimited is math.MaxUint64.
+// Limit is a resource limit for setrlimit(2). A value of math.MaxUint64 means unlimited.
 type Limit struct {
 	// Name is in capitals and has no prefix, such as NOFILE.
 	Name       string

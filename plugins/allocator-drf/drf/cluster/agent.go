@@ -25,7 +25,7 @@ type Agent struct {
 	charges []*charge          // for refused, one for each principal
 	Loans   []*Loan            // the parts of the uses that are borrowed
 	Spare   vector.Vector      // unreserved total minus use, if there are guarantees
-	// Passed has the slots of the clients that have declined resources here in this round. A round ends when all clients were asked.
+	// Passed has a bit for each client that has declined resources here in this round. A round ends once every client has been asked.
 	Passed   bits
 	Restarts int              // how often Passed was cleared before all had been asked
 	Index    int              // in State.AgentList
@@ -35,9 +35,9 @@ type Agent struct {
 	Ended     time.Time // when a task last ended
 
 	ports map[string]uint64 // cached results of portsOf, or nil
-	// longest is the length of the longest text that constraints compare.
+	// longest is the length of the agent's longest string that a constraint can match against.
 	longest int
-	// Weight multiplies the effort to ask a client about this agent. It grows with the number of resources.
+	// Weight scales the Effort charged for checking this agent against a client. It grows with the agent's number of resources.
 	Weight int
 
 	Candidate bool // in State.Candidates
@@ -62,13 +62,12 @@ func newAgent(a allocator.Agent) *Agent {
 	return x
 }
 
-// set replaces the agent's description but not its uses.
 func (a *Agent) set(agent allocator.Agent) {
 	a.Agent, a.longest = agent, longestText(&agent)
 	a.Fresh, a.Weight = false, 1+agent.Total.Len()/fitResources
 }
 
-// Available returns what is neither in use nor kept, without shared volumes.
+// Available returns the resources that are neither in use nor set aside for requests. It leaves out shared volumes.
 func (a *Agent) Available() resource.Resources {
 	if !a.Fresh {
 		a.free = a.Total.NonShared().Minus(a.Used)
@@ -88,7 +87,7 @@ func (a *Agent) AvailableBytes() int {
 	return a.bytes
 }
 
-// take adds resources, which have no allocation role, to the client's use.
+// take adds resources to the client's Use. They must not have an allocation role.
 func (a *Agent) take(c *Client, r resource.Resources) error {
 	used, err := a.Used.Add(r)
 	if err != nil {
@@ -109,7 +108,7 @@ func (a *Agent) take(c *Client, r resource.Resources) error {
 	return nil
 }
 
-// release removes resources, which have no allocation role, from the client's use.
+// release removes resources from the client's Use. They must not have an allocation role.
 func (a *Agent) release(c *Client, r resource.Resources) error {
 	i := a.UseOf(c)
 	if i < 0 {
@@ -119,9 +118,9 @@ func (a *Agent) release(c *Client, r resource.Resources) error {
 	if err != nil {
 		return fmt.Errorf("free resources on agent %s for framework %s: %w", a.ID, c.Framework.ID, err)
 	}
-	// Minus instead of Sub: ports that two frameworks were given by mistake appear only once in the sum.
+	// Sub could fail here, so use Minus. If two frameworks were given the same port by mistake, a.Used contains that port only once.
 	a.Used, a.Fresh = a.Used.Minus(r), false
-	// Offers can be large, and one tiny task would keep them in memory.
+	// Forget offers that are no longer part of this use. They can be large, and one tiny task would keep them in memory.
 	a.Uses[i].offers = slices.DeleteFunc(a.Uses[i].offers, func(o resource.Resources) bool { return !rest.Contains(o) })
 	if a.Uses[i].Resources = rest; rest.IsEmpty() {
 		a.Uses = vector.Shrunk(slices.Delete(a.Uses, i, i+1))
@@ -130,7 +129,7 @@ func (a *Agent) release(c *Client, r resource.Resources) error {
 	return nil
 }
 
-// UseOf returns the index of the client's use, or -1.
+// UseOf returns the client's index in a.Uses, or -1.
 func (a *Agent) UseOf(c *Client) int {
 	return slices.IndexFunc(a.Uses, func(u Use) bool { return u.Client == c })
 }
@@ -233,7 +232,7 @@ type occupant struct {
 	amounts vector.Vector
 }
 
-// SetInUse replaces what a framework's tasks and executors occupy on an agent.
+// SetInUse updates the record of what a framework's tasks and executors occupy on an agent.
 func (st *State) SetInUse(now time.Time, u allocator.InUse) {
 	f, ag := st.Frameworks[u.Framework], st.Agents[u.Agent]
 	if f == nil || ag == nil {
@@ -253,7 +252,7 @@ func (st *State) SetInUse(now time.Time, u allocator.InUse) {
 	}
 }
 
-// occupy replaces what a client occupies on the agent.
+// occupy sets the amounts that a client occupies on the agent, and updates the totals in the tree.
 func (a *Agent) occupy(now time.Time, c *Client, amounts vector.Vector) {
 	i := a.occupantOf(c)
 	if i < 0 {
@@ -284,7 +283,8 @@ func (a *Agent) occupy(now time.Time, c *Client, amounts vector.Vector) {
 	}
 }
 
-// vacate forgets what a client occupies on the agent if it has no Use left there. The host's InUse update may come too late for that.
+// vacate clears what a client occupies on the agent once the client has no Use left there. It doesn't wait for the
+// host's InUse update, because that update may come too late.
 func (a *Agent) vacate(now time.Time, c *Client) {
 	if len(a.occupants) > 0 && a.UseOf(c) < 0 {
 		a.occupy(now, c, nil)
@@ -308,7 +308,7 @@ func (st *State) OfferedTo(c *Client, ag *Agent) (offered vector.Vector) {
 	return offered
 }
 
-// AmountsFor returns how much of the resources can go to the client's pieces.
+// AmountsFor returns the amounts in r that the client is able to use. It counts only fungible resources.
 func (st *State) AmountsFor(c *Client, r resource.Resources) (amounts vector.Vector) {
 	for x := range c.Framework.Capabilities.Usable(r.AllocatableTo(c.Role)).All() {
 		if vector.Fungible(x) {

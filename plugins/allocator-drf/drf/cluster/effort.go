@@ -7,41 +7,42 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A principal can have thousands of frameworks and roles that reject every agent. Asking them all about each agent
-// would delay everybody else's offers, so the allocator limits the work that it does for each principal. If the limit
-// keeps it from asking a client about an agent, it visits that agent again in the next cycle.
+// A principal can have thousands of frameworks and roles that reject every agent. Checking each agent against all of them
+// would delay everybody else's offers, so the allocator limits its work for each principal. A principal that reaches the
+// limit is "throttled" until the next interval. Any agents that its clients missed are visited again in the next cycle.
 //
-// If there is only one principal, it doesn't wait for the next interval. Reaching its limit only ends the call of
-// Allocate, so that the allocator can learn of new frameworks.
+// If there is only one principal, it doesn't have to wait. Reaching the limit just makes Allocate return, so that the
+// allocator can learn of new frameworks.
 //
-// Even skipping thousands of clients on each agent takes seconds, so a throttled principal's clients are taken out of the tree's order.
+// A throttled principal's clients are left out of the tree's sort order, because even skipping thousands on each agent takes seconds.
 
 const (
-	// MaxEffort is how much work is done for a principal in an allocation interval. That takes a few tens of
-	// milliseconds, and is enough to ask 200,000 times whether a client can be offered an agent.
+	// MaxEffort is a principal's budget of work units per allocation interval. It amounts to a few tens of
+	// milliseconds, which is enough for 200,000 checks of whether a client can be offered an agent.
 	MaxEffort = 5_000_000
-	// FitEffort is the work to ask once whether a client without constraints can be offered an agent.
+	// FitEffort is the cost of one check of whether an agent can be offered to a client that has no constraints.
 	FitEffort = 25
-	// fitResources is how many of an agent's resources FitEffort covers. Reservations and volumes can add hundreds.
+	// A check costs another FitEffort for every fitResources resources on the agent. Reservations and volumes can add hundreds.
 	fitResources = 8
-	// FitBytes is how many bytes of resources can be read for each additional FitEffort. Tasks can split the ports into thousands of ranges.
+	// Reading an agent's resources costs another FitEffort for every FitBytes bytes. The resources can be large,
+	// because tasks can split the agent's ports into thousands of ranges.
 	FitBytes = 2 << 10
-	// CutEffort is the extra work to reduce the resources to a quota.
+	// CutEffort is the extra cost of trimming an offer to fit a quota.
 	CutEffort = 4 * FitEffort
-	// SharedEffort is the work to count a shared volume of an offer in one node of the tree, and to take it out again.
+	// SharedEffort is the cost of adding an offer's shared volume to one node of the tree, and removing it later.
 	SharedEffort = 2 * FitEffort
-	// SkipEffort is the work to skip a client. On each agent, a principal's first FreeSkips skips cost nothing.
+	// SkipEffort is the cost of skipping a client. On each agent, a principal's first FreeSkips skips cost nothing.
 	SkipEffort = 10
 	FreeSkips  = 256
-	// MaxAsked is how many clients one call of Allocate may ask. After that, Allocate returns, so that updates can be applied.
+	// MaxAsked is how many clients one call of Allocate may consider. Allocate then returns, so that updates can be applied.
 	MaxAsked = 100_000
 	// FreeCompares is how many of a principal's filters on an agent can be checked at no cost. Further checks count as work.
 	FreeCompares = 16
-	// CompareBytes is how many bytes of resources can be compared for a unit of work.
+	// Comparing resources costs one unit of work for every CompareBytes bytes.
 	CompareBytes = 64
 )
 
-// effortOf returns the work to ask whether a client with these minimums can be offered an agent.
+// effortOf returns the cost of checking an agent against a client that has the given minimums.
 func effortOf(minimums []resource.Quantities) int {
 	return FitEffort * (1 + len(minimums)/4)
 }
@@ -60,15 +61,15 @@ type Effort struct {
 	Skips      int    // in that visit
 }
 
-// Enter resets the counts when a new visit begins.
+// Enter resets Compares and Skips if the allocator has begun a new visit to an agent.
 func (e *Effort) Enter(visit uint64) {
 	if e.visit != visit {
 		e.visit, e.Compares, e.Skips = visit, 0, 0
 	}
 }
 
-// joinEffort makes the work for a framework count for its principal. Without authentication, all frameworks are the same
-// tenant, and there is no limit.
+// joinEffort links a framework to its principal's Effort. A framework without a principal gets no limit, because
+// without authentication all frameworks are the same tenant.
 func (st *State) joinEffort(f *Framework, principal string) {
 	if f.Effort != nil && f.Effort.principal == principal {
 		return
@@ -85,7 +86,6 @@ func (st *State) joinEffort(f *Framework, principal string) {
 	f.Effort.frameworks++
 }
 
-// leaveEffort undoes joinEffort.
 func (st *State) leaveEffort(f *Framework) {
 	if f.Effort == nil {
 		return
@@ -120,7 +120,7 @@ func (st *State) Spend(now time.Time, e *Effort, work int) bool {
 	return !e.throttled
 }
 
-// alone reports whether all frameworks belong to one principal.
+// alone reports whether e's principal owns all the frameworks.
 func (st *State) alone(e *Effort) bool { return e.frameworks == len(st.Frameworks) }
 
 // hasEffortLeft refills a principal's effort for the intervals that have passed, and reports whether any effort is left.

@@ -23,7 +23,7 @@ func (f *Filter) Holds(now time.Time) bool {
 	return f.generation == f.Client.Generation && now.Before(f.Until)
 }
 
-// filtersOf returns where the client's filters are, or would be.
+// filtersOf returns the range of the client's filters in a.Filters. If it has none, the empty range is where to insert them.
 func (a *Agent) filtersOf(c *Client) (from, to int) {
 	from = sort.Search(len(a.Filters), func(i int) bool { return a.Filters[i].Client.Number >= c.Number })
 	for to = from; to < len(a.Filters) && a.Filters[to].Client == c; {
@@ -32,7 +32,7 @@ func (a *Agent) filtersOf(c *Client) (from, to int) {
 	return from, to
 }
 
-// refuse adds a filter with the latest refusal. It removes filters that have expired or that the new one makes redundant.
+// refuse adds a filter for a.refused. It removes the client's filters that have expired or that the new filter makes redundant.
 func (a *Agent) refuse(now time.Time, c *Client, until time.Time) {
 	from, to := a.filtersOf(c)
 	kept := slices.DeleteFunc(a.Filters[from:to], func(f Filter) bool {
@@ -43,7 +43,7 @@ func (a *Agent) refuse(now time.Time, c *Client, until time.Time) {
 	a.Filters = slices.Replace(a.Filters, from+len(kept), to, Filter{Client: c, Refused: a.refused, Until: until, generation: c.Generation})
 }
 
-// Filtered reports whether the client has declined all of the resources, and when that filter expires.
+// Filtered reports whether one of the client's filters covers all of r. If so, it also returns when r stops being filtered.
 func (a *Agent) Filtered(now time.Time, c *Client, r resource.Resources) (until time.Time, filtered bool) {
 	from, to := a.filtersOf(c)
 	for _, f := range a.Filters[from:to] {
@@ -54,8 +54,8 @@ func (a *Agent) Filtered(now time.Time, c *Client, r resource.Resources) (until 
 	return until, filtered
 }
 
-// unfilter removes the agent's filters that are no longer in effect, and reports whether there were any. It handles all clients in one pass:
-// a principal can end thousands of filters at once, and closing the gap after each would take seconds.
+// unfilter removes the agent's filters that are no longer in effect, and reports whether it removed any. A principal can end
+// thousands of filters at once, and deleting them one by one would take seconds, so unfilter handles all clients in one pass.
 func (a *Agent) unfilter(now time.Time) bool {
 	before := len(a.Filters)
 	a.Filters = vector.Shrunk(slices.DeleteFunc(a.Filters, func(f Filter) bool { return !f.Holds(now) }))
@@ -101,7 +101,7 @@ func (e *expiries) Pop() any {
 	return x
 }
 
-// Expire removes filters that have expired and marks their agents, since the resources may be wanted now.
+// Expire removes expired filters. It marks their agents for the next cycle, because the clients may want the resources now.
 func (st *State) Expire(now time.Time) {
 	st.Expires++
 	for len(st.Expiries) > 0 && !st.Expiries[0].At.After(now) {
@@ -139,14 +139,15 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	}
 }
 
-// recountInterval is the minimum time between compactions for a principal at its limit. Cleared filters count until the next one.
+// recountInterval is the minimum time between the Compact calls that FilterFor makes for a principal over its limit.
+// Those calls help because cleared filters count against the limit until Compact removes them.
 const recountInterval = 10 * time.Second
 
 // LeastCompact is the number of expiries below which Compact isn't worth calling.
 const LeastCompact = 1024
 
-// Compact removes filters that were cleared or replaced, and their expiries. Without it, a framework that
-// declines for a year and revives again and again would use more and more memory.
+// Compact removes filters that were cleared or replaced, and their expiries. Without Compact, a framework could use
+// more and more memory by repeatedly setting a year-long filter and then reviving offers.
 func (st *State) Compact() {
 	for _, ag := range st.AgentList {
 		ag.unfilter(time.Time{})
@@ -172,22 +173,22 @@ func (a *Agent) DropFilters(c *Client) {
 }
 
 const (
-	// MaxFilters is how many filters of a principal may last longer than an interval. Each takes over 100 bytes, besides
-	// its resources.
+	// MaxFilters limits how many of a principal's filters may last longer than one interval. Each filter takes over 100
+	// bytes, not counting its resources.
 	MaxFilters = 125_000
-	// MaxRefused limits the bytes that the resources in a principal's filters may take. In large clusters, the limit is
-	// maxRefusedEach per agent instead, which is enough for five different filters of ordinary size.
+	// MaxRefused limits the memory for the resources in a principal's filters, in bytes. Large clusters allow
+	// maxRefusedEach bytes per agent instead, which is enough for five different filters of ordinary size.
 	MaxRefused     = 16 << 20
 	maxRefusedEach = 4 << 10
 )
 
-// Refusal holds the resources that a filter refuses, without allocation role. Consecutive equal filters on an agent share a Refusal.
+// Refusal holds a filter's resources, without an allocation role. Consecutive filters on an agent share it if their resources are equal.
 type Refusal struct {
 	resource.Resources
 	Bytes int
 }
 
-// memoryOf estimates how many bytes a refusal of the resources takes.
+// memoryOf estimates how many bytes a Refusal for r takes.
 func memoryOf(r resource.Resources) int {
 	bytes := 64 + r.Size() // the rest is what structures take beyond their encoding
 	for x := range r.All() {
@@ -202,21 +203,21 @@ func memoryOf(r resource.Resources) int {
 	return bytes
 }
 
-// charge makes a principal pay for a refusal once, until the last of its filters with that refusal has expired.
+// charge counts a Refusal's bytes against a principal's limit. The bytes count only once, however many of the
+// principal's filters share the Refusal.
 type charge struct {
 	effort   *Effort
 	bytes    int
 	expiries int
 }
 
-// setRefused makes the resources the agent's latest refusal.
 func (a *Agent) setRefused(r resource.Resources) {
 	if a.refused == nil || !a.refused.Equal(r) {
 		a.refused, a.charges = &Refusal{Resources: r, Bytes: memoryOf(r)}, nil
 	}
 }
 
-// chargeTo counts a filter with the agent's latest refusal for a principal. It returns nil if there is no limit.
+// chargeTo counts a new filter for a.refused against a principal's limits. It returns nil if the principal has no limits.
 func (a *Agent) chargeTo(e *Effort) *charge {
 	if e == nil {
 		return nil

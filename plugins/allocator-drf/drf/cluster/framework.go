@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Framework is a scheduler. If it hasn't subscribed, only its uses are known.
+// Framework is a scheduler. If it hasn't subscribed, the allocator knows only which resources it uses.
 type Framework struct {
 	allocator.Framework      // without constraints, which the clients have
 	Known               bool // has subscribed
@@ -51,7 +51,7 @@ func (c *Client) Wants() bool {
 	return c.Framework.Known && c.Subscribed && c.Framework.Active && !c.Suppressed
 }
 
-// takesPart reports whether the client belongs in the tree's order.
+// takesPart reports whether the client should be included when the tree is sorted for offers.
 func (c *Client) takesPart() bool {
 	return c.Wants() && (c.Framework.Effort == nil || !c.Framework.Effort.throttled)
 }
@@ -59,8 +59,8 @@ func (c *Client) takesPart() bool {
 // Find returns the framework's client for a role, or nil.
 func (f *Framework) Find(role string) *Client { return f.byRole[role] }
 
-// Tenant is a principal in a top-level role. Back-offs apply to tenants, so a new request, framework or subrole doesn't escape them. The
-// role is needed because one principal may schedule for several teams, and because there are no principals without authentication.
+// Tenant is a principal combined with a top-level role. Back-offs apply per tenant, so that a new request, framework or subrole can't
+// evade them. The principal alone isn't enough, because it may schedule for several teams, and it's empty without authentication.
 type Tenant struct{ principal, role string }
 
 // Tenant returns the tenant that the client belongs to.
@@ -131,8 +131,8 @@ func (st *State) forgetIfUnused(f *Framework) {
 	}
 }
 
-// SetFramework replaces the description of a framework. It calls unsubscribed for each role that the framework has
-// left. If the framework can now be offered more than before, SetFramework marks all agents.
+// SetFramework replaces a framework's description, and runs the callback for each role that the framework has left. If
+// the framework may now be offered more than before, all agents are marked for the next cycle.
 func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)) {
 	f := st.framework(in.ID)
 	if !st.FilterGPU {
@@ -142,7 +142,7 @@ func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)
 	f.Framework, f.Known = in, true
 	f.Constraints = nil
 	st.joinEffort(f, in.Principal)
-	// Frameworks can have many roles and change often, so don't search lists for each role.
+	// Use sets instead of searching the lists, because frameworks can have many roles and change often.
 	roles, suppressed := SetOf(in.Roles), SetOf(in.Suppressed)
 	st.unsubscribe(f, roles, unsubscribed)
 	for _, role := range in.Roles {
@@ -161,7 +161,7 @@ func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)
 	}
 }
 
-// unsubscribe ends the subscriptions of a framework's clients and removes their filters. It skips the roles in except.
+// unsubscribe ends the subscriptions of a framework's clients and removes their filters. Roles in the given set stay subscribed.
 func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed func(*Client)) {
 	var left []*Client
 	for _, c := range f.Clients {
@@ -204,7 +204,7 @@ func sameConstraints(a, b allocator.RoleConstraints) bool {
 	})
 }
 
-// settle updates which of the framework's clients are in the tree's order, and removes clients that are no longer
+// settle activates or deactivates each of the framework's clients in the tree, and removes those that are no longer
 // needed. It reports whether any client has started to want offers.
 func (st *State) settle(f *Framework) bool {
 	more := false
@@ -216,7 +216,7 @@ func (st *State) settle(f *Framework) bool {
 	return more
 }
 
-// RemoveFramework ends a framework's subscriptions, and calls unsubscribed for each. Its tasks count until they end.
+// RemoveFramework unsubscribes a framework's clients, and runs the callback for each one. The framework's tasks count until they end.
 func (st *State) RemoveFramework(id string, unsubscribed func(*Client)) {
 	f := st.Frameworks[id]
 	if f == nil {

@@ -2,8 +2,8 @@ package cluster
 
 import "cmp"
 
-// GPUUse is how many of an agent's GPUs are used by tasks that borrow, and how many by ordinary tasks. One ordinary task is enough to keep
-// an owner from getting the whole agent back, so the allocator packs each kind of task on its own agents.
+// GPUUse counts how many of an agent's GPUs are used by borrowing tasks and by ordinary tasks. The allocator packs the
+// two kinds onto separate agents, because a single ordinary task keeps a lender from getting the whole agent back.
 type GPUUse struct{ Borrowed, Ordinary int64 }
 
 // GPUUse returns how the agent's GPUs are used. The argument is the number that vector.Names assigned to "gpus".

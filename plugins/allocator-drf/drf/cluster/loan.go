@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Loan is either one borrowing task, or all of a client's borrowed offers on an agent. Its resources also count in the client's Use.
+// Loan holds the resources of one borrowing task, or of a client's borrowed offers on one agent. The client's Use includes them.
 type Loan struct {
 	LoanKey
 	Agent      *Agent
@@ -25,7 +25,7 @@ type LoanKey struct {
 	Task            string // empty for offers
 }
 
-// AddLoan records that a task borrows, or updates the task's amounts. It ignores unknown agents; at worst, the task is never preempted.
+// AddLoan adds or updates a borrowing task's loan. It ignores unknown agents, which at worst means that the task is never preempted.
 func (st *State) AddLoan(u allocator.Borrowed) {
 	ag, roles := st.Agents[u.Agent], u.Resources.AllocationRoles()
 	if ag == nil || len(roles) == 0 || u.Task == "" {
@@ -54,7 +54,7 @@ func (st *State) RemoveLoan(ag *Agent, framework, task string) {
 	}
 }
 
-// forgetLoan subtracts a loan that has ended from the sums over all borrowing tasks.
+// forgetLoan removes an ended loan from the totals for borrowing tasks.
 func (st *State) forgetLoan(l *Loan) {
 	if l.Task != "" {
 		st.BorrowingTasks--
@@ -63,7 +63,6 @@ func (st *State) forgetLoan(l *Loan) {
 	}
 }
 
-// forgetLoans ends the loans on an agent that has been removed.
 func (st *State) forgetLoans(ag *Agent) {
 	for _, l := range ag.Loans {
 		st.forgetLoan(l)
@@ -120,7 +119,7 @@ func (st *State) CountBorrowedOffer(ag *Agent, key LoanKey, r resource.Resources
 // offersKey identifies the loan that has the client's borrowed offers.
 func (c *Client) offersKey() LoanKey { return LoanKey{Framework: c.Framework.ID, Role: c.Role} }
 
-// answerBorrowed corrects the loans after the host has answered a proposal of a borrowed offer.
+// answerBorrowed updates the loans once the host has accepted or refused a borrowed offer.
 func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 	switch {
 	case p.lentOn == nil:
@@ -138,8 +137,8 @@ type Preemption struct {
 	Needed   vector.Vector // the part of the task's resources that the owner needs
 }
 
-// activity counts the signs that a client wants resources: subscribing, reviving and launching tasks. If the counts haven't changed since
-// the client last declined an offer, the client doesn't need its guarantee back.
+// activity counts the signs that a client wants resources: subscribing, reviving and launching tasks. If there has been
+// no such sign since the client last declined an offer, it doesn't need its guaranteed resources back from borrowers.
 type activity struct {
 	known      bool
 	generation uint64
@@ -157,9 +156,9 @@ func (c *Client) activity() activity {
 // HasDeclined reports whether the client has left an offer unused since it last subscribed, revived or launched a task.
 func (c *Client) HasDeclined() bool { return c.lastDecline == c.activity() }
 
-// noteDeclined records that a client has declined a whole offer, which shows that the client doesn't need its guarantee
-// back. It ignores small offers: those that have less of an unmet resource than the average borrowing task uses. A busy
-// cluster always has such leftovers, and preemption would get the client more than that.
+// noteDeclined records that a client has declined a whole offer, which shows that it doesn't need its guaranteed
+// resources back. Small offers prove nothing, because a busy cluster always has leftovers, and preempting a task would
+// free more than that. An offer is small if it has less of a needed resource than the average borrowing task uses.
 func (st *State) noteDeclined(c *Client, offer resource.Resources) {
 	if c.Node.Quota != nil && st.lacksEssentials(c.Node.Quota, offer) {
 		return

@@ -11,21 +11,20 @@ import (
 // for the allocation interval. Otherwise, idle frameworks would pass every agent around as fast as they can answer.
 
 const (
-	// PromptInterval is the shortest time between prompt cycles, so that tasks that end together cause one offer.
+	// PromptInterval is the minimum time between prompt cycles. The delay combines tasks that end together into one offer.
 	PromptInterval = 10 * time.Millisecond
 	// PromptDeclines is how many clients may decline an agent's prompt offers. After that, its next offer waits for the interval.
 	PromptDeclines = 3
-	// maxRemembered is how many offers a use remembers.
+	// maxRemembered limits the length of Use.offers.
 	maxRemembered = 8
 )
 
-// remember notes an offer that the client has been granted.
 func (a *Agent) remember(c *Client, offer resource.Resources) {
 	u := &a.Uses[a.UseOf(c)]
 	u.offers = append(slices.Delete(u.offers, 0, max(0, len(u.offers)+1-maxRemembered)), offer)
 }
 
-// untouched reports whether the resources that a client returns are exactly one of its offers. If so, it forgets that offer.
+// untouched reports whether the client is returning one of its offers completely unused. If so, the offer is removed from Use.offers.
 func (a *Agent) untouched(c *Client, r resource.Resources) bool {
 	at := a.UseOf(c)
 	if at < 0 {

@@ -18,7 +18,7 @@ type proposal struct {
 	uncounted bool   // no longer counted as allocated; see below
 }
 
-// Propose counts an offer as allocated until the host answers.
+// Propose creates an allocation for the host to accept or refuse. Its resources count as allocated while the answer is pending.
 func (st *State) Propose(
 	ag *Agent, c *Client, offer resource.Resources, borrowed bool,
 ) (allocator.Allocation, error) {
@@ -57,12 +57,12 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	if err := st.free(p.agent, p.client, p.resources); err != nil {
 		return false, fmt.Errorf("undo allocation %d: %w", answer.ID, err)
 	}
-	// An update that explains the refusal is on its way. Without a filter, the same proposal would be made and refused
-	// repeatedly until that update arrives.
+	// The host is about to send an update that explains the refusal. Until then, a filter keeps the allocator from
+	// making the same proposal over and over.
 	if p.client.Subscribed { // a filter that holds must have a client in the tree
 		st.FilterFor(now, p.agent, p.client, p.resources, 0)
 	}
-	// A tenant can cause refusals on purpose. Like an unused offer, each one makes others wait for this agent.
+	// A tenant can cause refusals on purpose to make others wait for this agent. So count a refusal as an unused offer.
 	if e := p.client.Framework.Effort; e != nil {
 		p.agent.Wasted(now, e.principal, time.Nanosecond)
 	}
@@ -71,9 +71,9 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	return true, nil
 }
 
-// A proposal counts as allocated until it's answered. That can become impossible in the meantime, if the agent is
-// removed or the resources turn out to belong to somebody else. The proposal is then "uncounted". The host will
-// probably refuse it, but may accept it if the agent has come back or the resources are free again.
+// A proposal normally counts as allocated until the host answers it. But in the meantime, the agent may be removed, or
+// the resources may turn out to belong to somebody else. The proposal is then "uncounted". The host will probably
+// refuse it, but may accept it if the agent has come back or the resources are free again.
 
 // proposalsOn returns the IDs of the counted proposals on an agent, the oldest first.
 func (st *State) proposalsOn(ag *Agent) []uint64 {
@@ -87,8 +87,8 @@ func (st *State) proposalsOn(ag *Agent) []uint64 {
 	return ids
 }
 
-// orphan uncounts the proposals on an agent that is being removed, after its uses have been freed. It
-// remembers them in case the agent comes back before they're answered.
+// orphan marks the proposals on a removed agent as uncounted. Call it after the agent's uses have been freed. The
+// proposals are kept in st.Orphans, in case the agent comes back before the host answers them.
 func (st *State) orphan(ag *Agent) {
 	for _, id := range st.proposalsOn(ag) {
 		p := st.Proposed[id]
@@ -98,7 +98,7 @@ func (st *State) orphan(ag *Agent) {
 	}
 }
 
-// adopt counts the proposals on an agent that has come back, if there is still room for them.
+// adopt counts the orphaned proposals as allocated again when their agent comes back. It skips those that no longer fit.
 func (st *State) adopt(ag *Agent) error {
 	ids := st.Orphans[ag.ID]
 	delete(st.Orphans, ag.ID)
@@ -121,7 +121,7 @@ func (st *State) count(ag *Agent, id uint64, p proposal) error {
 	return nil
 }
 
-// yield makes room for resources that the host says are in use. It does so by uncounting proposals, newest first.
+// yield makes room for resources that the host says are in use. It frees proposals, newest first, and marks them as uncounted.
 func (st *State) yield(ag *Agent, r resource.Resources) error {
 	if len(st.Proposed) == 0 || ag.Available().Contains(r) {
 		return nil

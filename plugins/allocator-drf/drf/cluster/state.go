@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Settings is the validated part of the plugin's configuration that decisions depend on.
+// Settings holds the validated configuration values that affect allocation decisions.
 type Settings struct {
 	Interval                      time.Duration
 	MinAllocatable                []resource.Quantities
@@ -49,7 +49,7 @@ type State struct {
 	Visits    uint64             // number of times that a cycle has looked at an agent
 	Asked     int                // number of clients that the current call of Allocate has asked
 
-	// These end filters; see filter.go.
+	// These track when filters expire; see filter.go.
 	Expiries  expiries
 	compactAt int       // number of expiries at which to call Compact
 	recounted time.Time // when a principal at its limit last caused a Compact

@@ -2,12 +2,12 @@ package cluster
 
 import "time"
 
-// The framework with the smallest share is asked first. If it declines an agent, it has "passed": all other frameworks
-// are asked before it gets that agent again. When a task starts or ends on the agent, the order starts over by share.
-// Otherwise, frameworks would just take turns, regardless of their weights. But a busy agent might then never reach the
-// last frameworks, so now and then it must go around to all of them without starting over.
+// The framework with the smallest share is asked first. If it declines an agent, it has "passed", and isn't offered that
+// agent again until all the others have been asked. On its own, that rule would make frameworks take turns regardless of
+// their weights. So the order restarts whenever a task starts or ends on the agent. But a busy agent could restart so
+// often that it never reaches the last frameworks, so after too many restarts it must "go around" to all of them.
 
-// restartsEach, times the number of frameworks, is how often an agent may start over before it must go around to all of them.
+// An agent's order may restart restartsEach times per framework. After that, the agent must go around to all frameworks.
 const restartsEach = 16
 
 // slots assigns small numbers to the clients that have passed, so that an agent needs only one bit per client. That
@@ -30,7 +30,7 @@ func (s *slots) Pass(ag *Agent, c *Client) {
 	ag.Passed.set(c.Slot, true)
 }
 
-// release forgets that the clients have passed on the agents, and frees their slots.
+// release clears the clients' bits in each agent's Passed, and frees their slots.
 func (s *slots) release(agents []*Agent, clients []*Client) {
 	var all bits
 	for _, c := range clients {
@@ -54,7 +54,7 @@ func (s *slots) release(agents []*Agent, clients []*Client) {
 // mustGoAround reports whether the agent must be offered to every client before any client gets it again.
 func (st *State) mustGoAround(ag *Agent) bool { return ag.Restarts > restartsEach*len(st.Frameworks) }
 
-// startOver lets the shares decide again who gets the agent.
+// startOver restarts the agent's order, so that the smallest share is asked first again. It does nothing if the agent must go around.
 func (st *State) startOver(now time.Time, ag *Agent) {
 	if !st.mustGoAround(ag) {
 		ag.Restarts++
@@ -63,28 +63,30 @@ func (st *State) startOver(now time.Time, ag *Agent) {
 	}
 }
 
-// Each framework gets its own turn on an agent, and a tenant can have any number of frameworks. So the allocator also counts
-// how long a principal's offers have kept the agent from others. If that's too long, all of the principal's frameworks come
-// last on that agent. Frameworks that answer promptly never reach this limit, so only their shares decide their order.
+// Each framework gets its own turn on an agent, so a tenant could hog the agent by running many frameworks. The allocator therefore
+// also tracks how long a principal's offers have kept the agent from others. Past a limit, all of that principal's frameworks come
+// last on the agent. Frameworks that answer promptly never reach the limit, so only their shares decide their order.
 
 const (
-	// TurnCost is added to the age of an unused offer, because the next offer may have to wait for the interval.
+	// TurnCost is added to the time for which an unused offer was held, because the next offer may have to wait for the interval.
 	TurnCost = time.Second
 	// MaxRound is how long a principal's offers may hold an agent. After that, all other principals are asked first.
 	MaxRound = 16 * TurnCost
-	// grace is how much longer a principal may hold an agent's offers than it goes without them, before it comes last.
+	// grace is how long a principal may hold an agent's offers without using them. After that, the principal comes last
+	// on that agent. Time spent without offers is subtracted from the time held.
 	grace = 10 * time.Second
 )
 
 // waste is how long a principal has been offered resources of an agent without using them.
 type waste struct {
 	round time.Duration // since all others were asked, or a task started or ended
-	// until is when the principal will have gone without offers for as long as it held them. Unlike round, it survives a task's start.
+	// until is when the principal's wasted time drops back to zero. Each second without offers cancels one second of
+	// holding them. Unlike round, this field isn't reset when a task starts.
 	until time.Time
 	last  bool // it has exceeded grace, and comes last until then
 }
 
-// Wasted records that an offer, or the rest of one, came back unused. It does nothing without a principal: there's only one tenant then.
+// Wasted records that all or part of an offer came back unused. An empty principal is ignored, because there's only one tenant then.
 func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 	if principal == "" || offered <= 0 {
 		return

@@ -91,9 +91,9 @@ func (o *Offerer) exceedsRoom(c *cluster.Client, r resource.Resources) bool {
 	return false
 }
 
-// worthBorrowing reports whether the client could use a borrowed offer of the resources. A framework that knows about lending combines a
-// borrowed offer with its ordinary offer of the same agent. Other frameworks, such as Spark, look at one offer at a time, so they get
-// everything in one borrowed offer after they have declined the ordinary one.
+// worthBorrowing reports whether the client could use a borrowed offer of r. A framework that knows about lending can
+// combine that offer with its ordinary offer on the same agent. Other frameworks, such as Spark, look at one offer at a
+// time. They have to decline the ordinary offer first, and then get everything in one borrowed offer.
 func (o *Offerer) worthBorrowing(c *cluster.Client, ag *cluster.Agent, r resource.Resources) bool {
 	if c.Framework.Borrowing == allocator.BorrowingWanted && !o.cluster.OfferedTo(c, ag).IsZero() {
 		return !r.IsEmpty()

@@ -16,8 +16,8 @@ type search struct {
 	*Offerer
 	now   time.Time
 	agent *cluster.Agent
-	// plain is set if the free resources include cpus and mem, and quotas apply to all of them. The search can then
-	// skip any role that has reached its limit of cpus or mem.
+	// plain is set if the free resources include cpus and mem, and no free resource is reserved or revocable. The
+	// search can then skip any role that has reached its limit of cpus or mem.
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
@@ -33,7 +33,7 @@ type search struct {
 }
 
 // choose returns the next client that can be offered something on the agent, along with the offer. Clients that have
-// passed come after all others. Set first if this visit hasn't made an offer yet.
+// already declined the agent come last. The caller sets first to true until the current visit has made an offer.
 func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
 	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
 	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
@@ -77,7 +77,7 @@ func (s *search) run() {
 	}
 }
 
-// hasRoom reports whether limits may allow an offer to a client below the node.
+// hasRoom returns false if the node's quota limit rules out an offer to any client below the node.
 func (s *search) hasRoom(n *share.Node[cluster.Client]) bool {
 	if s.plain && n.Quota.Exhausted() {
 		s.cluster.Hold(s.agent)
@@ -168,7 +168,7 @@ func (s *search) isLast(c *cluster.Client) bool {
 	return slices.Contains(s.last, c.Framework.Principal)
 }
 
-// skip counts the work to skip a client. It returns true, because the search has to continue.
+// skip charges the client's principal for the work of skipping the client. It always returns true, so the search continues.
 func (s *search) skip(c *cluster.Client) bool {
 	if e := c.Framework.Effort; e != nil {
 		e.Enter(s.cluster.Visits)
@@ -179,7 +179,8 @@ func (s *search) skip(c *cluster.Client) bool {
 	return true
 }
 
-// mayCompare charges the work of comparing a filter with the free resources. It returns false if the principal has to wait.
+// mayCompare charges the filter's principal for comparing the filter with the agent's free resources. It returns false
+// if the principal has used up its effort budget.
 func (o *Offerer) mayCompare(now time.Time, f *cluster.Filter, ag *cluster.Agent) bool {
 	e := f.Client.Framework.Effort
 	if e == nil {

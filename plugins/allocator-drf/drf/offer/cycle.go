@@ -11,14 +11,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// cycle is one pass over the marked agents.
 type cycle struct {
 	agents []*cluster.Agent
 	at     int
 	prompt bool // it has only the agents that don't wait for the interval
 }
 
-// Offerer makes the ordinary offers.
+// Offerer runs the offer cycles, which make both ordinary and borrowed offers.
 type Offerer struct {
 	cluster    *cluster.State
 	cycle      *cycle    // in progress, or nil
@@ -50,7 +49,7 @@ func (o *Offerer) Prepare(now time.Time) {
 // InCycle reports whether a cycle is in progress.
 func (o *Offerer) InCycle() bool { return o.cycle != nil }
 
-// Run continues the cycle, and appends its proposals to out. It stops when len(out) reaches the most argument.
+// Run continues the cycle, and appends its proposals to out. It stops early once len(out) >= most.
 func (o *Offerer) Run(ctx context.Context, now time.Time, out []allocator.Allocation, most int) (_ []allocator.Allocation, err error) {
 	for err == nil && o.cycle != nil && len(out) < most && o.cluster.Asked < cluster.MaxAsked && ctx.Err() == nil {
 		out, err = o.work(now, out, most)
@@ -63,7 +62,7 @@ func (o *Offerer) Due(now time.Time) bool {
 	return len(o.cluster.Candidates) > 0 && (o.cluster.Urgent || !now.Before(o.lastCycle.Add(o.cluster.Interval)))
 }
 
-// Next returns when Allocate has something to do even if nothing changes.
+// Next returns the time when Allocate will next have work to do, even if the cluster doesn't change.
 func (o *Offerer) Next(now time.Time) (at time.Time) {
 	cycle := o.lastCycle.Add(o.cluster.Interval)
 	switch {
@@ -83,8 +82,8 @@ func (o *Offerer) nextPrompt() time.Time {
 	return o.lastPrompt.Add(min(cluster.PromptInterval, o.cluster.Interval))
 }
 
-// begin starts a cycle if it's time for one. The order of agents is random, so that none always comes first. An urgent cycle,
-// such as the one after a framework has revived offers, also packs GPUs.
+// begin starts a cycle if it's time for one. It shuffles the agents, so that no agent always comes first. In an urgent
+// cycle, such as after a framework has revived offers, it then reorders them with packGPUs.
 func (o *Offerer) begin(now time.Time) {
 	full := o.Due(now) || len(o.cluster.Prompt) > 0 && !now.Before(o.lastCycle.Add(o.cluster.Interval))
 	if !full && (len(o.cluster.Prompt) == 0 || now.Before(o.nextPrompt())) {
@@ -110,7 +109,6 @@ func (o *Offerer) begin(now time.Time) {
 	o.cycle, o.cluster.Prompt, o.lastPrompt = &cycle{agents: agents, prompt: !full}, nil, now
 }
 
-// work continues the cycle with a limited number of agents.
 func (o *Offerer) work(now time.Time, out []allocator.Allocation, most int) ([]allocator.Allocation, error) {
 	c := o.cycle
 	for range checkEvery {

@@ -23,15 +23,15 @@ type result struct {
 
 func refuse(reason allocator.ReasonCode) result { return result{Reason: reason} }
 
-// Reduction caches the part of an agent's free resources that a quota allows. Until the next offer, that part is the same for all clients
-// below the quota.
+// Reduction caches how much of an agent's free resources a quota allows. All clients under that quota get the same
+// result until the next offer is made.
 type Reduction struct {
 	quota  *quota.Role
 	rest   resource.Resources
 	reason allocator.ReasonCode // empty if nothing was reduced
 }
 
-// Fit determines what the client can be offered on the agent now. The last argument is a cache; use a separate one for each agent.
+// Fit determines what the client can be offered on the agent now. Pass a separate Reduction cache for each agent.
 func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last *Reduction) result {
 	if reason := allocator.AgentObstacle(&c.Framework.Framework, c.Role, &ag.Agent); reason != "" {
 		return refuse(reason)
@@ -119,8 +119,8 @@ func withShared(c *cluster.Client, ag *cluster.Agent, r resource.Resources) reso
 	return all
 }
 
-// extraEffort returns the work that a result took beyond the base cost of asking a client. Ranges count only if they were read. Otherwise,
-// a tenant could use up other principals' effort by splitting the ports.
+// extraEffort returns the work that a result took beyond the base cost of asking a client. Ranges, such as ports, count only if they were
+// read. If they always counted, a tenant could use up other principals' effort budgets by splitting an agent's ports into many ranges.
 func (v *result) extraEffort(c *cluster.Client, ag *cluster.Agent) (work int) {
 	if v.capped && !v.reused {
 		work = cluster.CutEffort

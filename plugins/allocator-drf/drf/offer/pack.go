@@ -9,8 +9,9 @@ import (
 
 // packGPUs reorders the agents that have free GPUs. The cycle's other agents keep their places.
 //
-// While a guarantee of GPUs is unmet, only some free GPUs can go into ordinary offers, and they come from the cycle's first agents. So
-// the agents that are best for ordinary tasks come first, until they cover those offers. The agents that are best for loans follow.
+// While a GPU guarantee is unmet, only some free GPUs can go into ordinary offers, and those come from the first agents
+// in the cycle. So the agents that are best for ordinary tasks go first, until their GPUs cover the ordinary offers.
+// The remaining agents follow in the opposite order, which puts the best ones for loans next.
 func (o *Offerer) packGPUs(agents []*cluster.Agent) {
 	gpus, known := o.cluster.Names.Index["gpus"]
 	if !known || o.cluster.Quotas.Required.Get(gpus) == 0 {

@@ -64,7 +64,6 @@ func sameNotice(a, b allocator.Notice) bool {
 	return a.Deadline.Equal(b.Deadline) && a.Owner == b.Owner && slices.Equal(a.Tasks, b.Tasks) && a.Resources.Equal(b.Resources)
 }
 
-// fillNotice describes the tasks that are being taken back from a framework on an agent.
 func (p *Preemptor) fillNotice(now time.Time, n *allocator.Notice, tasks []*cluster.Loan) {
 	slices.SortFunc(tasks, func(x, y *cluster.Loan) int {
 		return cmp.Or(x.Preemption.Deadline.Compare(y.Preemption.Deadline), cmp.Compare(x.Task, y.Task))
@@ -92,7 +91,6 @@ func (p *Preemptor) fillNotice(now time.Time, n *allocator.Notice, tasks []*clus
 	n.Resources, _ = resource.New(lacking...) // a part of valid resources is valid
 }
 
-// wakeAt makes sure that there is a new plan at that time.
 func (p *Preemptor) wakeAt(at time.Time) {
 	if p.wake.IsZero() || at.Before(p.wake) {
 		p.wake = at

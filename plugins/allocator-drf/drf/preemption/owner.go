@@ -18,7 +18,7 @@ const (
 	assumeAfter = 2 * time.Second
 )
 
-// Owner is a client that waits for resources that its role is guaranteed.
+// Owner is a client that is waiting for resources within its role's guarantee.
 type Owner struct {
 	Client    *cluster.Client
 	request   *request.Request // nil if the framework sends no requests
@@ -98,8 +98,8 @@ func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	return false
 }
 
-// assumeNeed is for an owner that has no request. It assumes that the owner needs the unmet part of its guarantee. It
-// returns false if the guarantee is met, or if quotas leave the role no cpus or no mem to start a task with.
+// assumeNeed estimates the need of an owner that has no request: the unmet part of its guarantee. It returns false if
+// the guarantee is met, or if quotas leave the role without the cpus or mem to start a task.
 func (sim *simulation) assumeNeed(o *Owner) bool {
 	one := o.Client.Node.Quota
 	for name := range sim.cluster.Quotas.Required {

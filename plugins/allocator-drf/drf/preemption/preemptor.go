@@ -43,7 +43,7 @@ func New(c *cluster.State, requests *request.Queue) *Preemptor {
 // NoteUpdate tells the preemptor that the cluster has changed.
 func (p *Preemptor) NoteUpdate() { p.changed, p.sweep.active = true, !p.cluster.Quotas.IsEmpty() }
 
-// QuotasChanged makes the next Run plan again, because new quotas don't include the amounts that owners are waiting for.
+// QuotasChanged forces a new plan in the next Run, because new quotas start without a record of what owners are waiting for.
 func (p *Preemptor) QuotasChanged(now time.Time) {
 	p.planned = time.Time{}
 	p.sweep.restart(now)
@@ -60,13 +60,12 @@ func (p *Preemptor) Run(now time.Time) {
 const (
 	// planInterval is the shortest time between two plans.
 	planInterval = 100 * time.Millisecond
-	// planPause is added to the pause after a plan for each agent or loan that the plan looked at. That keeps planning's CPU use low.
+	// planPause limits the CPU time spent on planning. After a plan, the Preemptor waits this long per agent or loan examined.
 	planPause = 10 * time.Microsecond
 	// maxOwnersEach is how many owners of one tenant a plan considers. Each owner takes a pass over all agents.
 	maxOwnersEach = 16
 )
 
-// planPreemptions decides what to take back, if it's time.
 func (p *Preemptor) planPreemptions(now time.Time) {
 	if at := p.nextPlan(); at.IsZero() || now.Before(at) && !now.Before(p.planned) {
 		return
@@ -100,7 +99,7 @@ func (p *Preemptor) nextPlan() time.Time {
 	}
 }
 
-// Next returns the earlier of at and the time when Run has work to do. The zero time means never.
+// Next returns the time when Run next has work to do, or the given time if that's earlier. The zero time means never.
 func (p *Preemptor) Next(at time.Time) time.Time {
 	if p.sweep.active && (at.IsZero() || p.sweep.next.Before(at)) {
 		at = p.sweep.next
@@ -139,7 +138,8 @@ func (sim *simulation) planOwners(owners []*Owner) []*Owner {
 	})
 }
 
-// apply restores the quotas, pins each owner's request to the agents that are being freed for it, and starts the preemptions.
+// apply undoes the simulation's changes to the quotas, and starts the preemptions. It also pins each owner's request to
+// the agents that are being freed for that owner.
 func (sim *simulation) apply(previous []*Owner) {
 	q := sim.cluster.Quotas
 	for _, o := range sim.Owners {
@@ -194,7 +194,7 @@ func (sim *simulation) issuePreemptions() {
 	sim.rescissions = slices.Compact(sim.rescissions)
 }
 
-// deadline returns when a task has to end. An existing deadline is never extended, and only another role can bring it forward.
+// deadline returns when a task has to end. An existing deadline is never extended, and only an owner in a different role can shorten it.
 func (sim *simulation) deadline(o *Owner, before *cluster.Preemption) time.Time {
 	deadline := sim.now.Add(sim.cluster.Terms.Notice(o.Client.Role))
 	if before != nil && (before.Owner == o.Client.Role || before.Deadline.Before(deadline)) {

@@ -10,9 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// New offers respect all quotas, but older offers can violate them after a quota has changed or an agent has left. The
-// allocator can't tell those offers from tasks, so it sweeps over the uses. It first asks the host to rescind as much
-// as is lacking. If that doesn't help, it asks for more in each round, until it has asked for everything.
+// New offers respect all quotas, but older offers can violate them after a quota has changed or an agent has left. The allocator
+// can't tell offers from tasks, so it sweeps over everything that frameworks hold (see cluster.Use). It first asks the host to
+// rescind just enough to cover the shortage. If that doesn't help, it asks for more in each round, until it has asked for everything.
 
 const (
 	// sweepGrowth is the factor by which the requested amount grows from one round of a sweep to the next.
@@ -21,7 +21,7 @@ const (
 	SweepPause = 5 * time.Minute
 )
 
-// sweep is a search for offers that are in the way of quotas.
+// sweep is a search for offers that violate a limit or keep a guarantee from being met.
 type sweep struct {
 	number uint64  // see cluster.Use.Asked
 	factor float64 // the next round asks for this multiple of what is lacking
@@ -40,7 +40,6 @@ func (p *Preemptor) Rescissions(most int) []allocator.Rescission {
 	return append(out, shift(&p.sweep.rest, most-len(out))...)
 }
 
-// shift removes up to n items from the front of a queue, and returns them.
 func shift[T any](queue *[]T, n int) []T {
 	n = min(n, len(*queue))
 	out := (*queue)[:n:n]
@@ -83,8 +82,8 @@ func (p *Preemptor) sweepOffers(now time.Time) {
 	}
 }
 
-// inTheWay reports whether a use holds resources beyond its role's guarantee that are over a limit, or that other
-// guarantees lack. It subtracts the amounts that it finds from the lacking slice.
+// inTheWay reports whether u holds resources that should be given back, because they exceed a limit or other guarantees need
+// them. Only resources beyond the role's guarantee count. It subtracts what other guarantees would get from the lacking slice.
 func (p *Preemptor) inTheWay(u *cluster.Use, lacking []float64) (yes bool) {
 	for x := range u.Resources.All() {
 		if !vector.Counted(&x) || vector.ReservedFor(&x) != "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// candidate is an agent that the owner can use. An owner without a request has a single candidate, which sums up all such agents.
+// candidate is an agent that the owner can use. If the owner has no request, one candidate stands for all of those agents together.
 type candidate struct {
 	request.Candidate
 	reserved vector.Vector // the part of the room that is reserved for the owner's role
@@ -19,7 +19,7 @@ type candidate struct {
 	cost     *preemptionCost // to fit one more of the piece that is being placed
 }
 
-// preemptionCost describes the victims that have to go so that more pieces fit on a candidate.
+// preemptionCost describes the victims that must be taken to fit more pieces of a request on a candidate.
 type preemptionCost struct {
 	pieces       int // 0 if none would fit
 	tasks        int
@@ -55,8 +55,8 @@ func (sim *simulation) findTargets(o *Owner) bool {
 	return true
 }
 
-// chooseVictims first frees what the owner lacks on its candidates. It then takes more victims anywhere, until the quotas allow the
-// owner's need. It reports whether the owner fits.
+// chooseVictims reports whether taking victims can make room for the owner. It first takes victims on the owner's
+// candidate agents. Then it takes more on any agent, until the quotas allow what the owner needs.
 func (sim *simulation) chooseVictims(o *Owner) bool {
 	all := sim.findCandidates(o)
 	sortVictims(all)
@@ -68,7 +68,7 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 	}
 	forQuotas := sim.takeUntil(o, all, overQuota)
 	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 {
-		// The victims in forQuotas have to go anyway, so place the pieces again: the pieces may fit in the room that those victims free.
+		// The victims in forQuotas have to go anyway, and the pieces may fit in the room that they free. So place the pieces again.
 		for _, v := range o.victims {
 			sim.setTaken(v, false)
 		}
@@ -91,8 +91,8 @@ func (o *Owner) undo(sim *simulation) {
 	}
 }
 
-// findCandidates sets the owner's candidates, and returns the possible victims on all agents. A victim helps even on an agent that the
-// owner can't use: what it frees covers other roles' guarantees, so the owner may take resources that were held back for those roles.
+// findCandidates sets the owner's candidates, and returns the possible victims on all agents. Even a victim on an agent that the
+// owner can't use helps: its resources cover other roles' guarantees, so less has to be held back on the owner's candidates.
 func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 	c, everywhere := o.Client, &candidate{}
 	if o.request == nil {
@@ -131,7 +131,7 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 	return slices.DeleteFunc(all, func(v *victim) bool { return o.request == nil && v.kind == ordinaryOffers })
 }
 
-// packGPUs sorts the candidates of a request for GPUs, so that the owner's tasks join other ordinary tasks.
+// packGPUs sorts the owner's candidates if it requests GPUs, so that its tasks are placed next to other ordinary GPU tasks.
 func (sim *simulation) packGPUs(o *Owner) {
 	gpus, known := sim.cluster.Names.Index["gpus"]
 	if !known || o.request == nil || o.need.Get(gpus) == 0 {
@@ -158,8 +158,8 @@ func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims
 	return cand
 }
 
-// include adds an agent to the single candidate of an owner without a request. It counts ordinary offers as free, not as victims.
-// Rescinding them wouldn't help, since no room is kept for such an owner, and the owner is first in line when they come back anyway.
+// include merges another agent into the combined candidate of an owner that has no request. Rescinding ordinary offers wouldn't
+// help such an owner, because no room is kept for it. But it's first in line when those offers come back, so they count as free.
 func (cand *candidate) include(one *candidate) {
 	for _, v := range one.victims {
 		if v.kind == ordinaryOffers {
@@ -173,7 +173,7 @@ func (cand *candidate) include(one *candidate) {
 	}
 }
 
-// placeAll places all pieces of the owner's request, and reports whether they fit. It sets the owner's need to the unreserved part.
+// placeAll places all pieces of the owner's request, and reports whether they fit. It sets o.need to the unreserved resources needed.
 func (sim *simulation) placeAll(o *Owner) bool {
 	byID := make(map[string][]*candidate, len(o.candidates))
 	for i, cand := range o.candidates {
@@ -272,8 +272,7 @@ func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	)
 }
 
-// overQuota returns the part of an owner's need that the quotas don't allow yet. An owner never takes back more than its
-// guarantee.
+// overQuota returns the part of an owner's need that the quotas don't allow yet. An owner never takes back more than its guarantee.
 func (sim *simulation) overQuota(o *Owner) vector.Vector {
 	one, allowed := o.Client.Node.Quota, make(vector.Vector, len(o.need))
 	for name := range allowed {
@@ -300,7 +299,6 @@ func (sim *simulation) lackingFor(o *Owner, v *victim) vector.Vector {
 	return over.Plus(v.candidate.lacking().Beyond(over))
 }
 
-// setNeeded works out how much of each victim the owner needs.
 func (sim *simulation) setNeeded(o *Owner) {
 	for _, v := range o.victims {
 		sim.setTaken(v, false)
@@ -311,7 +309,6 @@ func (sim *simulation) setNeeded(o *Owner) {
 	}
 }
 
-// assignments returns the owner's plan.
 func (o *Owner) assignments() []*request.Assignment {
 	plan := make([]*request.Assignment, len(o.candidates))
 	for i, cand := range o.candidates {

@@ -119,9 +119,9 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 	}
 }
 
-// mayTake reports whether a victim may be freed for the owner. A victim in another role may be freed in two cases.
-// First, its role is over its guarantee of a resource that the owner needs and has a guarantee for. Second, no guarantee
-// covers any of the victim's resources. The second case frees the CPUs that an owner needs along with its GPUs.
+// mayTake reports whether a victim may be freed for the owner. A victim in another role qualifies if that role is over
+// its guarantee for a resource that the owner needs and is guaranteed. It also qualifies if no guarantee covers any of
+// its resources, so that an owner can get the CPUs it needs along with its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
 	if v.role == o.Client.Role { // only offers are taken: borrowed ones, and those of frameworks that have no request
 		if v.task != nil || o.request == nil {
@@ -147,8 +147,8 @@ func sortVictims(victims []*victim) {
 	slices.SortStableFunc(victims, func(x, y *victim) int { return cmp.Or(cmp.Compare(x.kind, y.kind), y.since.Compare(x.since)) })
 }
 
-// takeUntil takes sorted victims until nothing is lacking, or until no victim helps. Within each kind, it first takes the victims that
-// free no more than is lacking, and then the larger victims, the smallest first.
+// takeUntil takes victims from a sorted list until nothing is lacking or no victim helps. Within each kind, victims
+// that would free more than necessary are tried last, from smallest to largest.
 func (sim *simulation) takeUntil(o *Owner, victims []*victim, lacking func() vector.Vector) (taken []*victim) {
 	lack := lacking()
 	try := func(v *victim) {

@@ -19,15 +19,15 @@ import (
 //
 // A role lends only the part of its guarantee that isn't guaranteed to its subroles. Each subrole follows its own terms.
 
-// balance sums up the lending of a group of roles: the descendants of one role, or all roles. Several methods take slack, which is what
-// the group has free minus its unmet guarantees. Slack is negative while guarantees are lent.
+// balance sums up the lending of a group of roles: the descendants of one role, or all roles. Several methods have a slack
+// argument, which is the group's free amount minus its unmet guarantees. Slack is negative while guarantees are lent.
 type balance struct {
 	Lendable    vector.Vector // the part of the unmet guarantees that may be lent
 	Awaited     vector.Vector // the part of Lendable that owners are waiting for, so nobody else may get it
 	Reclaimable vector.Vector // what the roles have borrowed on active agents, beyond their own guarantees
 }
 
-// Covered returns how much can go into ordinary offers without breaking either rule. It's negative if a rule is already broken.
+// Covered returns how much can go into ordinary offers without breaking the two lending rules. A negative result means a rule is broken.
 func (b *balance) Covered(name int, slack int64) int64 {
 	return slack + min(b.Lendable.Get(name), b.Reclaimable.Get(name))
 }
@@ -37,7 +37,7 @@ func (b *balance) surplus(name int, slack int64) int64 {
 	return slack + min(b.Lendable.Get(name)-b.Awaited.Get(name), b.Reclaimable.Get(name))
 }
 
-// unused returns the unmet part of the role's guarantee, without that of its subroles.
+// unused returns the unmet part of the role's guarantee, not counting what is guaranteed to its subroles.
 func (q *Role) unused(name int) int64 { return max(-q.Excess(name), 0) }
 
 // lendable returns how much of its unused guarantee the role lends, and how much of that amount the role needs back.
@@ -46,7 +46,6 @@ func (q *Role) lendable(name int) (lendable, awaited int64) {
 	return lendable, max(lendable-(q.LendingLimit.Get(name)-q.awaited.Get(name)), 0)
 }
 
-// poolOf returns the balance of a role, or that of the cluster for nil.
 func (q *Set) poolOf(one *Role) *balance {
 	if one == nil {
 		return &q.Pool
@@ -105,7 +104,7 @@ func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (i
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
-// roomBelow returns how much a role can get within the limit of its ancestor top, or within the cluster if top is nil.
+// roomBelow returns how much a role can get within top's limit. top is the role itself, an ancestor, or nil for the whole cluster.
 //
 // A role uses its own guarantee first, and then those of its ancestors. It can always have the part of a guarantee that isn't lent.
 // It gets the lent part only once borrowers have returned it, because the remaining free resources must stay free for other roles.
@@ -129,7 +128,7 @@ func (q *Set) roomBelow(top, one *Role, name int, slack int64, borrow bool) (roo
 	return room + max(more, 0)
 }
 
-// Terms are the valid part of the operator's lending.Terms, by role.
+// Terms holds the valid entries of the operator's lending.Terms, keyed by role.
 type Terms map[string]lending.RoleTerms
 
 // MayBorrow reports whether the operator lets all frameworks in the role borrow.
@@ -142,7 +141,7 @@ func (t Terms) MayBorrow(role string) bool {
 	return false
 }
 
-// Notice returns how long borrowers have to leave when the role needs its guarantee back. A role inherits this from its nearest ancestor.
+// Notice returns how much time borrowers get before the role takes its guarantee back. Subroles inherit this setting.
 func (t Terms) Notice(role string) time.Duration {
 	for ok := true; ok; role, ok = resource.ParentRole(role) {
 		if one := t[role]; one.NoticeSeconds != nil {
@@ -177,7 +176,7 @@ type AwaitedAmount struct {
 	amount int64
 }
 
-// Shrank reports whether the role now waits for less than when the entry was made.
+// Shrank reports whether the role is now waiting for less than the amount recorded in n.
 func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
 
 // NoteAwaited records how much an owner's role and its ancestors must stop lending, so that the owner's need fits into
@@ -211,7 +210,7 @@ func (q *Set) ClearAwaited() []AwaitedAmount {
 	return before
 }
 
-// HeldBack returns two parts of other roles' guarantees: the part that must stay free, and the part that this role could borrow.
+// HeldBack returns how much must stay free for other roles' guarantees, and how much of those guarantees the given role could borrow.
 func (q *Set) HeldBack(one *Role) (held, borrowable vector.Vector) {
 	for name, required := range q.Required {
 		lendable := q.Pool.Lendable.Get(name)
@@ -225,8 +224,8 @@ func (q *Set) HeldBack(one *Role) (held, borrowable vector.Vector) {
 	return held, borrowable
 }
 
-// Lent returns how much of a role's guarantee other roles use. A loan has no particular lender, so all lenders count as having lent the
-// same fraction.
+// Lent returns how much of a role's guarantee other roles are using. Loans aren't tied to a lender, so Lent assumes
+// that every lender has lent the same fraction of its lendable amount.
 func (q *Set) Lent(one *Role) (lent vector.Vector) {
 	for name := range one.LendingLimit {
 		fraction := q.Pool.lentFraction(name, q.Headroom.Get(name)-q.Required.Get(name))

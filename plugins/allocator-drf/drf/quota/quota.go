@@ -1,5 +1,5 @@
-// Package quota decides how much a role may get: within its limits, without using what is guaranteed to others, and with or without
-// borrowing. In Kueue's terms, a guarantee is a nominal quota, and the whole cluster is one cohort. The package may import vector.
+// Package quota decides how much a role may get. A role must stay within its limits, and can't use what is guaranteed to others unless
+// it borrows. In Kueue's terms, a guarantee is a nominal quota, and the whole cluster is one cohort. The package may import vector.
 package quota
 
 import (
@@ -49,7 +49,7 @@ type Limit struct {
 	Amount int64
 }
 
-// NewSet converts the quotas. The caller has to count what roles consume.
+// NewSet builds a Set from the host's quotas. Consumption starts at zero, so the caller has to add what the roles already consume.
 func NewSet(n *vector.Names, in map[string]allocator.Quota) *Set {
 	q := &Set{Roles: make(map[string]*Role), Source: in}
 	for _, path := range slices.Sorted(maps.Keys(in)) {
@@ -124,8 +124,8 @@ func (q *Set) Consume(one *Role, owner string, name int, amount int64) {
 	}
 }
 
-// CountUse adds an agent's resources to a role's allocation, or subtracts them if sign is -1. It also updates spare,
-// which holds the agent's free, unreserved amounts.
+// CountUse adds the resources in r to a role's consumption, or subtracts them if sign is -1. It also updates the spare
+// vector, which holds the agent's free, unreserved amounts.
 func (q *Set) CountUse(n *vector.Names, ag *allocator.Agent, spare *vector.Vector, one *Role, r resource.Resources, sign int64) {
 	for x := range r.All() {
 		if !vector.Counted(&x) || x.Shared {
@@ -200,13 +200,13 @@ func (q *Set) Surplus(name int) int64 {
 	return q.Headroom.Get(name) - q.Required.Get(name)
 }
 
-// Room returns how much more of a resource a role can get, and what keeps it from getting more. Both the cluster and
-// each limit must have enough left for the guarantees of others.
+// Room returns how much more of a resource a role can get, and the reason why it can't get more. The result leaves
+// enough for other roles' guarantees, both in the whole cluster and under each limit.
 func (q *Set) Room(one *Role, owner string, name int) (int64, allocator.ReasonCode) {
 	return q.RoomFor(one, owner, name, false)
 }
 
-// RoomFor implements Room. With borrow, the result includes what other roles lend.
+// RoomFor is like Room, but if borrow is set, the result includes what other roles lend.
 func (q *Set) RoomFor(one *Role, owner string, name int, borrow bool) (int64, allocator.ReasonCode) {
 	if q.Lends {
 		return q.roomWithLending(one, owner, name, borrow)
@@ -277,7 +277,6 @@ func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bo
 // Ordinary reports whether none of the resources is reserved or revocable.
 func Ordinary(r resource.Resources) bool { return r.Reserved().IsEmpty() && r.Revocable().IsEmpty() }
 
-// part returns the largest part of a resource that fits in room and can be offered.
 func part(x *resource.Resource, room int64) resource.Scalar {
 	switch {
 	case x.IsWhole() || room < 0:
@@ -289,7 +288,7 @@ func part(x *resource.Resource, room int64) resource.Scalar {
 	}
 }
 
-// Helps reports whether an agent has something free that would help to meet a guarantee of the role.
+// Helps reports whether any of an agent's spare resources would count toward an unmet guarantee of the role.
 func (q *Role) Helps(spare vector.Vector) bool {
 	for name, amount := range spare {
 		if amount > 0 && q.Unmet(name) > 0 {
@@ -319,12 +318,12 @@ func (q *Role) HasGuarantee(name int) bool {
 	return q != nil && (q.Guarantee.Get(name) > 0 || q.Parent.HasGuarantee(name))
 }
 
-// WithinGuarantee reports whether all that the role has of a resource lies within its guarantee, or within that of an ancestor.
+// WithinGuarantee reports whether the role or one of its ancestors is within its guarantee for a resource, as measured by Excess.
 func (q *Role) WithinGuarantee(name int) bool {
 	return q != nil && (q.Excess(name) <= 0 || q.Parent.WithinGuarantee(name))
 }
 
-// OverLimit reports whether a role has more than its limit, or would if its descendants had their guarantees.
+// OverLimit reports whether any role is over its limit, or would be if its descendants' guarantees were met.
 func (q *Set) OverLimit() bool {
 	for _, one := range q.Roles {
 		if slices.ContainsFunc(one.Limits, one.Exceeds) {

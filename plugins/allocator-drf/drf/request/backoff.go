@@ -9,21 +9,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// Kept room is idle, so tenants are penalized for wasting it. If a tenant doesn't use its room, nothing is kept for the
-// tenant for twice as long as the room was idle. The tenant still gets ordinary offers. If a request failed only
-// because it exceeded the fair share, the back-off applies only to such large requests.
+// Room that is kept for a request sits idle, so a tenant that doesn't use its room has to back off: no room is kept for
+// it for twice as long as the room was idle. The tenant still gets ordinary offers. If a request failed only because it
+// exceeded the fair share, the back-off applies only to requests that exceed the fair share.
 
 const (
 	// useWithin is how long a framework has to launch tasks on the room that it was offered.
 	useWithin = 10 * time.Second
-	// leastAtShare is how long a request may stay stuck at its full fair share before its tenant backs off. If the
-	// request took longer than that to collect its share, that longer time applies instead.
+	// leastAtShare is the minimum time that a request may stay stuck at its fair share before its tenant backs off. If
+	// the request took longer than this to reach its share, that longer time is the limit.
 	leastAtShare = time.Minute
 	// maxPause is the longest back-off.
 	maxPause = 10 * time.Minute
 )
 
-// pauseScope says which of a tenant's requests back off.
 type pauseScope int
 
 const (
@@ -57,7 +56,6 @@ type attempt struct {
 	fitted       bool          // the request has fitted into the fair share at some time
 }
 
-// keptFor returns for how long room has been kept.
 func (t *attempt) keptFor(now time.Time) time.Duration {
 	if t.firstKept.IsZero() {
 		return 0
@@ -79,13 +77,13 @@ type launchCheck struct {
 	finished  bool          // the check has passed, or the deadline is over
 }
 
-// passed reports whether the framework has launched tasks on at least half of the room. Both are measured by their dominant share of the
-// cluster, so using a megabyte that was asked for doesn't make up for idle CPUs.
+// passed reports whether the framework has launched tasks on at least half of the room. The tasks and the room are each
+// measured by their dominant share of the cluster, so that using a little memory doesn't make up for leaving CPUs idle.
 func (check *launchCheck) passed(total vector.Vector) bool {
 	return check.client.Launched.Beyond(check.launched).AtMost(check.room).FractionOf(total) >= check.room.FractionOf(total)/2
 }
 
-// wasted returns how long the room of a failed check has been idle, counting both the time it was kept and the time it was offered.
+// wasted returns how long the room of a failed check has been idle, first while it was kept and then while it was offered.
 func (check *launchCheck) wasted(now time.Time) time.Duration {
 	if check.offered == nil {
 		return check.keptFor
@@ -120,8 +118,8 @@ func (q *Queue) awaitLaunch(now time.Time, r *Request) {
 	q.dequeue(r, offered)
 }
 
-// abandon releases the room of a request that its framework no longer waits for. The tenant backs off unless the work starts anyway, for
-// example on ordinary offers.
+// abandon releases the room kept for a request when the framework stops waiting for it. The tenant then backs off,
+// unless the framework launches its tasks anyway, for example on ordinary offers.
 func (q *Queue) abandon(now time.Time, r *Request) {
 	if r.attempt.keptFor(now) >= q.cluster.Interval {
 		if check := q.startCheck(now, r, r.attempt.mostKept, r.attempt.launched); !r.attempt.fitted {
@@ -140,8 +138,8 @@ func (q *Queue) startCheck(now time.Time, r *Request, room, launched vector.Vect
 	return check
 }
 
-// runChecks ends the launch checks that have a result, and the back-offs that are over. A failed check stays open while the framework
-// still holds the offers. Otherwise, the back-off could end before the offers are back, and a new request would get the same room again.
+// runChecks removes expired back-offs and ends the launch checks that have a result. A failed check stays open while the framework still
+// holds the offers. Otherwise, the back-off could end before the offers are back, and a new request would get the same room again.
 func (q *Queue) runChecks(now time.Time) {
 	maps.DeleteFunc(q.pauses, func(_ pauseKey, until time.Time) bool { return !now.Before(until) })
 	q.checks = slices.DeleteFunc(q.checks, func(check *launchCheck) bool {
@@ -161,7 +159,7 @@ func (q *Queue) runChecks(now time.Time) {
 	})
 }
 
-// finishCheck lets the checked request get in line again, and updates the tenant's back-off from preemption.
+// finishCheck lets the checked request get in line again. If the request was an owner's, it also updates the tenant's preemptionPause.
 func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	check.finished = true
 	if r := q.byClient[check.client]; r != nil && r.State == offered {
@@ -174,8 +172,8 @@ func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	}
 }
 
-// pause makes a tenant back off for twice as long as its room was wasted. If the new back-off covers all requests, the
-// time left on a back-off for large requests is added to it, so that alternating between the two kinds gains nothing.
+// pause makes a tenant back off for twice as long as its room was wasted. A back-off for all requests is extended by any
+// time left on the back-off for large requests. That way, a tenant gains nothing by alternating between the two scopes.
 func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	pauses, length := q.pauses, 2*keptFor
 	if large := pauses[pauseKey{key.Tenant, largeRequests}]; key.scope == allRequests && large.After(now) {
@@ -186,7 +184,7 @@ func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	}
 }
 
-// backsOff reports whether a pause applies to a request, and if so, takes it out of the line.
+// backsOff reports whether a back-off applies to the request. If so, it takes the request out of the line.
 func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	until, scope := q.pauseOf(r)
 	if !now.Before(until) {
@@ -199,7 +197,7 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	return true
 }
 
-// leastPreemptionPause is the first pause in preemption for a tenant that left its room unused. It doubles each time, up to maxPause.
+// leastPreemptionPause is how long preemption stops for a tenant that first leaves its room unused. Repeats double it, up to maxPause.
 const leastPreemptionPause = time.Minute
 
 // preemptionPause is the time in which nothing is taken back for a tenant.
@@ -208,7 +206,7 @@ type preemptionPause struct {
 	length time.Duration
 }
 
-// updatePreemptionPause ends a tenant's back-off from preemption if the tenant used its room, and otherwise starts a longer one.
+// updatePreemptionPause clears a tenant's preemptionPause if the tenant used its room. Otherwise, it starts a longer pause.
 func (q *Queue) updatePreemptionPause(now time.Time, t cluster.Tenant, used bool) {
 	if used {
 		delete(q.preemptionPauses, t)
@@ -219,7 +217,7 @@ func (q *Queue) updatePreemptionPause(now time.Time, t cluster.Tenant, used bool
 	q.preemptionPauses[t] = preemptionPause{until: now.Add(length), length: length}
 }
 
-// PreemptionPausedUntil returns the time before which nothing is taken back for the request, because its tenant left resources unused.
+// PreemptionPausedUntil returns when preemption for the request may resume. It's paused after the tenant leaves resources unused.
 func (q *Queue) PreemptionPausedUntil(r *Request) time.Time {
 	return q.preemptionPauses[r.Client.Tenant()].until
 }

@@ -24,9 +24,11 @@ func (q *Queue) offerRoom(now time.Time, r *Request, parts []*allocationProgress
 	return nil
 }
 
-// offerRest proposes what a request lacks beyond its fair share, if those resources are free and it's the role's turn.
-// These are ordinary offers, which the framework can hold or decline. The normal cycle can't make them: its offers
-// include all of an agent's free memory and disk, so holding one offer would put the role last in line for the next.
+// offerRest offers the part of a request that exceeds the fair share, if those resources are free and it's the role's
+// turn. These are ordinary offers, which the framework can hold or decline.
+//
+// The normal cycle can't do this, because its offers include all of an agent's free memory and disk. Holding one such
+// offer would put the role last in line for the next.
 func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress) error {
 	var held vector.Vector
 	for _, pr := range parts {
@@ -48,8 +50,8 @@ func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress
 	return nil
 }
 
-// isNextFor reports whether it's the role's turn for some resources. It returns false if a competing role has less of
-// them, relative to its weight. The held argument is what the request's role has in offers.
+// isNextFor reports whether it's the turn of the request's role to get the resources. It returns false if a competing
+// role has less of them, relative to its weight. The held argument is what the request's role already holds in offers.
 func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	for n := r.Client.Node.Parent; n.Parent != nil; n = n.Parent {
 		for _, other := range n.Parent.Kids {
@@ -64,11 +66,11 @@ func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	return true
 }
 
-// MaxRepeats is how often room on an agent is offered again after it has come back unused.
+// MaxRepeats is how many times room on an agent is offered again after it has come back unused.
 const MaxRepeats = 2
 
-// offerAgain repeats the offer of room that has come back unused. The framework may have returned several small offers to get them back as
-// one, or it may have declined one part just before the rest arrived.
+// offerAgain repeats the offer of room that has come back unused, because the framework may still want it. The framework
+// may have returned several small offers so that they'd be merged, or declined one part just before the rest arrived.
 func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	unsuitable := func(c *Assignment) bool {
 		suitable, _ := q.cluster.Suits(now, r.Client, c.Agent)
@@ -98,8 +100,9 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	return nil
 }
 
-// awaitRest keeps returned room for one interval if the framework still holds other offers of the same agent. It reports whether
-// it's waiting. Offers that are declined together can come back one by one, and would never be merged if each were repeated at once.
+// awaitRest reports whether to delay a repeated offer, and keeps the room meanwhile. Offers that are declined together
+// can come back one by one, and repeating each right away would never merge them. So the delay lasts while the
+// framework holds other offers on the same agent, for up to one interval.
 func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
 	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
 	if split && r.joinUntil.IsZero() {
@@ -151,8 +154,8 @@ func (q *Queue) offerTaken(now time.Time, r *Request, pr *allocationProgress) (b
 	return true, nil
 }
 
-// buildOffer returns what was set aside on an agent, plus the role's reservations and the resources that the request doesn't name. The
-// offer is empty if the framework's outstanding offers already cover the assignment.
+// buildOffer returns what was set aside on an agent, plus the role's reservations and any kinds of resource that the
+// request doesn't mention. The offer is empty if the framework's outstanding offers already cover the assignment.
 func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (resource.Resources, error) {
 	if pr.taken.IsZero() && pr.Need.Beyond(pr.offered).IsZero() {
 		return resource.Resources{}, nil
@@ -171,9 +174,11 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 	}))
 }
 
-// offerByBorrowing offers a request its room at once if the request fits by borrowing, and reports whether it did. Without this step,
-// the CPUs that are kept for the request would be missing from every borrowed offer of GPUs. The framework may be unable to use a loan
-// for this work, so filters apply and the request stays in line. The allowed argument is what the client can get without borrowing.
+// offerByBorrowing offers a request its room right away if the request fits by borrowing, and reports whether it made
+// the offer. The allowed argument is what the client can get without borrowing. The framework may be unable to use a
+// loan for this work, so its filters still apply and the request stays in line.
+//
+// The normal cycle can't do this, because its borrowed offers of GPUs would lack the CPUs that are kept for the request.
 func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {
 	c := r.Client
 	if !q.cluster.Quotas.Lends || r.pinned || !q.offers.MayBorrow(c) {
@@ -212,7 +217,7 @@ func (pr *allocationProgress) declined(now time.Time, q *Queue, c *cluster.Clien
 	return err != nil || filtered && !taken.IsEmpty() || !pr.Agent.BorrowedOffersOf(c).IsZero()
 }
 
-// offerBorrowed proposes what was set aside as a borrowed offer, plus the resources that the request doesn't name.
+// offerBorrowed proposes a borrowed offer of what was set aside, plus any kinds of resource that the request doesn't mention.
 func (q *Queue) offerBorrowed(now time.Time, r *Request, pr *allocationProgress) error {
 	offer, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
 	if err != nil {

@@ -64,8 +64,8 @@ func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vect
 	return nil
 }
 
-// keepOrOffer keeps what was set aside on an agent. If the request is within its role's guarantee and a whole piece fits, the room is
-// offered first, because a role may use its guarantee as it likes.
+// keepOrOffer keeps what was set aside on an agent. But if the request is within its role's guarantee and a whole piece
+// fits, it tries to offer the room instead, because a role may use its guarantee as it likes.
 func (q *Queue) keepOrOffer(now time.Time, r *Request, pr *allocationProgress, guaranteed bool) error {
 	if guaranteed && pr.holdsPiece(r) {
 		if offered, err := q.offerTaken(now, r, pr); offered || err != nil {
@@ -91,7 +91,7 @@ func (q *Queue) progressOf(r *Request, plan []*Assignment, ahead map[*cluster.Ag
 	return parts
 }
 
-// quotaLeft returns how much more of the request's resources quotas allow its role.
+// quotaLeft returns how much more of each requested resource the role may get under the quotas.
 func (q *Queue) quotaLeft(r *Request) vector.Vector {
 	left := make(vector.Vector, len(r.Sum))
 	for name := range left {
@@ -100,7 +100,7 @@ func (q *Queue) quotaLeft(r *Request) vector.Vector {
 	return left
 }
 
-// distribute sets aside what each assignment lacks beyond its offers, within a budget. It returns what is still missing.
+// distribute sets aside what each assignment needs on top of its outstanding offers, within a budget. It returns what is still missing.
 func (q *Queue) distribute(parts []*allocationProgress, budget vector.Vector) (missing vector.Vector) {
 	for _, pr := range parts {
 		pr.taken = q.cluster.Names.WholeGPUs(pr.want.Beyond(pr.offered).AtMost(pr.free).AtMost(budget))
@@ -110,8 +110,8 @@ func (q *Queue) distribute(parts []*allocationProgress, budget vector.Vector) (m
 	return missing
 }
 
-// topUp spends the rest of the budget on setting aside resources for needs that outstanding offers already cover,
-// because the framework may be about to decline those offers. It returns the total that is set aside.
+// topUp uses the rest of the budget to set aside more resources, and returns the total set aside. Outstanding offers
+// may already cover a need, but the framework could be about to decline them, so topUp covers that need a second time.
 func (q *Queue) topUp(parts []*allocationProgress, budget vector.Vector) (taken vector.Vector) {
 	for _, pr := range parts {
 		taken.AddAll(pr.taken, 1)
@@ -146,7 +146,7 @@ func (q *Queue) keep(c *cluster.Client, pr *allocationProgress) error {
 	return nil
 }
 
-// release releases what is kept for a request. Its plan stays.
+// release frees the room that is kept for a request. The request keeps its plan.
 func (q *Queue) release(r *Request) {
 	for _, c := range slices.Concat(r.assignments, r.offeredPlan) {
 		if c.kept.IsEmpty() {

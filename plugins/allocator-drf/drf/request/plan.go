@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// leastQuiet is the minimum time that a request waits for a task to end on an agent. After that, the request prefers
-// other agents, because this one may be full of services.
+// leastQuiet is the minimum time that a request waits for a task to end on an agent. If none ends, the agent may be
+// full of long-running services, so the request prefers other agents.
 const leastQuiet = 30 * time.Second
 
 // Assignment is the part of a request that is planned on one agent. A request's assignments are its plan.
@@ -37,7 +37,7 @@ type planner struct {
 	*Queue
 	now     time.Time
 	request *Request
-	// ahead has what the requests that are ahead in line still need on each agent.
+	// ahead maps each agent to what earlier requests in line still need there.
 	ahead map[*cluster.Agent]vector.Vector
 
 	candidates []*Candidate
@@ -46,8 +46,8 @@ type planner struct {
 	throttled  bool                          // the principal has no effort left, so the plan is incomplete
 }
 
-// Pin gives a request a fixed plan, which lasts until the pieces change, one of its agents goes away, or the room is offered. A pinned
-// request is first in line, and room is kept for it even if no other framework wants offers.
+// Pin gives a request a fixed plan. The plan lasts until the pieces change, a planned agent goes away, or the room is
+// offered. A pinned request is first in line, and room is kept for it even if no other framework wants offers.
 func (q *Queue) Pin(r *Request, plan []*Assignment) {
 	q.release(r)
 	r.assignments, r.pinned = plan, true
@@ -82,7 +82,7 @@ func (p *planner) plan() (plan []*Assignment, fits bool) {
 	return plan, len(plan) > 0
 }
 
-// place puts pieces where they fit now, and the rest where the least is lacking.
+// place assigns copies of a piece to agents where they fit now. The remaining copies go to the agents that are closest to fitting them.
 func (p *planner) place(piece Piece) bool {
 	if piece.Agent != "" {
 		cand := p.candidateOf(p.cluster.Agents[piece.Agent])
@@ -106,7 +106,7 @@ func (p *planner) place(piece Piece) bool {
 	return left == 0
 }
 
-// work charges the effort of looking at the given number of agents, and reports whether the planner may continue.
+// work charges the principal's effort budget for looking at the given number of agents. It reports whether the planner may continue.
 func (p *planner) work(agents int) bool {
 	p.throttled = p.throttled || !p.cluster.Spend(p.now, p.request.Client.Framework.Effort, agents*cluster.FitEffort)
 	return !p.throttled
@@ -141,8 +141,8 @@ func (p *planner) candidateOf(ag *cluster.Agent) *Candidate {
 	return cand
 }
 
-// isQuiet reports whether no task has ended on the agent during the second half of the request's wait. That period grows with the wait, so
-// a request stops switching agents once it has waited longer than tasks usually run.
+// isQuiet reports whether no task has ended on the agent during the second half of the request's wait. That window grows as the
+// request waits. Once it's longer than a typical task, busy agents no longer look quiet, so the request stops switching agents.
 func (p *planner) isQuiet(ag *cluster.Agent) bool {
 	if p.request.position == 0 {
 		return false

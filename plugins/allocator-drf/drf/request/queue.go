@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Queue has all requests, and what the allocator remembers about earlier ones.
+// Queue holds all current requests, along with the launch checks and back-offs left by earlier requests.
 type Queue struct {
 	cluster *cluster.State
 	offers  *offer.Offerer
@@ -35,7 +35,7 @@ type Queue struct {
 	Updated        time.Time // the time of the latest update
 	Due            time.Time // when to serve the requests even if no cycle runs, or zero
 	SharesComputed time.Time // when the fair shares were computed; zero if they are out of date
-	// changed has the agents whose kept room is being recomputed, each with what was kept there before.
+	// changed maps each agent whose kept room is being recomputed to what was kept there before.
 	changed map[*cluster.Agent]resource.Resources
 	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
 	checks  []*launchCheck
@@ -61,7 +61,7 @@ func (q *Queue) Reset() {
 	*q = *empty
 }
 
-// wake schedules the next round of serving for as soon as allowed.
+// wake makes the queue serve its requests again as soon as PromptInterval allows.
 func (q *Queue) wake() {
 	q.Stale, q.Due = true, q.served.Add(cluster.PromptInterval)
 }
@@ -83,7 +83,7 @@ func (q *Queue) ServeIfDue(now time.Time, most int) ([]allocator.Allocation, err
 	return out, nil
 }
 
-// Next returns the earlier of at and the time when requests need attention. The zero time means never.
+// Next returns the time when the requests next need to be served, or the given time if that's earlier. The zero time means never.
 func (q *Queue) Next(now, at time.Time) time.Time {
 	switch {
 	case len(q.ready) > 0:
@@ -166,13 +166,11 @@ func (q *Queue) admit(now time.Time, r *Request) bool {
 	return false
 }
 
-// dequeue takes a request out of the line.
 func (q *Queue) dequeue(r *Request, state state) {
 	q.release(r)
 	r.State, r.position, r.assignments, r.pinned, r.attempt = state, 0, nil, false, attempt{}
 }
 
-// exceedsLimit reports whether the request is larger than a quota limit of its role.
 func (r *Request) exceedsLimit() bool {
 	for q := r.Client.Node.Quota; q != nil; q = q.Parent {
 		if slices.ContainsFunc(q.Limits, func(l quota.Limit) bool { return r.Sum.Get(l.Name) > l.Amount }) {
@@ -186,7 +184,7 @@ func (r *Request) exceedsLimit() bool {
 // first.
 func (r *Request) exceedsShare() bool { return !r.Sum.Beyond(r.shareLeft()).IsZero() }
 
-// hasItsShare reports whether the role has its fair share of one of the request's resources.
+// hasItsShare reports whether the role has used up its fair share of any resource that the request needs.
 func (r *Request) hasItsShare() bool {
 	for name, left := range r.shareLeft() {
 		if left == 0 && r.Sum[name] > 0 {
@@ -236,7 +234,8 @@ func (q *Queue) UpdateFairShares(now time.Time) {
 	q.cluster.Tree.Divide(q.cluster.Quotas, q.addDemand)
 }
 
-// addDemand adds what the client could use. A client that takes offers could use all of each resource that it occupies or waits for.
+// addDemand adds the client's demand to a sum. A client that wants offers counts as demanding the whole cluster's
+// supply of each resource that it uses or requests.
 func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
 	r := q.byClient[c]
 	for name, all := range q.cluster.Tree.Total {
@@ -248,8 +247,9 @@ func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
 	}
 }
 
-// shareLeft returns how much more of each resource may be kept for the request. The role and its ancestors must stay within their fair
-// shares, unless the role's guarantee allows more. A pinned request has no such limit, because an owner also needs CPUs beside its GPUs.
+// shareLeft returns how much more of each resource may be kept for the request. The role and its ancestors must stay
+// within their fair shares, unless the role's guarantee allows more. A pinned request has no such limit, because a role
+// that takes back guaranteed GPUs also needs CPUs to go with them.
 func (r *Request) shareLeft() vector.Vector {
 	left := make(vector.Vector, len(r.Sum))
 	for name := range left {

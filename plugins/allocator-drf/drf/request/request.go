@@ -12,7 +12,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// state is what the allocator does about a request.
 type state int
 
 const (
@@ -54,7 +53,7 @@ type Request struct {
 	joinUntil   time.Time     // when awaitRest stops waiting, or zero
 }
 
-// Piece is an allocator.Piece with numbers instead of names.
+// Piece is an allocator.Piece with its amounts converted to a vector.
 type Piece struct {
 	Agent   string
 	Amounts vector.Vector
@@ -151,7 +150,8 @@ func (r *Request) resolve(n *vector.Names) {
 	r.Pieces, r.Sum = pieces, sum
 }
 
-// newPiece returns false if a resource is unknown. Giving that resource a number would let frameworks make every vector longer.
+// newPiece converts a piece, or returns false if a resource name is unknown. Unknown names don't get a number, because
+// frameworks could then make every vector longer by inventing names.
 func newPiece(n *vector.Names, in allocator.Piece) (Piece, bool) {
 	p := Piece{Agent: in.Agent, Count: max(in.Count, 1)}
 	for text, amount := range in.Amounts.All() {
@@ -179,14 +179,13 @@ func (r *Request) JustServed(now time.Time) bool {
 // each cycle, and lists them in one message. Without a limit, a principal with thousands of roles could hold up everybody's offers.
 const MaxRequestsEach = 1000
 
-// backlog has a principal's requests that have to wait, because the principal already has MaxRequestsEach.
+// backlog holds the requests that are deferred because their principal has reached MaxRequestsEach.
 type backlog struct {
 	principal  string
 	considered int       // how many of the principal's requests are in Queue.All
 	deferred   list.List // of *Request, the oldest first
 }
 
-// add adds a new request, or defers it if its principal has too many.
 func (q *Queue) add(r *Request) {
 	principal := r.Client.Framework.Principal
 	if q.backlogs[principal] == nil {
@@ -220,7 +219,7 @@ func (q *Queue) remove(r *Request) {
 	}
 }
 
-// Why a request waits, besides the reasons that all allocators have.
+// These reasons for a waiting request add to the ones that all allocators share.
 const (
 	ReasonKeeping    allocator.ReasonCode = "keeping"
 	ReasonNeverFits  allocator.ReasonCode = "never_fits"
@@ -229,8 +228,8 @@ const (
 	ReasonTooMany    allocator.ReasonCode = "too_many_requests"
 )
 
-// A framework can ask for resources with any names, and all waiters have to fit into one message. So these constants
-// limit the number and length of a waiter's unknown names: those that no agent has ever had.
+// A request can name resources that no agent has ever had. Because all allocator.Waiters have to fit into one message,
+// these constants limit how many unknown names a Waiter lists, and how long each name can be.
 const maxUnknownNames, maxUnknownLength = 4, 64
 
 // Waiter describes a request for operators.
@@ -241,7 +240,6 @@ func (q *Queue) Waiter(now time.Time, r *Request) allocator.Waiter {
 	return w
 }
 
-// wants returns the sum of what the framework has asked for.
 func (r *Request) wants(n *vector.Names) map[string]float64 {
 	sum, unknown := make(map[string]float64), 0
 	for _, p := range r.asked {

@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A role's fair share is its part of each resource under weighted max-min fairness, level by level of the tree. It's at least the
-// role's guarantee and at most its limit, and what one role doesn't want goes to the others.
+// Fair shares divide each resource among the roles by weighted max-min fairness, one level of the tree at a time. A
+// role's fair share is at least its guarantee and at most its limit. What one role doesn't want goes to the others.
 
-// entitlement has the bounds and the weight with which a node competes for its parent's fair share.
+// entitlement holds a node's weight and bounds, which determine its part of the parent's fair share.
 type entitlement[C any] struct {
 	node        *Node[C]
 	weight      float64
@@ -43,7 +43,7 @@ func (t *Tree[C]) Divide(quotas *quota.Set, addDemand demandFunc[C]) {
 	t.entitlementOf(t.Root, own, aside, addDemand).divide()
 }
 
-// entitlementOf determines the least and the most that a node and those below it get.
+// entitlementOf computes the lower and upper bounds on the fair shares of a node and its descendants.
 func (t *Tree[C]) entitlementOf(n *Node[C], own map[*Node[C]]*quota.Role,
 	aside map[*Node[C]]vector.Vector, addDemand demandFunc[C]) *entitlement[C] {
 	p := &entitlement[C]{node: n, weight: n.Weight, aside: aside[n], least: slices.Clone(aside[n]), most: slices.Clone(aside[n])}
@@ -69,7 +69,6 @@ func (t *Tree[C]) entitlementOf(n *Node[C], own map[*Node[C]]*quota.Role,
 	return p
 }
 
-// divide shares out the node's fair share among those below it.
 func (p *entitlement[C]) divide() {
 	for _, k := range p.kids {
 		k.node.Fair.Reset()
@@ -90,7 +89,7 @@ func (p *entitlement[C]) at(name int, level float64) int64 {
 	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
 }
 
-// level finds, by bisection, the highest level at which the amount is enough for all children.
+// level finds the highest level at which the children together get no more than the given amount; see entitlement.at. It uses bisection.
 func (p *entitlement[C]) level(name int, amount int64) float64 {
 	var low, high float64
 	for _, k := range p.kids {
@@ -116,7 +115,7 @@ func (p *entitlement[C]) level(name int, amount int64) float64 {
 	return low
 }
 
-// pastUse is what roles have used on average, with a half-life. It counts toward their shares, like what they use now.
+// pastUse is each role's average use, decayed with a half-life. It counts toward the role's share, just as current use does.
 type pastUse struct {
 	// byPath maps a role to its use including subroles, and ROLE/selfName to the use of the role's own frameworks.
 	byPath map[string]vector.Vector
@@ -158,12 +157,12 @@ func (t *Tree[C]) restorePast(n *Node[C], role string) {
 	t.refresh(n)
 }
 
-// leastDiscount is the smallest factor for a weight, so that past use never takes away all of a role's fair share.
+// leastDiscount is the smallest factor that discountPast applies to a weight, so past use never takes away a role's whole fair share.
 const leastDiscount = 1.0 / 64
 
-// discountPast lowers the weights of siblings that have used much in the past. Otherwise, their requests would win back what past use has
-// cost them in the order of offers. As in Slurm, the factor is 2^(-use/part), where part is the sibling's fraction of all the weights. So
-// a role that has used exactly its part competes with half its weight.
+// discountPast lowers the weights of siblings with high past use. Past use already moves a role back in the order of offers, but
+// without this discount, a role could avoid that penalty by sending requests. As in Slurm, the factor is 2^(-use/part), where part
+// is the role's fraction of the siblings' total weight. So a role that has used exactly its part competes with half its weight.
 func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
 	sum := 0.0
 	for _, p := range siblings {

@@ -1,6 +1,6 @@
-// Package share decides whose turn it is, and what each role's fair share is. A share is the largest fraction of any resource that a role
-// or a framework has, divided by its weight. The type parameter C is the caller's type for a framework in a role. The package may import
-// quota and vector.
+// Package share decides who gets the next offer, and what each role's fair share is. The share of a role or framework
+// is the largest fraction that it holds of any resource, divided by its weight. The type parameter C is the caller's
+// type for a framework in a role. The package may import quota and vector.
 package share
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// selfName is the name of the node that holds a role's own frameworks, next to the nodes of its subroles.
-// No role can have such a component.
+// selfName is the name of the node that holds a role's own frameworks. That node is a sibling of the subroles. The
+// names can't collide, because "." isn't a valid component of a role's path.
 const selfName = "."
 
 // Tree keeps roles, and the frameworks in each role, in the order in which they get offers.
@@ -41,7 +41,7 @@ type Tree[C any] struct {
 
 // Node is a role, the group of a role's own frameworks, or a framework in a role.
 type Node[C any] struct {
-	// Walk reads these for each node on each agent, so they share a cache line.
+	// These fields are together so that they share a cache line, because Walk reads them for each node on each agent.
 	Client *C          // set for a framework in a role
 	order  []*Node[C]  // the active children, the smallest share first
 	Quota  *quota.Role // the nearest one that applies
@@ -58,7 +58,7 @@ type Node[C any] struct {
 	lot    float64       // replaces the share in a random order
 	Active bool          // whether it's in the parent's order
 
-	// Only requests need these. They cover the node and those below it.
+	// These fields are only needed for requests. Each covers the node and its descendants.
 	Occupied vector.Vector // Alloc without offers
 	Kept     vector.Vector
 	Fair     vector.Vector // see fair.go
@@ -126,7 +126,7 @@ func (t *Tree[C]) Add(path, framework string, c *C) *Node[C] {
 	return n
 }
 
-// Remove removes a framework from a role, along with any roles that are empty then. The framework must be
+// Remove removes a framework from a role, and then removes any roles that have become empty. The framework must be
 // inactive and use nothing.
 func (t *Tree[C]) Remove(path string, n *Node[C]) {
 	for n.Parent != nil && len(n.Kids) == 0 {
@@ -147,8 +147,8 @@ func (n *Node[C]) disown(kid *Node[C]) {
 	}
 }
 
-// Charge adds delta, or subtracts it if sign is -1, to the framework's node and all nodes above it, and
-// restores their order. A shared volume counts as long as it's used at least once.
+// Charge adds delta to the allocation of a framework's node and its ancestors, or subtracts delta if sign is -1. It
+// keeps the nodes sorted. A shared volume counts once, for as long as it has any use.
 func (t *Tree[C]) Charge(leaf *Node[C], delta vector.Vector, shared []SharedUse, sign int64) {
 	for n := leaf; n.Parent != nil; n = n.Parent {
 		at := n.position()
@@ -156,7 +156,7 @@ func (t *Tree[C]) Charge(leaf *Node[C], delta vector.Vector, shared []SharedUse,
 		for _, s := range shared {
 			n.use(s, sign)
 		}
-		// A map never shrinks, and an offer with hundreds of volumes can go around thousands of roles.
+		// Maps never shrink, so copy a sparse one. An offer with hundreds of volumes could otherwise bloat thousands of roles' maps.
 		if n.peak = max(n.peak, len(n.shared)); vector.IsSparse(len(n.shared), n.peak) {
 			n.shared, n.peak = maps.Collect(maps.All(n.shared)), len(n.shared)
 		}
@@ -168,14 +168,14 @@ func (t *Tree[C]) Charge(leaf *Node[C], delta vector.Vector, shared []SharedUse,
 	}
 }
 
-// SharedUse is a use of a shared volume on an agent. The key identifies both.
+// SharedUse is one use of a shared volume on an agent. Key identifies both the volume and the agent.
 type SharedUse struct {
 	Key    string
 	Name   int
 	Amount int64
 }
 
-// use adds or removes one use of a shared volume. The volume is allocated while there is at least one.
+// use adds or removes one use of a shared volume. The volume counts as allocated while it has any uses.
 func (n *Node[C]) use(s SharedUse, sign int64) {
 	if n.shared == nil {
 		n.shared = make(map[string]int)
@@ -192,7 +192,6 @@ func (n *Node[C]) use(s SharedUse, sign int64) {
 	}
 }
 
-// refresh recomputes the node's share.
 func (t *Tree[C]) refresh(n *Node[C]) {
 	share := 0.0
 	for i, amount := range n.Alloc {
@@ -217,7 +216,7 @@ func (n *Node[C]) position() int {
 	return sort.Search(len(order), func(i int) bool { return compareNodes(order[i], n) >= 0 })
 }
 
-// settle moves the node from index at to its new position in the parent's order, after its share has changed.
+// settle moves the node to its new position in the parent's order after its share has changed. The argument is its old index.
 func (n *Node[C]) settle(at int) {
 	if at >= 0 {
 		n.Parent.order = slices.Delete(n.Parent.order, at, at+1)

@@ -20,7 +20,7 @@ const (
 	Mem
 )
 
-// NewNames returns names that know only cpus and mem.
+// NewNames returns a Names that contains only cpus and mem.
 func NewNames() *Names {
 	return &Names{Index: make(map[string]int), List: []string{CPUs: "cpus", Mem: "mem"}}
 }
@@ -42,7 +42,7 @@ func (n *Names) Of(name string) int {
 	return i
 }
 
-// Vector has amounts in thousandths, indexed by the number of their resource name. Amounts beyond its length are zero.
+// Vector holds resource amounts in thousandths. It's indexed by the numbers that Names assigns. Amounts beyond its length are zero.
 //
 // Sums that don't fit into 64 bits wrap around, so that adding and subtracting always undo each other. An overflow
 // would only make shares wrong, because offers are computed with the checked arithmetic of package resource.
@@ -76,8 +76,7 @@ func (v *Vector) AddAll(o Vector, sign int64) {
 // Reset empties the vector but keeps its memory.
 func (v *Vector) Reset() { *v = (*v)[:0] }
 
-// Scalars adds the amounts of the scalar resources. It leaves out shared
-// volumes, which count once per agent; see share.Node.
+// Scalars adds the scalar resources in r to v. It leaves out shared volumes, which count once per agent; see share.Node.
 func (v *Vector) Scalars(n *Names, r resource.Resources) {
 	for x := range r.All() {
 		if x.Kind == resource.KindScalar && !x.Shared {
@@ -119,7 +118,7 @@ func (v Vector) AtMost(o Vector) Vector {
 	return out
 }
 
-// FractionOf returns the largest ratio of an amount in v to its counterpart in whole. It ignores resources that whole doesn't have.
+// FractionOf returns the largest ratio v[i]/whole[i]. It skips resources for which whole[i] isn't positive.
 func (v Vector) FractionOf(whole Vector) (fraction float64) {
 	for i, amount := range whole {
 		if amount > 0 {
@@ -153,7 +152,7 @@ func ReservedFor(x *resource.Resource) string {
 // Counted reports whether quotas apply to a resource.
 func Counted(x *resource.Resource) bool { return x.Kind == resource.KindScalar && !x.Revocable }
 
-// Fungible reports whether any task can use a resource in place of an equal amount with the same name.
+// Fungible reports whether the resource is interchangeable, for any task, with an equal amount of the same name.
 func Fungible(x resource.Resource) bool { return Counted(&x) && x.Disk == nil }
 
 // WholeGPUs rounds the GPUs in v down, because they can't be split. It returns v.
@@ -164,7 +163,7 @@ func (n *Names) WholeGPUs(v Vector) Vector {
 	return v
 }
 
-// Cut returns up to the given amounts of the resources.
+// Cut returns a part of r that is no larger than the given amounts. It takes only Fungible resources.
 func (n *Names) Cut(r resource.Resources, amounts Vector) (resource.Resources, error) {
 	var parts []resource.Resource
 	amounts = slices.Clone(amounts)
@@ -191,8 +190,8 @@ func (n *Names) Lendable(r resource.Resources) (v Vector) {
 	return v
 }
 
-// IsSparse reports whether a slice or a map should be copied, because it has far fewer items than it once had. Neither ever
-// shrinks by itself.
+// IsSparse reports whether a slice or map has far fewer items than it once had. If so, it should be copied, because
+// slices and maps never release memory by themselves.
 func IsSparse(now, most int) bool { return most > 8 && now < most/4 }
 
 // Shrunk returns s, or a smaller copy if most of its capacity is unused.

@@ -42,12 +42,12 @@ func waiterFromProto(p *allocatorv1.Waiter) allocator.Waiter {
 	}
 }
 
-// UsageRequestToProto encodes a request for usage, without its Now.
+// UsageRequestToProto encodes a request for usage. It leaves out the Now field.
 func UsageRequestToProto(r allocator.UsageRequest) *allocatorv1.UsageRequest {
 	return &allocatorv1.UsageRequest{Since: convert.TimeToProto(r.Since), Until: convert.TimeToProto(r.Until), Step: convert.DurationToProto(r.Step)}
 }
 
-// UsageRequestFromProto decodes a request for usage. The caller sets its Now.
+// UsageRequestFromProto decodes a request for usage. The caller must set the Now field.
 func UsageRequestFromProto(p *allocatorv1.UsageRequest) allocator.UsageRequest {
 	return allocator.UsageRequest{
 		Since: convert.TimeFromProto(p.GetSince()), Until: convert.TimeFromProto(p.GetUntil()), Step: convert.DurationFromProto(p.GetStep()),

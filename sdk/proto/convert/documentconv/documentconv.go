@@ -87,7 +87,7 @@ func ResultFromProto(p *documentv1.WritesRequest) (version uint64, err error) {
 	}
 }
 
-// writeError has the host's message, which already includes the text of the cause.
+// writeError wraps a cause without repeating its text, because the host's message already includes that text.
 type writeError struct {
 	message string
 	cause   error

@@ -13,7 +13,8 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// partSize is the data size at which a part of an update counts as full. A part can exceed it by one document and still fit in a message.
+// partSize is the amount of document data at which an update message counts as full. The last document may take a
+// message past this size, but the result still fits within the message size limit.
 const partSize = 1 << 20
 
 // SendUpdate passes an update of any size to a plugin, and returns when the update is in effect.

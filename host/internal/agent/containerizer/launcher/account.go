@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// maxGroups limits the groups that an image can give to a user. The agent looks up each of them in the machine's directory; see checkUnused.
+// maxGroups limits how many groups an image can give a user, because checkUnused looks up each group through NSS.
 const maxGroups = 1000
 
 // userLists are the files /etc/passwd and /etc/group of an image. A missing file is empty.
@@ -35,7 +35,7 @@ type account struct {
 	home string         // empty if the image has no entry for the user
 }
 
-// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A UID without an entry gets the GID in the argument otherwise.
+// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. The last argument is the fallback GID for an unlisted UID.
 func (lists userLists) lookUp(name string, otherwise int) (account, error) {
 	if lists.err != nil {
 		return account{}, lists.err
@@ -70,7 +70,7 @@ func (lists userLists) withHome(ids *fetcher.Owner) account {
 	return account{ids, found.home}
 }
 
-// findAccount resolves the user of a command in an image.
+// findAccount resolves the user that a command runs as in a container with an image.
 func (l *Launcher) findAccount(ctx context.Context, name string, trust containerizer.Trust, lists userLists) (account, error) {
 	if !l.config.SwitchUser {
 		return lists.withHome(nil), nil
@@ -98,7 +98,7 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 }
 
 // findUntrusted resolves a user that policy has allowed by name only. If the machine has no such account, the IDs come
-// from the image, and must be unused on the machine. Otherwise, the container could access another account's files
+// from the image. Those IDs must be unused on the machine, or the container could access another account's files
 // through volumes, or through file descriptors that other tasks send it.
 func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
 	ids, err := l.resolve(ctx, name)
@@ -137,7 +137,7 @@ func localAccounts() (userNames, groupNames map[int]string, err error) {
 	return userNames, groupNames, nil
 }
 
-// addAccounts adds the NSS entries for the given IDs. Without IDs, it adds all entries that NSS lists.
+// addAccounts looks up the given IDs in NSS, and adds the results to the names map. With no IDs, it adds every entry that NSS lists.
 func addAccounts(ctx context.Context, names map[int]string, from nss.Database, ids ...uint32) error {
 	found, err := nss.Names(ctx, from, ids...)
 	for id, name := range found {
@@ -146,7 +146,7 @@ func addAccounts(ctx context.Context, names map[int]string, from nss.Database, i
 	return err
 }
 
-// checkUnused returns an error for IDs that belong to somebody else on the machine.
+// checkUnused returns an error if the UID or one of the group IDs is already in use on the machine.
 func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
 	userNames, groupNames, err := localAccounts()
 	if err == nil {
@@ -169,7 +169,6 @@ func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
 	return nil
 }
 
-// holderOf returns who owns an ID on the machine, or "" if nobody does.
 func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use this range without accounts
 	first := l.config.Privileges.FirstID
@@ -199,7 +198,7 @@ func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstI
 	return owner, err
 }
 
-// checkTrust returns an error if a container can't run as its Trust says.
+// checkTrust returns an error if this agent can't run the container in the mode that s.Trust specifies.
 func (c *Config) checkTrust(s *containerizer.Spec) error {
 	switch {
 	case s.ImageUser && (s.Image == nil || s.Trust == containerizer.AsUser):
@@ -247,7 +246,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	} else if s.Trust == containerizer.InNamespace {
 		plan.volumeOwner = &fetcher.Owner{UID: nobody, GID: nobody}
 	}
-	// An entrypoint may switch from root to any user, so open the sandbox to all. On the machine, only root can reach it.
+	// An entrypoint may switch from root to any other user, so make the sandbox writable for all users. That's only
+	// safe if root is the only user on the machine who can reach the sandbox.
 	open := plan.owner == nil && s.Trust != containerizer.AsUser && onlyRootReaches(s.Sandbox)
 	if err := giveSandbox(s.Sandbox, *former, *cmp.Or(found.ids, &fetcher.Owner{}), open); err != nil {
 		return fmt.Errorf("give the sandbox to user %.100q: %w", s.User, err)
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the extra groups that a task with an image asks for. For a non-root user with the trust AsUser, it ignores the
-// request, because policy has approved only the user's name. It returns no error then, because some frameworks always ask for a group.
+// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's name,
+// so a non-root user's request is ignored. Failing the task instead would break frameworks that always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {

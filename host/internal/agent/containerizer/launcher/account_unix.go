@@ -59,7 +59,6 @@ func onlyRootReaches(path string) bool {
 	return err == nil && anyAbove(real, func(s *unix.Stat_t) bool { return s.Uid == 0 && s.Mode&0o011 == 0 })
 }
 
-// anyAbove reports whether one of the folders above an absolute path matches.
 func anyAbove(path string, matches func(*unix.Stat_t) bool) bool {
 	for path != filepath.Dir(path) {
 		var s unix.Stat_t
@@ -73,7 +72,7 @@ func anyAbove(path string, matches func(*unix.Stat_t) bool) bool {
 // homePatience is how long a launch waits for the file system that holds a user's home.
 const homePatience = 5 * time.Second
 
-// machineHome returns the home of a user of the machine, or "" if the user can't write there.
+// machineHome returns a user's home folder on the machine, or "" if the user can't write to it. A nil owner means the agent's user.
 func (l *Launcher) machineHome(ctx context.Context, c *container, owner *fetcher.Owner) string {
 	uid := os.Geteuid()
 	if owner != nil {

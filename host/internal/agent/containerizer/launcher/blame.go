@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// blameMachine marks a launch error as a refusal if the machine, rather than the task, caused it.
+// blameMachine prefixes a launch error with containerizer.Refuses if the machine, rather than the task, caused the error.
 func (l *Launcher) blameMachine(c *container, err error) error {
 	if err == nil || c.ctx.Err() != nil || l.config.MachineFault == nil {
 		return err

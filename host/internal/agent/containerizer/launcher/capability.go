@@ -5,7 +5,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// capabilitySets holds the sets of capabilities(7), with one bit per capability. It's stored in a memo, so don't rename fields.
+// capabilitySets holds the sets from capabilities(7) as bit masks. It's saved as JSON in the memo struct, so don't rename its fields.
 type capabilitySets struct {
 	Bounding, Effective, Inheritable, Permitted, Ambient uint64
 	// NoRoot means that a program doesn't get capabilities just because root runs it.

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// wantsDockerDefaults reports whether a container asked to run as its image's user, as in Docker. Such a container gets
-// Docker's working directory and HOSTNAME, even if policy has denied it the image's user.
+// wantsDockerDefaults reports whether a container gets Docker's working directory and HOSTNAME. It gets them if it
+// asked to run as its image's user, even if policy denied that request.
 func wantsDockerDefaults(s *containerizer.Spec) bool {
 	if s.Image == nil || onWindows {
 		return false

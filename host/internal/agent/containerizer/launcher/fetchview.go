@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// findView restricts a container's downloads to the network and the host files that the container itself can see.
+// findView restricts a container's downloads to the network and the host files that the container itself can reach.
 func (l *Launcher) findView(ctx context.Context, c *container, plan *merged) error {
 	if !l.config.IsolateFetching || len(c.spec.URIs) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func (l *Launcher) connectEarly(ctx context.Context, c *container, plan *merged)
 	return plan.downloadIn(early.joinedNetwork(), early.Networks, early.Mounts)
 }
 
-// downloadIn makes the downloads run in a network namespace, with the resolv.conf from mounts.
+// downloadIn makes the downloads run in the given network namespace. If one of the mounts is /etc/resolv.conf, they use that file.
 func (m *merged) downloadIn(namespace string, networks []isolator.NetworkAddresses, mounts []isolator.Mount) error {
 	if m.view.Network = namespace; namespace == "" {
 		return errors.New("the agent has fetcher_isolation, but none of its isolators connects this task's network before its downloads: " +

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// fileModeLabel is the prefix of the label that sets a secret file's mode, for which Mesos's API has no field. The rest
-// of the label's key is the secret's container_path.
+// fileModeLabel starts the key of the label that sets a secret file's mode. The rest of the key is the secret's
+// container_path. A label is needed because Mesos's API has no field for the mode.
 const fileModeLabel = "file_mode:"
 
 // secretFile is a volume whose content is a secret. Mode 0 means that only the command's user can read the file.
@@ -59,7 +59,7 @@ func (m *merged) addSecretFiles(s *containerizer.Spec) error {
 	return m.addOwners(s.Labels)
 }
 
-// addSync tells the runtime which volumes a task's labels allow it to update.
+// addSync marks the volumes that have jobproto.SyncLabel, so that the runtime lets an upload update them.
 func (m *merged) addSync(labels map[string]string) {
 	for i, v := range m.volumes {
 		if m.named[v.Source] && labels[jobproto.SyncLabel+v.Destination] == "true" {

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// memo is what the agent needs to know about a container to choose another user for a session. The container's runtime
-// stores it. Don't rename fields: newer releases read old memos, including those of version 1.
+// memo holds the facts about a container that the agent needs to run a session as a different user. The container's
+// runtime stores the memo. Don't rename fields, because newer releases read old memos, including those of version 1.
 type memo struct {
 	User         string
 	ImageUser    bool `json:",omitempty"` // User has yet to be looked up in the image; only in version 1
@@ -45,8 +45,8 @@ func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
 	return out
 }
 
-// identity returns the user for an additional command in a container, or nil to use the container's own user. A
-// different user gets only capabilities that the container could have.
+// identity returns the user for an additional command in a container, or nil to use the container's own user. If the
+// command runs as a different user, it can't get capabilities that the container couldn't have.
 func (l *Launcher) identity(ctx context.Context, c *container, name string) (*isolator.Identity, error) {
 	r, i := c.recorded(), c.runBy()
 	enterer, ok := as[isolator.Enterer](i, isolator.CanEnter)

@@ -19,23 +19,23 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// idRanges allocates the machine's ID ranges for user namespaces. The kernel tells users apart only by ID, for example
-// for SO_REUSEPORT and limits, so each principal gets its own range. A range is identified by its first ID.
+// idRanges allocates ranges of the machine's IDs to user namespaces. Each principal gets its own range, because the
+// kernel tells users apart only by ID (as in SO_REUSEPORT and per-user limits). A range is identified by its first ID.
 type idRanges struct {
 	mu     sync.Mutex
 	owners map[uint32]string // the principals, by range; nil until they're read
 	ranges map[string]uint32 // the reverse of owners, for ranges within principalIDs
 }
 
-// principalIDs returns the half-open interval of IDs that's available for the principals' ranges, which come after the
-// shared range. Each range is aligned to its size, so two ranges never partly overlap, even if the shared range moves.
+// principalIDs returns the IDs [start, end) that are available for per-principal ranges. These IDs come after the shared range. Each
+// principal's range starts at a multiple of its size, so two such ranges never partly overlap, even if the shared range moves.
 func principalIDs(shared uint32) (start, end uint32) {
 	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs treat higher IDs as negative
 	start = min((shared+2*size-1)/size*size, ceiling)
 	return start, min(start+most*size, ceiling)
 }
 
-// firstID returns the machine's ID for root in a container's user namespace, if it gets one.
+// firstID returns the machine's ID that root maps to if the container gets a user namespace.
 func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
 	if s.Trust != containerizer.InNamespace || s.Principal == "" {
 		return l.config.Privileges.FirstID, nil
@@ -48,7 +48,8 @@ func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
 	return first, nil
 }
 
-// of returns a principal's range. It searches for a free range from a hash of the name, so that most agents choose the same range.
+// of returns a principal's range, and allocates one if necessary. The search for a free range starts at a hash of the
+// principal's name, so a principal gets the same range on most agents.
 func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

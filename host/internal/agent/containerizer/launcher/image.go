@@ -84,8 +84,8 @@ func recordOf(view isolator.PreparedImage) *imageRecord {
 	return &imageRecord{Name: view.Image.Name, Digest: view.Image.Digest, Layers: view.Layers, InStore: true}
 }
 
-// viewImage has the store prepare the container's own view of an image. If that needs a pull or a copy, it waits in the
-// download queue.
+// viewImage asks the image store to prepare an image for the container. If the image must be pulled or copied first,
+// viewImage waits in the download queue.
 func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer.Image, at string, plan *merged) (view isolator.PreparedImage, _ error) {
 	if err := checkImageText(i); err != nil {
 		return view, err
@@ -117,7 +117,7 @@ func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer
 	return view, err
 }
 
-// ofTask returns an image with the task's overrides. If the task replaces the entrypoint, the image's command is dropped, too.
+// ofTask applies a task's overrides to an image's settings. Overriding the entrypoint also drops the image's Cmd.
 func ofTask(own isolator.Image, want *containerizer.Image) *isolator.Image {
 	if want.Entrypoint != nil {
 		own.Entrypoint, own.Cmd, own.ArgsEscaped = nil, nil, false

@@ -21,8 +21,8 @@ type ImageCounts struct {
 	Unremovable atomic.Int64 // failed attempts to remove a container's files
 }
 
-// imageRecord describes an image in a container's record. The launcher saves a placeholder before it calls the store,
-// and fills it in later.
+// imageRecord describes an image in a container's record. The launcher saves a placeholder before it calls the image
+// store, and fills in the placeholder afterward.
 type imageRecord struct {
 	Name   string   `json:"name"`
 	Digest string   `json:"digest"`
@@ -31,8 +31,8 @@ type imageRecord struct {
 	InStore bool `json:"in_store,omitempty"`
 }
 
-// openImages keeps the runtime's image store open until the launcher is closed. It waits for the first attempt to open the store,
-// and returns an error if that attempt failed because of the settings. Call it once all containers have been recovered or destroyed.
+// openImages opens the runtime's image store, and keeps it open until the launcher is closed. It waits for the first attempt, and
+// returns that attempt's error only if the settings caused it. Call openImages after all containers have been recovered or destroyed.
 func (l *Launcher) openImages(ctx context.Context) error {
 	if l.images == nil {
 		return nil
@@ -137,7 +137,8 @@ func (l *Launcher) releaseImages(c *container) error {
 	return nil
 }
 
-// PruneImages removes the images that no container uses, except those named in keep. able is false if the agent doesn't support images.
+// PruneImages removes the images that no container uses, except those in the keep list. It returns false if the agent
+// doesn't support images.
 func (l *Launcher) PruneImages(keep []string) (able bool, err error) {
 	if l.images == nil {
 		return false, nil

@@ -83,7 +83,7 @@ func (l *Launcher) openInput(opening context.Context, c *container, in *input) e
 	return err
 }
 
-// useStream makes the client write to a duplicate of a session's stdin, until ctx ends.
+// useStream connects the input to a duplicate of the session's stdin. The duplicate is closed when ctx ends.
 func (in *input) useStream(ctx context.Context, terminal bool) error {
 	a := in.attached
 	a.mu.Lock()

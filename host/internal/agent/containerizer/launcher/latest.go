@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// latestLink returns the path of the link runs/latest next to a sandbox, and a temporary name for that link, unique to
-// this sandbox. As in Mesos, the link points to an executor's newest sandbox, for use by log shippers. The agent never
-// follows the link, and only the agent can write to its folder.
+// latestLink returns the path of the runs/latest link next to a sandbox. It also returns a temporary name for the link,
+// which is unique to this sandbox. As in Mesos, the link points to an executor's newest sandbox, for use by log
+// shippers. The agent never follows the link, and only the agent can write to the link's folder.
 func latestLink(sandbox string) (link, draft string, ok bool) {
 	runs := filepath.Dir(sandbox)
 	return filepath.Join(runs, "latest"), filepath.Join(runs, "."+filepath.Base(sandbox)), filepath.Base(runs) == "runs" && !onWindows
@@ -35,7 +35,8 @@ func UnlinkLatest(sandbox string) error {
 		return nil
 	}
 	own := filepath.Base(sandbox)
-	// A new run can replace the link at any moment. So rename the link, check it again, and restore it if it belongs to the new run.
+	// A new run can replace the link at any moment. So move the link aside before deleting it, and put it back if it
+	// turns out to point to the new run.
 	if to, _ := os.Readlink(link); to == own {
 		if err := os.Rename(link, draft); errors.Is(err, fs.ErrNotExist) {
 			return nil

@@ -21,7 +21,7 @@ type heritage struct {
 	FirstID uint32 `json:"first_id,omitempty"`
 	// Confined says that root in that namespace must have no rights on the machine.
 	Confined bool `json:"confined,omitempty"`
-	// Volumes are the bind mounts in the sandbox, by their path there.
+	// Volumes holds the bind mounts in the sandbox, keyed by their path relative to the sandbox.
 	Volumes map[string]sharedPath `json:"volumes,omitempty"`
 	// NetworkFiles are the isolators' mounts of /etc/hosts and the like.
 	NetworkFiles []isolator.Mount `json:"network_files,omitempty"`
@@ -29,7 +29,7 @@ type heritage struct {
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
-	// Traces says that the container could use ptrace to take over its mezzo-init, and processes that enter the container.
+	// Traces is set if the container could use ptrace to take over its mezzo-init, or any process that enters the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
@@ -92,8 +92,8 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	return h
 }
 
-// nestedPID returns the PID namespace that a nested container may use. A container with an image may share its parent's
-// namespace only if the site allows that, because it could reach the machine's files through the parent's processes.
+// nestedPID returns the PID namespace that a nested container may use. In its parent's namespace, a container with an image
+// could reach the machine's files through the parent's processes. So it can only join that namespace if the site allows it.
 func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
 	case !m.parentPID && len(m.RootFS) == 0:

@@ -34,8 +34,8 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	return nil
 }
 
-// offerPorts serves the socket in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports on each
-// connection. The peer never reads that message, so the descriptor stays open until the peer closes the connection.
+// offerPorts listens on the socket that isolator.LaunchRequest.Hold names, and sends the file descriptor Config.Ports to
+// each peer. The peer never reads the message, so the kernel keeps the descriptor open until the peer closes the connection.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil

@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// ending is the message for a probe that is skipped because its container is ending.
 const ending = "the container is ending"
 
 // Probe starts a probe; see containerizer.Containerizer.
@@ -26,8 +25,8 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
-// answerPatience is how long a runtime may take to answer after a probe's timeout. A runtime that hangs doesn't count
-// against the container.
+// answerPatience is how long past a probe's timeout the launcher waits for the runtime's answer. If the runtime hangs,
+// that doesn't count as a failure of the container.
 const answerPatience = 10 * time.Second
 
 // maxProbeOutput limits the bytes of a probe's output that go into a task's status.
@@ -97,7 +96,6 @@ func schemeOf(p containerizer.Probe) string {
 	return "http"
 }
 
-// addressOf returns what a probe connects to.
 func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.NetworkAddresses) string {
 	ip, own := windowsAddress(networks)
 	if !own && p.Host != "" {
@@ -117,8 +115,8 @@ func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.N
 // lookupTimeout is short, so that most of answerPatience is left for the probe itself.
 const lookupTimeout = 2 * time.Second
 
-// taskAddress returns the address at which clients reach a container: its address in its first network, or else the
-// agent's host name. Probes start in the container's network, so they reach nothing that the container can't.
+// taskAddress returns the address at which clients reach a container: its address in its first network, or the agent's address
+// if it has no network. Probes connect from inside the container's network, so they can't reach more than the container can.
 func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool) {
 	if len(networks) > 0 {
 		if len(networks[0].Addresses) == 0 {
@@ -137,8 +135,8 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	return found[max(firstV4, 0)].Unmap(), true
 }
 
-// localAddress returns ip if the machine has that address. If not, clients come through NAT, which often doesn't work
-// from the inside. In that case, localAddress returns the machine's source address for the route to ip.
+// localAddress returns ip if the machine has that address. Otherwise, ip is a NAT address, which often can't be reached
+// from behind the NAT, so localAddress returns the source address of the machine's route to ip.
 func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 	bound, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err == nil {
@@ -163,7 +161,6 @@ func windowsAddress(networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool
 	return address, err == nil
 }
 
-// joinedNetwork returns the path of the network namespace that the container joins, or "".
 func (m *merged) joinedNetwork() string {
 	for _, n := range m.Namespaces {
 		if n.Type == isolator.NetworkNamespace {
@@ -184,8 +181,8 @@ func (m *merged) traces(c *capabilitySets) bool {
 	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
 
-// checkCommands returns the commands of a container's probes by their index, or nil if no probe has a command. If the
-// runtime can't store the commands, they go into the container's record instead.
+// checkCommands returns the commands for a container's probes, indexed like the probes, or nil if no probe has a
+// command. If the runtime can't store commands, checkCommands saves them in the container's record and returns nil.
 func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
 	able := i.can(isolator.CanCheckCommands)
 	switch {
@@ -217,9 +214,9 @@ func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, trac
 	return nil, err
 }
 
-// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. The risk
-// is that such a container may be a virtual machine, whose host process is in the agent's network. The task could then
-// use its checks to reach other services in that network.
+// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. Such a
+// container may be a virtual machine, whose host process is in the agent's network. The task could then use its checks
+// to reach other services in that network.
 func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
 	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil

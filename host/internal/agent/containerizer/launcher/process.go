@@ -88,7 +88,8 @@ func (p *process) kill() {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
 			}
-			// The runtime keeps killing whatever blocks the container's exit, but a restart of the runtime ends that effort. So repeat the signal.
+			// After SIGKILL, the runtime keeps killing whatever blocks the container's exit. A runtime that restarts
+			// forgets to do so, so resend the signal periodically.
 			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
 				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}
@@ -185,10 +186,9 @@ func (p *process) waitOnce() (status isolator.ExitStatus, err error) {
 	return status, nil
 }
 
-// endPatience is how long the first process may still exist after the plugin said that the container has ended.
+// endPatience is how long a container's first process may linger after the plugin reports that the container has ended.
 const endPatience = 2 * time.Second
 
-// lives reports whether the first process still exists after endPatience.
 func (p *process) lives(ctx context.Context) bool {
 	for begun := time.Now(); runs(p.pid, p.begun); time.Sleep(firstBackoff) {
 		if time.Since(begun) > endPatience || ctx.Err() != nil {

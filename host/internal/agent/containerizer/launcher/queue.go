@@ -7,33 +7,33 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues holds the launcher's work queues. Each queue has a separate line per principal, so one principal can't delay
-// another, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid deadlock,
-// never wait for a turn while holding a turn that doesn't expire.
+// queues holds the launcher's work queues. In each queue, every principal waits in its own line, so one principal can't
+// delay another, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid
+// deadlock, never wait for a turn while holding another turn, unless the held turn has a time limit.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
-	// blocked caps the threads that a principal can block in file system calls; see look. Unlike the other queues, it
-	// isn't about fairness: Go kills a program that has too many threads.
+	// blocked limits how many threads a principal can block in file system calls (see queues.look). Unlike the other
+	// queues, it isn't there for fairness. It's needed because Go kills a program that has too many threads.
 	blocked turn.Lines
 }
 
 const (
-	// launchesAtOnce is how many containers of one principal are launched at a time. A higher limit wouldn't help, since
-	// far fewer launches saturate two cores. It would even slow them down: the runtime would have thousands of files open,
-	// which each process that it starts has to close.
+	// launchesAtOnce is how many containers of one principal are launched at a time. A higher limit wouldn't help,
+	// because far fewer launches already saturate two cores. It would even slow launches down, because the runtime
+	// would have thousands of open files, and each child process has to close them all.
 	launchesAtOnce = 16
-	// launchTurn is the longest that a launch keeps its turn. A slower launch is only waiting for a download or a plugin,
-	// so the next can begin.
+	// launchTurn is the longest that a launch keeps its turn. If a launch takes longer, it's only waiting for a
+	// download or a plugin, so the next launch can begin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time, within the memory that its
-	// containers requested. The principal can run one more process on memory that it borrows from the agent.
+	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time on its containers' own memory.
+	// On top of that, the principal can run one process on memory borrowed from the agent.
 	downloadsAtOnce = 4
 	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. The limit exists because that work competes
 	// with other principals' launches for plugins and kernel locks. Keep it at least as high as launchesAtOnce, or short tasks pile up.
 	endsAtOnce = 16
-	// endTurn is the longest that a signal or a cleanup keeps its turn. So 160 containers can end per second, even if an isolator hangs.
-	endTurn = 100 * time.Millisecond
-	// blockedAtOnce is how many threads one principal can block.
+	// endTurn is the longest that a signal or a cleanup keeps its turn. With endsAtOnce turns, 160 containers can end
+	// per second, even if an isolator hangs.
+	endTurn       = 100 * time.Millisecond
 	blockedAtOnce = 16
 )
 
@@ -56,8 +56,8 @@ func (q *queues) takeEndTurn(ctx context.Context, c *container) (done func()) {
 	return done
 }
 
-// look calls f, which may block on a file system that a container controls. look returns when ctx ends, even if the
-// file system hangs or a task keeps a folder locked.
+// look calls f, but stops waiting for it when ctx ends. Use it for calls on a file system that a container controls,
+// because the file system may hang, or a task may keep a folder locked.
 func (q *queues) look(ctx context.Context, c *container, f func() error) error {
 	return q.blocked.Await(ctx, c.tenant, blockedAtOnce, f)
 }

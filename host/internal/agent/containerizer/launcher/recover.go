@@ -96,8 +96,8 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	return c, err
 }
 
-// recoverRuntime returns the states of the built-in runtime's containers, and destroys any that have no checkpoint. If
-// the runtime is down, recoverRuntime returns no states, and that recovery happens once the runtime is back.
+// recoverRuntime returns the states of the built-in runtime's containers, and destroys the containers that have no
+// checkpoint. If the runtime is down, it returns no states, and recovers the runtime in the background once it's back.
 func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
 	i, known := l.builtIn, l.known(l.builtIn)
 	ctx, stop := l.withTimeout(ctx)
@@ -152,7 +152,7 @@ func (l *Launcher) recordedState(c *container) *isolator.State {
 	return &isolator.State{Started: r.Pid != 0}
 }
 
-// resume continues managing a recovered container in the background. told is the state that the runtime reported, or nil.
+// resume continues managing a recovered container in the background. The told argument is the state that the runtime reported, or nil.
 func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Recovered {
 	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
 	r.Uncovered = c.record.Uncovered

@@ -59,7 +59,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	} else {
 		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
 	}
-	// Don't overlap if the task has these kinds of volumes, because the steps after Launch need their mounts; see release.
+	// Overlap lets Launch return before volumes are mounted. So leave it off if Launcher.release needs any of the mounts.
 	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
 	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
 		return r, err
@@ -68,8 +68,8 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	return r, err
 }
 
-// onlyVariables strips an image, which may be nil, down to its environment variables. They're passed separately because
-// the runtime trusts them less than the task's variables.
+// onlyVariables strips an image, which may be nil, down to its environment variables. The runtime trusts an image's
+// variables less than the task's, so it needs them separately.
 func onlyVariables(image *isolator.Image) *isolator.Image {
 	if image == nil {
 		return nil
@@ -183,7 +183,7 @@ func terminalOf(t *containerizer.Terminal) *isolator.Terminal {
 	return &isolator.Terminal{Rows: uint32(t.Rows), Columns: uint32(t.Columns)}
 }
 
-// commandOf converts a command. The result lists only the variables to add to the container's environment.
+// commandOf converts a command to the isolator's type. The result's Env holds only additions to the container's environment.
 func commandOf(c containerizer.Command) isolator.Command {
 	path, args := commandLine(c)
 	return isolator.Command{Path: path, Args: args, Env: containerizer.WithVariables(nil, c.Environment)}

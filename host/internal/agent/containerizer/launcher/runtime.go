@@ -16,7 +16,6 @@ import (
 
 // A container's runtime is the isolator that has claimed it, or else the built-in runtime. A container never changes its runtime.
 
-// runtimeOf returns the named isolator, or the built-in runtime if name is empty.
 func (l *Launcher) runtimeOf(name string) (*isolatorState, error) {
 	if name == "" {
 		return l.builtIn, nil
@@ -44,7 +43,7 @@ func (i *isolatorState) can(a isolator.Ability) bool {
 	return ok && able.Can(a)
 }
 
-// as returns the interface that comes with an ability, if the runtime has the ability.
+// as returns the runtime as the optional interface T, and reports whether the runtime both implements T and has the ability.
 func as[T any](i *isolatorState, a isolator.Ability) (T, bool) {
 	t, ok := i.Launcher.(T)
 	return t, ok && i.can(a)
@@ -66,8 +65,8 @@ func (i *isolatorState) await(ctx context.Context) error {
 	return nil
 }
 
-// explain words a runtime's error for the task. It leaves out the built-in runtime's name unless that runtime is down,
-// because users don't choose it.
+// explain turns a runtime's error into a message for the task. Users don't choose the built-in runtime, so the message
+// names that runtime only if it's down.
 func (i *isolatorState) explain(ctx context.Context, what string, err error) error {
 	switch down := i.down(); {
 	case !i.builtIn:
@@ -183,7 +182,7 @@ func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *me
 	return nil
 }
 
-// revealingVolume returns a host path of the container that contains one of the agent's own folders, or "".
+// revealingVolume returns the host path of a volume that would expose one of the agent's own folders, or "".
 func (c *Config) revealingVolume(s *containerizer.Spec) string {
 	for _, v := range s.LocalVolumes {
 		if v.HostPath != "" && slices.ContainsFunc(c.ownFolders(), func(own string) bool { return within(own, v.HostPath) }) {
@@ -195,7 +194,7 @@ func (c *Config) revealingVolume(s *containerizer.Spec) string {
 
 func isSecret(v containerizer.Variable) bool { return v.Secret }
 
-// inUse reports whether a process belongs to another container.
+// inUse reports whether pid is the first process of any container other than the given one.
 func (l *Launcher) inUse(pid int, but *container) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,12 +206,12 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 	return false
 }
 
-// startCommand lets a created container run its command. After an error, the command isn't running, or Cleanup kills it.
+// startCommand starts a created container's command. If it returns an error, either the command isn't running, or Cleanup will kill it.
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {
-		// Only the runtime process that created the container can release it. If that process exits or is replaced during the
-		// call, the command may still have run, or even ended. waitOnce gets the outcome from the runtime's next process.
+		// Only the runtime process that created the container can start its command. If that process exits or is replaced during the
+		// call, the command may have started anyway, or even ended. So ignore the error, and let waitOnce ask the next runtime process.
 		reachable := ctx.Err() == nil && i.down() == nil
 		err := p.start(ctx)
 		if replaced := errors.Is(ctx.Err(), context.Canceled); reachable && c.ctx.Err() == nil && (replaced || i.down() != nil) {

@@ -26,9 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that select a seccomp profile's rules. That's normally the bounding set. But if
-// a non-root user only inherits that set from the agent, the result is smaller. The reason is that the agent's set includes
-// CAP_SYS_ADMIN, for which Docker's profile allows user namespaces. Even a user without the capability could then create one.
+// profileCapabilities returns the capabilities that decide which rules of a seccomp profile apply. Normally, that's the
+// bounding set. But if a non-root user merely inherits the agent's bounding set, a smaller set is used. The agent's set
+// includes CAP_SYS_ADMIN, so Docker's profile would let that user create user namespaces without having the capability.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0
@@ -40,7 +40,7 @@ func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilityS
 	return has.Bounding & (has.Effective | usual)
 }
 
-// profileText returns a profile as JSON, for commands with these capabilities. An empty name means the built-in profile.
+// profileText returns a seccomp profile as JSON, with the rules for the given bounding set. An empty name means the built-in profile.
 func profileText(folder, name string, bounding uint64) (string, error) {
 	profile, err := readProfile(folder, name, bounding)
 	if err != nil {

@@ -25,7 +25,7 @@ type session struct {
 type stream struct {
 	// path is where the runtime connects.
 	path string
-	// take returns our end, once the command has started.
+	// take returns the agent's end of the stream. Call it after the command has started.
 	take func() (*os.File, error)
 	// finish is called when the runtime has returned. It writes a final message to the stream, if the operating system allows that.
 	finish func(last string)
@@ -76,8 +76,8 @@ func (l *Launcher) enter(c *container) (err error) {
 	return nil
 }
 
-// runSession has the runtime run a command. Once the command has started, runSession hands the streams to the
-// container, and sends nil on the channel started.
+// runSession asks the runtime to run a command. Once the command has started, runSession attaches its streams to the
+// container, and sends nil or the error from attaching on the started channel.
 func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
 	var streams [3]*stream
 	var last string
@@ -148,7 +148,7 @@ func execRequest(r isolator.EnterRequest) isolator.ExecRequest {
 	}
 }
 
-// takeStreams keeps our ends of a session's streams for its client.
+// takeStreams stores the agent's ends of a session's streams, so that a client can attach to them.
 func (a *attachments) takeStreams(streams [3]*stream) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -28,8 +28,7 @@ func (l *Launcher) Stop(ctx context.Context, id string, told bool) error {
 	return nil
 }
 
-// stopSignal returns the task's stop signal, or else the image's, or 0. If the image's signal is invalid, it only logs
-// that, as Docker does.
+// stopSignal returns the task's stop signal, or else the image's, or 0. As in Docker, an invalid signal in the image is only logged.
 func stopSignal(want *containerizer.Image, ofImage string, log io.Writer) syscall.Signal {
 	if onWindows {
 		return 0

@@ -20,7 +20,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// newStream makes a named pipe for one of a session's streams, and copies between the named pipe and an anonymous pipe for the agent.
+// newStream creates a named pipe for one of a session's streams. The agent's end is an anonymous pipe, and a goroutine
+// copies between the two.
 func (*Launcher) newStream(input bool) (*stream, error) {
 	from, to, err := os.Pipe()
 	if err != nil {
@@ -93,7 +94,7 @@ func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator
 	return result, err
 }
 
-// onlyOurs returns an ACL for the system, administrators and the agent's user. By default, everybody may read a pipe.
+// onlyOurs returns an ACL that admits only SYSTEM, administrators and the agent's user. The default ACL lets anyone read a pipe.
 func onlyOurs() (*windows.SECURITY_DESCRIPTOR, error) {
 	self, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {

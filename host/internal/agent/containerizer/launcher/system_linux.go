@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// fetchNamespaces are the namespaces in which mezzo-fetch hides the machine's processes and other sandboxes from itself.
+// fetchNamespaces are the namespaces that keep mezzo-fetch from seeing the machine's processes and other sandboxes.
 const fetchNamespaces = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS
 
 // awaitExit returns when a process has ended, when ctx ends, or if it can't watch the process.

@@ -16,7 +16,7 @@ func (c *Config) temporaryFolders() string {
 	return filepath.Join(cmp.Or(c.WorkDir, c.RuntimeDir), "temporary")
 }
 
-// prepareTemporary creates the folder for a container's own /tmp. It's outside the sandbox, where the task can't replace it with a symlink.
+// prepareTemporary creates the folder for a container's own /tmp. It's outside the sandbox, so the task can't replace it with a symlink.
 func (l *Launcher) prepareTemporary(_ context.Context, c *container, plan *merged) error {
 	if !l.config.Privileges.PrivateFiles || !l.config.Namespaces || plan.owner == nil || c.spec.Image != nil {
 		return nil

@@ -21,7 +21,8 @@ import (
 // master allows only a few requests in total.
 const tokenRequestsAtOnce = 2
 
-// tokenFile is a secret volume with an identity token. It's part of the container's record, so it never contains the token.
+// tokenFile describes a secret volume that holds an identity token. The struct is saved in the container's record, so
+// it never contains the token itself.
 type tokenFile struct {
 	Path     string `json:"path"`
 	Audience string `json:"audience"`
@@ -71,7 +72,7 @@ func (l *Launcher) getTokens(ctx context.Context, c *container, _ *merged) error
 	return nil
 }
 
-// nameTokenFiles expands the environment variables that refer to token files into absolute paths; see tokenfile.Variable.
+// nameTokenFiles replaces each tokenfile.Variable placeholder in the environment with the token file's absolute path.
 func nameTokenFiles(_ context.Context, c *container, plan *merged) error {
 	env := c.spec.Command.Environment
 	for _, f := range c.recorded().Tokens {
@@ -160,7 +161,7 @@ func (l *Launcher) renewToken(ctx context.Context, c *container, f tokenFile) (d
 	}
 }
 
-// tryRenewal gets a new token, unless token is still fresh from an earlier attempt, and has the container's runtime write it.
+// tryRenewal has the container's runtime write a fresh token to the file. It reuses *token from an earlier attempt if it's still fresh.
 func (l *Launcher) tryRenewal(ctx context.Context, c *container, f tokenFile, token *containerizer.Token) (err error) {
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()

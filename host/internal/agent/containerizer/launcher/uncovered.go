@@ -16,8 +16,8 @@ const maxUncovered = 8 << 10
 
 var errUncovered = errors.New("the image declares VOLUME paths for which the task has no volumes")
 
-// findUncovered records the image's VOLUME paths at which the task has no mount. It does so only for a task with
-// ImageVolumesLabel, and fails the launch if that label demands volumes at those paths. Call it before any volume is created.
+// findUncovered records which of the image's VOLUME paths have no mount, if the task has ImageVolumesLabel. If the label's
+// value is RefuseImageVolumes, an unmounted path can fail the launch. Call findUncovered before any volume is created.
 func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) error {
 	wish, asked := c.spec.Labels[jobproto.ImageVolumesLabel]
 	if !asked || onWindows {
@@ -45,7 +45,7 @@ func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) 
 	return nil
 }
 
-// isCovered reports whether a container has a mount at a path, or a driver's volume above it.
+// isCovered reports whether path is one of the container's mount points, or lies inside a driver's volume.
 func isCovered(s *containerizer.Spec, path string) bool {
 	return slices.ContainsFunc(s.Volumes, func(v containerizer.Volume) bool { return within(path, v.Path) }) ||
 		slices.ContainsFunc(s.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.Path == path }) ||

@@ -68,7 +68,8 @@ func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *contai
 
 const setFileCaps = 1 << 31
 
-// withRemedy adds advice on avoiding a user namespace to a launch error. It has to match on text, since runtime errors have no types.
+// withRemedy extends a launch error with advice on how to run without a user namespace. It has to match the error's
+// text, because errors from the runtime have no types.
 func withRemedy(s *containerizer.Spec, err error) error {
 	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
 		return err
@@ -113,7 +114,7 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 }
 
 // confineNamed decides how to mount a driver's volume in an InNamespace container; see confineVolumes. It returns the
-// ID that the container's root has in the volume.
+// ID that owns the files that the container's root creates in the volume.
 //
 // Unless the plugin is known to keep its volumes private, assume that the volume is also mounted elsewhere without nosuid.
 func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
@@ -139,7 +140,7 @@ func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, pl
 	return 0, nil
 }
 
-// checkClosed returns an error if a container with InNamespace can't have a persistent volume; see confineVolumes.
+// checkClosed returns an error unless only root can reach a persistent volume, as InNamespace requires; see confineVolumes.
 func (a attachment) checkClosed() error {
 	if onlyRootReaches(a.Source) {
 		return nil
@@ -147,8 +148,8 @@ func (a attachment) checkClosed() error {
 	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
 }
 
-// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves those ports, lowPorts
-// requires that the task has NET_BIND_SERVICE. The capability alone wouldn't open the ports, because it has no effect in a user namespace.
+// lowPorts reports whether to open ports below 1024 to all users in the container's own network. If the site reserves those ports, the
+// task needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened for a task that has it.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
@@ -160,8 +161,7 @@ func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	return err == nil && c != nil && slices.Contains(kernel.CapabilityNames(c.Effective), "CAP_NET_BIND_SERVICE")
 }
 
-// mapsIDs reports whether a folder can have an ID-mapped mount. It asks the built-in runtime, since no isolator has
-// claimed the container yet.
+// mapsIDs reports whether a folder supports an ID-mapped mount. The container's runtime isn't chosen yet, so it asks the built-in one.
 func (l *Launcher) mapsIDs(ctx context.Context, path string, first uint32) (bool, error) {
 	if err := l.builtIn.await(ctx); err != nil {
 		return false, err

@@ -92,7 +92,7 @@ func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	use.snapshotAt = time.Now()
 }
 
-// pausedSince returns the IDs of the containers whose volumes a snapshot may have frozen since the given time.
+// pausedSince returns the IDs of the containers whose volumes may have been frozen for a snapshot since the given time.
 func (v *volumes) pausedSince(then time.Time) (users []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

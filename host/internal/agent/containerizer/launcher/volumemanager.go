@@ -15,7 +15,7 @@ import (
 
 var _ containerizer.ManagedVolumes = (*Launcher)(nil)
 
-// changer is the name prefix for API requests in a volume's list of users. Container IDs have no spaces, so the names can't collide.
+// changer is the prefix for API requests in a volume's list of users. It ends in a space, so it can't match a container ID.
 const changer = "request "
 
 // manager returns the plugin's VolumeManager, or nil if it can't list, grow and delete volumes.
@@ -101,7 +101,8 @@ func (l *Launcher) DeleteVolume(ctx context.Context, ref containerizer.VolumeRef
 	})
 }
 
-// changeVolume calls change for an existing volume. The request counts as a user of the volume, so that it takes turns with containers.
+// changeVolume calls the change function on an existing volume. The request counts as a user of the volume, so it's
+// serialized with the containers' operations on that volume.
 func (l *Launcher) changeVolume(ctx context.Context, ref containerizer.VolumeRef, change func(context.Context, containerizer.VolumeManager, volumeID) error) error {
 	id, err := l.volumes.find(ref.Driver, ref.Name)
 	if err != nil {
@@ -141,7 +142,7 @@ func (l *Launcher) holdForRequest(principal string, id volumeID) (use *volumeUse
 	}
 }
 
-// describe finds a volume in the list of a plugin that has a manager.
+// describe looks up a volume in the plugin's list of volumes. The plugin must have a VolumeManager.
 func (p *volumePlugin) describe(ctx context.Context, id volumeID) (volume.Info, error) {
 	found, err := p.list(ctx)
 	if err != nil {
@@ -158,7 +159,7 @@ func errOtherID(has, wanted string) error {
 	return sdk.Errorf(sdk.FailedPrecondition, "the volume of that name on this machine has the ID %q, not %.80q", has, wanted)
 }
 
-// checkListed enforces MustExist and ID for a plugin that may ignore them. If the plugin has no IDs, only the name is checked.
+// checkListed enforces r.MustExist and r.ID for a plugin that may ignore those fields. If the plugin has no IDs, it checks only the name.
 func (p *volumePlugin) checkListed(ctx context.Context, id volumeID, r *volume.MountRequest) error {
 	if !r.MustExist || p.manager() == nil || p.copier() != nil {
 		return nil

@@ -22,7 +22,7 @@ func backupCipher(secret string) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// Seal encrypts data for a backup with the first secret.
+// Seal encrypts data for a backup, using the first secret in the key file.
 func (k *Key) Seal(data []byte) []byte { return k.backups[0].Seal(nil, nil, data, nil) }
 
 // Unseal decrypts the output of Seal. It tries each of the secrets.

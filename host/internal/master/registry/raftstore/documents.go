@@ -26,20 +26,20 @@ import (
 )
 
 const (
-	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
-	// keep an operator from changing logins or policies.
+	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is
+	// used, which leaves room for an operator to change logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey is a key in Raft's database. Its value is the document version that the registry must reach before it updates
-	// the replica. That keeps the replica from going back in time while a master replays its own log or copies the leader's.
+	// leastVersionKey is the key in Raft's database for the document version that the registry must reach before updating the replica.
+	// Without this minimum, the replica would go back to older versions while a master replays its log or copies the leader's.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
 )
 
-// ErrOldMembers means that the first document can't be written yet.
+// ErrOldMembers means that the first document can't be written yet, because a master runs an older release or isn't answering.
 var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
 
-// errEntryFirst keeps an agent's write from changing the registry's format. Release 0.1.0 can't read the new format.
+// errEntryFirst rejects an agent's write that would switch the registry to the format with documents, which release 0.1.0 can't read.
 var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
 	"try again when an administrator or a master's plugin has stored one")
 
@@ -108,7 +108,7 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 	return done.version, done.err
 }
 
-// checkAllRead returns ErrOldMembers unless each member says that it can read the format.
+// checkAllRead returns ErrOldMembers unless every master confirms that it can read the given registry format.
 func (s *Store) checkAllRead(ctx context.Context, format int) error {
 	var todo []string
 	servers, reports := s.survey(ctx)
@@ -159,7 +159,7 @@ func (s *Store) share() error {
 	return nil
 }
 
-// shareAsLeader is like share, for a registry that has all committed changes. It overrides whatever the replica has.
+// shareAsLeader is like share, but updates the replica even if the replica is ahead. The registry must have all committed changes.
 func (s *Store) shareAsLeader(version uint64) error {
 	if version < s.leastVersion() { // the master was recovered before it had copied the whole registry
 		if err := s.setLeastVersion(version); err != nil {
@@ -181,8 +181,8 @@ func (f *folder) setLeastVersion(version uint64) error {
 	return f.db.write(func() error { return f.db.BoltStore.SetUint64([]byte(leastVersionKey), version) })
 }
 
-// saveRecoveryToken derives the token from the registry's secret and the cluster's ID. A backup lacks that ID, so the
-// token can't be derived from a backup.
+// saveRecoveryToken derives the recovery token from the registry's secret and the cluster's ID, and writes it to
+// RecoveryFile. Backups don't include the cluster's ID, so the token can't be derived from a backup.
 func (s *Store) saveRecoveryToken(secret []byte) error {
 	if len(secret) == 0 || s.RecoveryToken() != "" {
 		return nil
@@ -199,7 +199,7 @@ func (s *Store) saveRecoveryToken(secret []byte) error {
 	return nil
 }
 
-// sealPrivate removes the private documents from all, and returns them for a backup. The key may be nil.
+// sealPrivate removes the private documents from the map and encrypts them for a backup. If key is nil, it returns only their names.
 func sealPrivate(all map[string]document.Document, key *peer.Key) (private registry.PrivateDocuments) {
 	var taken []document.Document
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -13,7 +13,7 @@ import (
 
 var _ contract.Replayer = (*Tools)(nil)
 
-// Replay says how other policies would change logged decisions. The report has a Difference for each entry.
+// Replay reports how a different set of policies would change logged decisions. The report has a Difference for each log entry.
 func (t *Tools) Replay(ctx context.Context, r contract.ReplayRequest) (contract.ReplayReport, error) {
 	if service := authorizerv1.ReplayService_ServiceDesc.ServiceName; authorizer.Lacks(t.plugin, service) {
 		return contract.ReplayReport{}, fmt.Errorf("%s can't replay decisions: it doesn't have %s", t.plugin, service)
