@@ -268,7 +268,9 @@ func (c *masterCheck) acknowledgedOperation(a *linkv1.AcknowledgeOperation) {
 			o.lost = true // the framework can return if the registry never learns of its removal
 		case w.lostID(f):
 			o.lost = true // the framework can get its id back if the registry loses the owners again
-		case !f.over() && known != nil && !c.l.deposed:
+		case known == nil:
+			o.lost = true // the framework didn't return in time after a failover, but it can still claim its forgotten id
+		case !f.over() && !c.l.deposed:
 			w.violate("%s acknowledges operation %s, but framework %s did not", c.l.name, o.id, f.name)
 		}
 	}
