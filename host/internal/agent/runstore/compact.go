@@ -126,9 +126,12 @@ func (s *Store) writeSnapshot(f *os.File, written int64, live map[string]value) 
 	}
 	for _, key := range slices.Sorted(maps.Keys(live)) {
 		v := live[key]
-		data := s.load(key, v)
-		if data == nil { // failing would keep the logs from ever being replaced
+		data, err := s.load(key, v)
+		if errors.Is(err, errCorrupt) { // failing would keep the logs from ever being replaced
 			continue
+		}
+		if err != nil { // the next attempt may be able to read the record
+			return err
 		}
 		payload = appendOps(payload, []record.Op{{Key: key, Value: data}})
 		v.offset, v.sum = written+int64(frameHeader+len(payload)-len(data)), crc32.Checksum(data, castagnoli)

@@ -160,20 +160,21 @@ func (s *Store) Get(key string) []byte {
 	if !found {
 		return nil
 	}
-	return s.load(key, v)
+	data, _ := s.load(key, v) // load has logged the error
+	return data
 }
 
-// load returns a value's bytes, or nil if they can't be read.
-func (s *Store) load(key string, v value) []byte {
+// load returns a value's bytes, and logs any error. The error is errCorrupt if the bytes on disk have changed.
+func (s *Store) load(key string, v value) ([]byte, error) {
 	if v.data != nil {
-		return v.data
+		return v.data, nil
 	}
 	data := make([]byte, v.size)
 	if _, err := s.snapshot.ReadAt(data, v.offset); err != nil || crc32.Checksum(data, castagnoli) != v.sum {
 		s.opts.Log.Error("could not read a record of the run store", "key", key, "error", cmp.Or(err, errCorrupt))
-		return nil
+		return nil, cmp.Or(err, errCorrupt)
 	}
-	return data
+	return data, nil
 }
 
 // write appends the buffer to the log.

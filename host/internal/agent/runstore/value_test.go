@@ -99,3 +99,16 @@ func TestDamagedContainerIsDropped(t *testing.T) {
 	_, rec := open(t, dir, strict)
 	expect(t, rec, map[string]string{whole: "team-c"})
 }
+
+func TestReadErrorKeepsTheOldSnapshot(t *testing.T) {
+	t.Parallel()
+	dir, key := t.TempDir(), record.ContainerKey("1")
+	s, _ := open(t, dir, strict)
+	mustAppend(t, s, put(key, "running"))
+	snapshotNow(t, s)
+	_ = s.snapshot.Close()
+	snapshotNow(t, s)
+	_ = s.Close()
+	_, rec := open(t, dir, strict)
+	expect(t, rec, map[string]string{key: "running"})
+}
