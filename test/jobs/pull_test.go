@@ -105,6 +105,9 @@ func TestImagesArePulledAhead(t *testing.T) {
 	}
 	says(t, u.run("db", db("typo")), 1, "app:typo", "back to version 1")
 	untouched(u.serving("db", 1))
+	withoutLogin := strings.Replace(db("2"), "cpus = 4;", `cpus = 4;  secret "login" {;  plugin = true;  pull = true;  };`, 1)
+	says(t, u.run("db", withoutLogin), 1, "secret", "back to version")
+	untouched(u.serving("db", 1))
 
 	r.hold(t, func() { says(t, u.run("db", db("2"), "--detach"), 0) }, func() {
 		before := u.await("db", "pulling", pulling)

@@ -307,3 +307,45 @@ func TestGangGoesOnAfterAFailedPull(t *testing.T) {
 	w.pass(5)
 	w.equal(w.launches, "2") // its instances report the error, and use up its retries
 }
+
+func TestGangStopsWaitingForAnEndlessPull(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a", "b")
+	w.registry.stalled = []string{"a1"}
+	w.submit(imageGang, "big")
+	w.pass(590)
+	w.equal([]any{w.launches, w.pulling()}, "[0 1]")
+	w.pass(30)
+	w.equal([]any{w.images("train"), w.pulling()}, "[[big on a0 big on a1] 0]")
+}
+
+func TestGangDoesNotPullWhatAllAgentsHave(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a", "b")
+	w.submit(`job "warm" { count = 2; task { image = "big" } }`)
+	w.pass(5)
+	w.submit(`job "train" { type = "batch"; gang = true; count = 2; task { image = "big"; cpus = 5 } }`)
+	w.pass(5)
+	w.equal([]any{w.images("train"), w.registry.pulled}, "[[big on a0 big on a1] []]")
+}
+
+func TestGangOnBorrowedMachinesStartsWithoutAPull(t *testing.T) {
+	c := newCounter(t)
+	for n := range c.agents {
+		c.agents[n].Free = c.agents[n].Total
+	}
+	c.submit(batchJob("train", 2, 8, 1, preemptible, ganged, func(s *job.Spec) { s.Task.Image = "big" }))
+	for n := range 2 {
+		c.offer(n, "", "cpus:64;mem:100000;gpus:8;ports:[1000-2000]")
+	}
+	c.expect(c.borrowing("train"), "[true true]")
+}
+
+func TestLostPullsBackOff(t *testing.T) {
+	t.Parallel()
+	w := pullingWorld(t, withVolume, "a")
+	w.registry.stalled, w.registry.end = nil, mesos.TaskState_TASK_DROPPED
+	w.pass(60)
+	w.equal(w.images("db"), "[v1 on a0]")
+	w.equal(w.state.Job("db").Waiting, "pausing after repeated failures: the task that pulls the image was lost")
+}

@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"slices"
+
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -20,6 +22,13 @@ func (im Images) Add(j *job.Job, instances []*job.Instance) {
 			}
 		}
 	}
+}
+
+// AllHave reports whether all of some agents probably have all images of a task.
+func (im Images) AllHave(agents []string, task *job.Task) bool {
+	return !slices.ContainsFunc(task.WithImages(), func(t *job.Task) bool {
+		return t.ForcePull || slices.ContainsFunc(agents, func(agent string) bool { return !im[imageOn{t.Image, agent}] })
+	})
 }
 
 func compareImages(a, b *Candidate) int { return step.Rank(a.lacksImage) - step.Rank(b.lacksImage) }

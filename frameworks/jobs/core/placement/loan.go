@@ -43,6 +43,12 @@ func WithLoans(sites []*Site, place func()) bool {
 	return len(opened) > 0
 }
 
+// OnlyLends reports whether all of the site's CPUs and memory are borrowed. A pull can't run there, because it never borrows.
+func (s *Site) OnlyLends() bool {
+	own := s.Room.Amounts.Minus(s.Loan.Room.Amounts)
+	return s.Loan.open && own[0] == 0 && own[fleet.Mem] == 0
+}
+
 // Borrow reports whether a task needs the site's loan, and if so, charges the task to the loan. Call it before
 // Room.Take. As in the master, a task borrows if it doesn't fit into the ordinary offer.
 func (s *Site) Borrow(n *fleet.Need) bool {

@@ -18,6 +18,9 @@ import (
 // patience is how long a pull waits for an offer before it's skipped. There may be no room until the old instance has stopped.
 const patience = 15 * time.Second
 
+// gangPatience is how long a gang waits for a pull. Other teams can't use the offers that the gang holds meanwhile.
+const gangPatience = 10 * time.Minute
+
 // pull is the download of one image to one agent. Its task is described like an instance. Phase is Pending until the task is
 // launched, then Running, and finally Stopped.
 type pull struct {
@@ -139,11 +142,12 @@ func (ps *Pulls) Ended(id string, phase job.Phase, cause string) {
 	ps.end(e, p)
 	failed := phase == job.Failed && !e.Spec().Gang // a gang goes on, so that its instances fail and use up its retries
 	if failed {
-		p.Phase, p.TaskState, p.Message = job.Failed, "TASK_FAILED", cause
-		e.LastFailure, e.Deployment.Failures = &p.Instance, e.Deployment.Failures+1
-		ps.cache.BackOff(e, &p.Instance)
+		e.Deployment.Failures++
 	}
 	if failed || phase == job.Lost {
+		p.Phase, p.TaskState, p.Message = phase, "TASK_"+strings.ToUpper(string(phase)), cause
+		e.LastFailure = &p.Instance
+		ps.cache.BackOff(e, &p.Instance)
 		ps.byJob[e.Name] = slices.DeleteFunc(ps.byJob[e.Name], func(other *pull) bool { return other == p })
 	}
 }
@@ -157,9 +161,13 @@ func (ps *Pulls) end(e *cache.Entry, p *pull) {
 func (ps *Pulls) Review(e *cache.Entry) {
 	e.Pulling = job.Pull{}
 	for _, p := range slices.Backward(ps.of(e)) {
-		if pending(p) && ps.cache.Overdue(e, p.Launched, patience) {
+		switch {
+		case pending(p) && ps.cache.Overdue(e, p.Launched, patience):
 			ps.end(e, p)
-		} else if active(p) {
+		case active(p) && e.Spec().Gang && ps.cache.Overdue(e, p.Launched, gangPatience):
+			ps.Out.Kill = append(ps.Out.Kill, step.Task{ID: p.ID, Agent: p.Agent})
+			ps.end(e, p)
+		case active(p):
 			e.Pulling = job.Pull{ID: p.ID, Agent: p.Agent}
 			e.Waiting = job.Shorten("pulling image " + p.version.Spec.Task.Image + " on " + p.Host)
 		}

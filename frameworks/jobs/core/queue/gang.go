@@ -106,10 +106,7 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	if len(f.Missing) > 0 || q.Limiter.admits(e, d) == 0 || q.unsent+q.launched >= maxLaunched {
 		return false
 	}
-	agents := slices.Sorted(maps.Keys(f.Counts())) // on a single agent, the instances share their downloads, and start together anyway
-	// The allocator keeps no room beyond the fair share. A gang that has had to wait for such room would lose it during a pull.
-	hurried := q.Now.Before(q.collectUntil.Add(collectTime)) && len(q.Pulls.Agents(e)) == 0
-	if len(agents) > 1 && !hurried && !q.Pulls.Ensure(e, d.Version, d.Version.Spec.Task.WithImages(), agents...) {
+	if !q.pullGangsImages(e, d.Version, f) {
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
@@ -125,6 +122,24 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	}
 	q.launched, q.Budget = q.launched+size*len(peers), q.Budget-len(peers)
 	return true
+}
+
+// pullGangsImages pulls a gang's images on the agents that it fits on, where that helps. It reports whether the gang can start.
+func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit) bool {
+	counts := f.Counts()
+	agents := slices.Sorted(maps.Keys(counts))
+	switch {
+	case len(agents) < 2: // instances on one agent share their downloads, and start together anyway
+		return true
+	case len(q.Pulls.Agents(e)) > 0: // the pulls have begun
+	case q.placers.Images.AllHave(agents, &v.Spec.Task):
+		return true
+	case q.Now.Before(q.collectUntil.Add(collectTime)): // the allocator keeps no room beyond the fair share, so the gang would lose it
+		return true
+	case slices.ContainsFunc(f.Sites, func(s *placement.Site) bool { return counts[s.Agent.ID] > 0 && s.OnlyLends() }):
+		return true
+	}
+	return q.Pulls.Ensure(e, v, v.Spec.Task.WithImages(), agents...)
 }
 
 // maxExpired is how many times the backoff can double after a gang's deliveries fail.

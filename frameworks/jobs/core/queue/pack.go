@@ -12,6 +12,9 @@ import (
 // packPatience is how long a job waits for an offer from the agent with the best GPU fit.
 const packPatience = time.Second
 
+// pulledPatience replaces packPatience if the best agent has just pulled the job's images. Another agent would have to pull them again.
+const pulledPatience = 10 * time.Second
+
 // Workload returns the sizes of the team's GPU tasks. A job counts once per instance. A job with no instances still
 // counts once, because waiting and ended jobs also show what kind of work to expect.
 func Workload(c *cache.Cache) packing.Workload {
@@ -33,8 +36,11 @@ func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement
 	if e.Packing.Since.IsZero() {
 		e.Packing.Since = c.Now
 	}
-	agent := ""
-	if best := p.Await(p.BestFor(d.Indexes[0])); best != nil && !c.Due(e, e.Packing.Since.Add(packPatience)) {
+	agent, patience, best := "", packPatience, p.Await(p.BestFor(d.Indexes[0]))
+	if best != nil && d.Pulled[best.Agent] {
+		patience = pulledPatience
+	}
+	if best != nil && !c.Due(e, e.Packing.Since.Add(patience)) {
 		d.Awaited, agent = best, best.Agent
 	}
 	if agent != e.Packing.Agent {

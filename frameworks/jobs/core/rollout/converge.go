@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
@@ -248,8 +249,11 @@ func withNewImages(old, next *job.Task) []*job.Task {
 // nextAgent returns the agent for an instance's replacement. If possible, that's the instance's own agent, where room will be free.
 func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
 	s := &g.version.Spec
-	if s.Type == job.System || ro.fleet.Usable(i.Agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[i.Agent]) == "" {
-		return i.Agent
+	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // so that one choice starts only one pull
+	for _, agent := range known {
+		if s.Type == job.System || ro.fleet.Usable(agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[agent]) == "" {
+			return agent
+		}
 	}
 	if at := ro.placerWithout(e, g.version, staying).BestFor(i.Index); at != nil {
 		return at.Agent.ID

@@ -212,7 +212,7 @@ func (c *container) forIsolator(instance string, i *isolatorState) isolator.Cont
 
 // run takes a new container through its life.
 func (l *Launcher) run(c *container) {
-	err := shorten(l.blameMachine(c, withRemedy(&c.spec, l.launch(c))))
+	err := shorten(l.blameMachine(c, withRemedy(&c.spec, markPullFailure(c, l.launch(c)))))
 	telemetry.EndSpan(c.span, err)
 	c.trimSpec()
 	_ = l.chargeSecrets(c, 0) // a refund can't fail

@@ -16,7 +16,15 @@ func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) err
 		return nil
 	}
 	if err := l.prepareImage(ctx, c, plan); err != nil {
-		return fmt.Errorf("%s%w", pullonly.Failed, err)
+		return err
 	}
 	return errPulled
+}
+
+// markPullFailure adds pullonly.Failed to any error that kept a pull from getting its image, such as a missing registry secret.
+func markPullFailure(c *container, err error) error {
+	if err == nil || c.spec.Labels[pullonly.Label] != "true" || errors.Is(err, errPulled) {
+		return err
+	}
+	return fmt.Errorf("%s%w", pullonly.Failed, err)
 }
