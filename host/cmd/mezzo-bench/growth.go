@@ -18,7 +18,7 @@ func newGrowth(r *report, bin *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "growth", Short: "Measure how the agent's memory grows over many launches",
 		Long: `Runs three arrays of short tasks without an image, as a team's jobs. It reads the agent's resident
-memory (RSS) and proportional set size (PSS) while the agent is idle, and right after each array.`,
+memory (RSS) and proportional set size (PSS) while the agent is idle, and ten seconds after each array.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.run(cmd.Context(), r, *bin, func(ctx context.Context) ([]figure, error) { return c.measureGrowth(ctx, tasks) })
 		},
@@ -38,6 +38,7 @@ func (c *defaultCluster) measureGrowth(ctx context.Context, tasks int) ([]figure
 		if _, err := c.jobs.runTrue(ctx, job.Spec{MaxParallel: growthBatch}, tasks); err != nil {
 			return nil, err
 		}
+		time.Sleep(2 * idle) // the agent first cleans up, and then returns its garbage to the system
 		agent, _, err := c.memory("agent")
 		if err != nil {
 			return nil, err
