@@ -134,3 +134,23 @@ func TestImagesArePulledAhead(t *testing.T) {
 	})
 	u.await("train", "done", func(s api.Status) bool { return s.LastRun().Phase == job.Succeeded })
 }
+
+func TestTeamAtItsLimitPullsAhead(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{})
+	c.Start()
+	u, r := newUser(t, leader.Login{}, c.StartJobs()), newSlowRegistry(t, "1")
+	login := c.Cmd(t, append([]string{"image", "login", r.host, "--username", "user"}, u.flags...)...)
+	login.Stdin = strings.NewReader("pass\n")
+	must(t, login.Run())
+	const db = `at_most_one = true;  update { healthy_for = "0s" }
+		task {;  image = "%s/app:%s";  cpus = 1;  mem = 128;  kill_timeout = "1s";  }`
+	says(t, u.run("db", fmt.Sprintf(db, r.host, "1")), 0)
+	first := u.serving("db", 1).Instances[0]
+	says(t, c.Mezzo("quota", "set", "*", "--limit", "cpus:1;mem:128", "--force"), 0)
+
+	says(t, u.run("db", fmt.Sprintf(db, r.host, "typo")), 1, "app:typo", "back to version 1")
+	if now := u.serving("db", 1).Instances[0]; now.ID != first.ID {
+		t.Errorf("%s has replaced %s", now.ID, first.ID)
+	}
+}

@@ -38,6 +38,8 @@ type Output struct {
 	// Request is what the team waits for, and Borrowing is set while it has a use for borrowed offers.
 	Request   []queue.Piece
 	Borrowing bool
+	// Pulling is set while a pull needs an offer, which may be one of nothing but disk.
+	Pulling bool
 	// Visits are the agents to ask about their volumes; call Visited for each. Operations are those on volumes that have begun.
 	Visits     []volume.Visit
 	Operations []transfer.Run
@@ -110,8 +112,8 @@ func (c *Core) Step() Output {
 		c.review(c.cache.Next())
 	}
 	answers, done := c.Queue.Schedule()
-	request, borrowing := c.Queue.Pieces(), false
-	wanting := c.volumes.WantsOffers() || c.Queue.Delivering() || len(c.Queue.Pulls.Pending()) > 0
+	request, borrowing, pulling := c.Queue.Pieces(), false, len(c.Queue.Pulls.Pending()) > 0
+	wanting := c.volumes.WantsOffers() || c.Queue.Delivering() || pulling
 	for _, e := range c.cache.Jobs {
 		wanting, borrowing = wanting || e.Wanting(), borrowing || mayBorrow(e)
 		c.WakeAt(e.Wake)
@@ -123,7 +125,7 @@ func (c *Core) Step() Output {
 	}
 	c.cache.Collect()
 	c.Out.Added += recordSize * (len(c.Out.Change.Jobs) + len(c.Out.Change.Instances))
-	out := Output{c.Out, answers, wanting, request, borrowing, visits, operations}
+	out := Output{c.Out, answers, wanting, request, borrowing, pulling, visits, operations}
 	c.Out = step.Effects{}
 	return out
 }

@@ -181,6 +181,7 @@ func TestPullIsInterrupted(t *testing.T) {
 	}{
 		"failover": {(*world).restart, "[v2 on a0]"},
 		"lost":     {func(w *world) { w.report(w.state.Job("db").Pulling.ID, mesos.TaskState_TASK_DROPPED, nil) }, "[v2 on a0]"},
+		"killed":   {func(w *world) { w.report(w.state.Job("db").Pulling.ID, mesos.TaskState_TASK_KILLED, nil) }, "[v2 on a0]"},
 		"replaced": {func(w *world) { w.submit(withVolume, "v3") }, "[v3 on a0]"},
 		"undone":   {func(w *world) { w.submit(withVolume, "v1") }, "[v1 on a0]"},
 	} {

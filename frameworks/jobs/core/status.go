@@ -80,7 +80,8 @@ func updatePull(pulls *pull.Pulls, s *mesos.TaskStatus) {
 	case phase.Active() && phase != job.Unreachable:
 	case phase == job.Failed && noImage:
 		pulls.Ended(id, job.Failed, cause)
-	case phase == job.Lost, phase == job.Unreachable, s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION: // the result isn't known
+	case phase == job.Lost, phase == job.Unreachable, s.GetState() == mesos.TaskState_TASK_KILLED,
+		s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION: // the result isn't known
 		pulls.Ended(id, job.Lost, "the task that pulls the image was lost")
 	default:
 		pulls.Ended(id, job.Stopped, "")

@@ -33,6 +33,9 @@ func (t *Task) WithImages() (tasks []*Task) {
 	return tasks
 }
 
+// PullDisk is the disk in MB that a pull takes if it can get neither CPUs nor memory.
+const PullDisk = 1
+
 // PullerOf describes a Pull for t, which is one of v's tasks, as a version without resources. It has the same user, labels
 // and networks as t, so that the policies allow it. Only agents of release 0.2.0 run its command.
 func PullerOf(v *Version, t *Task) *Version {

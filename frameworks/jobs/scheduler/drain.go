@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -18,9 +19,9 @@ const noReports = "{}"
 
 // frameworkLabels tracks the framework labels that change during a session.
 type frameworkLabels struct {
-	// drains and borrowing are the values that were last sent to the master.
-	drains    string
-	borrowing bool
+	// drains, borrowing and pulling are the values that were last sent to the master.
+	drains             string
+	borrowing, pulling bool
 	// user is the framework's original user, which the master still requires in updates. It's set only if the team's user has changed.
 	user string
 }
@@ -42,20 +43,25 @@ func (s *session) announce(o *mesos.InverseOffer) {
 }
 
 // sendLabels sends the framework's labels if they have changed. The labels report drain progress, and whether the team wants to borrow.
-func (s *session) sendLabels(borrowing bool) {
+// While the team is pulling, the same update asks for offers of nothing but disk, too.
+func (s *session) sendLabels(borrowing, pulling bool) {
 	reports := map[string]evacuate.Report{}
 	for agent, r := range s.core.Rollouts.DrainReports() {
 		reports[agent] = evacuate.Report(r)
 	}
 	text, _ := json.Marshal(reports) // can't fail: the times are in range
-	if string(text) == cmp.Or(s.labels.drains, noReports) && borrowing == s.labels.borrowing || s.backlog.full() {
+	same := string(text) == cmp.Or(s.labels.drains, noReports) && borrowing == s.labels.borrowing && pulling == s.labels.pulling
+	if same || s.backlog.full() {
 		return
 	}
 	begins := borrowing && !s.labels.borrowing
-	s.labels.drains, s.labels.borrowing = string(text), borrowing
+	s.labels.drains, s.labels.borrowing, s.labels.pulling = string(text), borrowing, pulling
 	info := s.team.FrameworkInfo()
 	info.Roles, info.User = append(info.Roles, s.roles...), new(cmp.Or(s.labels.user, info.GetUser()))
 	info.Labels = s.labels.message()
+	if pulling {
+		info.OfferFilters = map[string]*mesos.OfferFilters{info.Roles[0]: offersForPulls()}
+	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: info}
 	if s.suppressed {
 		update.SuppressedRoles = info.Roles
@@ -64,6 +70,16 @@ func (s *session) sendLabels(borrowing bool) {
 	if begins && !s.suppressed {
 		s.framework.Revive() // a borrowed offer may be useless without the ordinary offer that was declined
 	}
+}
+
+// offersForPulls returns the smallest offers that a pull can use. Disk alone is all that a team at its quota limit can get.
+func offersForPulls() *mesos.OfferFilters {
+	least := &mesos.OfferFilters_MinAllocatableResources{}
+	for name, amount := range map[string]float64{"cpus": job.MinExecutorCPUs, "mem": job.MinExecutorMem, "disk": job.PullDisk} {
+		set := map[string]*mesos.Value_Scalar{name: {Value: &amount}}
+		least.Quantities = append(least.Quantities, &mesos.OfferFilters_ResourceQuantities{Quantities: set})
+	}
+	return &mesos.OfferFilters{MinAllocatableResources: least}
 }
 
 func (l frameworkLabels) message() *mesos.Labels {

@@ -151,7 +151,8 @@ func (s *session) setRoles(roles []string) {
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.FrameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	if s.labels.drains, s.labels.borrowing = "", false; s.suppressed { // the update clears the labels
+	s.labels = frameworkLabels{user: s.labels.user} // the update clears the labels
+	if s.suppressed {
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})

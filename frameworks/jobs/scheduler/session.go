@@ -225,7 +225,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 			Type: calls.Call_ACCEPT_INVERSE_OFFERS.Enum(), AcceptInverseOffers: &calls.Call_AcceptInverseOffers{InverseOfferIds: []*mesos.OfferID{{Value: &id}}},
 		})
 	}
-	s.sendLabels(out.Borrowing)
+	s.sendLabels(out.Borrowing, out.Pulling)
 	s.tendVolumes(ctx, out)
 	for _, ev := range out.Events {
 		if ev.Instance != nil {

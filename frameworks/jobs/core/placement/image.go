@@ -34,14 +34,15 @@ func (im Images) AllHave(agents []string, task *job.Task) bool {
 func compareImages(a, b *Candidate) int { return step.Rank(a.lacksImage) - step.Rank(b.lacksImage) }
 
 // AddPull launches the task of a job.Pull if it belongs on this site and fits. It returns the task's resources, or zero. The task starts
-// no process, so either CPUs or memory will do. That way, it also runs if the agent or the team's quota has run out of one of them.
+// no process, so CPUs, memory or disk will do. That way, it also runs if the agent is full, or the team has reached its quota limit.
 func (s *Site) AddPull(task *job.Instance, v *job.Version) fleet.Amounts {
 	if s.Agent.ID != task.Agent || s.Agent.Refusal != "" || len(s.Launches) >= maxLaunches {
 		return fleet.Amounts{}
 	}
 	t := &v.Spec.Task
-	for _, size := range [][2]float64{{job.MinExecutorCPUs, job.MinExecutorMem}, {0, job.MinExecutorMem}, {job.MinExecutorCPUs, 0}} {
-		t.CPUs, t.Mem, task.Address = size[0], size[1], s.Agent.Address
+	const cpus, mem = job.MinExecutorCPUs, job.MinExecutorMem
+	for _, size := range [][3]float64{{cpus, mem, 0}, {0, mem, 0}, {cpus, 0, 0}, {0, 0, job.PullDisk}} {
+		t.CPUs, t.Mem, t.Disk, task.Address = size[0], size[1], size[2], s.Agent.Address
 		need := fleet.NeedOf(t)
 		if at := s.candidateIn(fleet.PoolsOf(&v.Spec), need); at.Room.Lacks(need) == "" {
 			at.Room.Take(need, task.ID)

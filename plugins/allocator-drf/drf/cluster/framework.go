@@ -154,6 +154,10 @@ func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)
 		c.lastDecline.known = c.lastDecline.known && in.Active
 		c.minimum, c.hasMinimum = in.MinAllocatable[role]
 		c.CountsRanges = countsRanges(c.minimum)
+		delete(st.DiskOnly, c)
+		if slices.ContainsFunc(c.minimum, isOnlyDisk) {
+			st.DiskOnly[c] = true
+		}
 		changed = c.constrain(in.Constraints[role]) || changed
 	}
 	if st.settle(f) || changed {
@@ -167,6 +171,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
 			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // tasks can keep the client, but don't pay for its memory
+			delete(st.DiskOnly, c)
 			delete(st.constrained, c)
 			unsubscribed(c)
 			c.Generation++
@@ -190,6 +195,8 @@ func sameRequirements(a, b *allocator.Framework) bool {
 	return a.Capabilities == b.Capabilities &&
 		maps.EqualFunc(a.MinAllocatable, b.MinAllocatable, sameMinimum)
 }
+
+func isOnlyDisk(set resource.Quantities) bool { return set.Len() == 1 && set.Get("disk") > 0 }
 
 func sameMinimum(a, b []resource.Quantities) bool {
 	return slices.EqualFunc(a, b, resource.Quantities.Equal)

@@ -62,6 +62,7 @@ type State struct {
 	BorrowingTasks int              // number of loans that are tasks
 	borrowed       vector.Vector    // what these tasks use
 	constrained    map[*Client]bool // the clients for which it's known which agents satisfy their constraints
+	DiskOnly       map[*Client]bool // the clients whose own minimum allows an offer of nothing but disk
 	Slots          slots
 	numbers        uint64
 	Scratch        vector.Vector
@@ -77,7 +78,7 @@ func (st *State) Reset() {
 	st.Tree = share.NewTree(excluded, (*Client).takesPart)
 	st.Tree.Random, st.Tree.RandomRoles, st.Tree.RandomFrameworks = st.Random, st.RandomRoles, st.RandomFrameworks
 	st.Quotas, st.BorrowingTasks, st.borrowed = &quota.Set{}, 0, nil
-	st.Frameworks = make(map[string]*Framework)
+	st.Frameworks, st.DiskOnly = make(map[string]*Framework), make(map[*Client]bool)
 	st.Agents = make(map[string]*Agent)
 	st.constrained, st.Efforts = make(map[*Client]bool), make(map[string]*Effort)
 	st.AgentList, st.Throttled, st.Slots = nil, nil, slots{}

@@ -17,7 +17,7 @@ type search struct {
 	now   time.Time
 	agent *cluster.Agent
 	// plain is set if the free resources include cpus and mem, and no free resource is reserved or revocable. The
-	// search can then skip any role that has reached its limit of cpus or mem.
+	// search can then skip any role that has reached its limit of cpus or mem. It's never set while a client takes offers of only disk.
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
@@ -37,6 +37,7 @@ type search struct {
 func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
 	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
 	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
+	s.plain = s.plain && len(o.cluster.DiskOnly) == 0
 	switch s.runInOrder(); {
 	case s.client != nil:
 	case s.skipped && o.cycle.prompt && ag.Declined:

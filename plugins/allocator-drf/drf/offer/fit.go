@@ -68,6 +68,10 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		*last = Reduction{c.Node.Quota, rest, reason}
 	}
 	cut, reason := last.rest, last.reason
+	if cut.IsEmpty() && o.cluster.DiskOnly[c] { // so that a team at its limit can still pull an image ahead of an update
+		disk := usable.Filter(func(x resource.Resource) bool { return x.Name == "disk" })
+		cut, _, _ = o.cluster.Quotas.Reduce(o.cluster.Names, c.Node.Quota, disk, false) // can't fail; see above
+	}
 	v := result{Resources: cut, capped: reason != "", reused: reused, readRanges: c.CountsRanges}
 	if !cluster.Enough(o.cluster.Minimum(c), cut) || cut.IsEmpty() {
 		v.Resources, v.Reason = resource.Resources{}, allocator.ReasonTooSmall
