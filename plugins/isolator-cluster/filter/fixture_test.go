@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -251,7 +252,7 @@ func (m *machine) open(recovered ...Container) {
 		config.editChains = m.breakLacking
 	}
 	must(m.t, m.do(func() (err error) {
-		m.filter, err = Open(config, m.view, recovered)
+		m.filter, err = Open(config, m.copyOfView(), recovered)
 		return err
 	}))
 	m.t.Cleanup(m.filter.Close)
@@ -259,7 +260,14 @@ func (m *machine) open(recovered ...Container) {
 
 func (m *machine) setView() {
 	m.t.Helper()
-	must(m.t, m.do(func() error { return m.filter.SetView(m.view) }))
+	must(m.t, m.do(func() error { return m.filter.SetView(m.copyOfView()) }))
+}
+
+// copyOfView returns a view that the filter can read in the background while the test changes its own.
+func (m *machine) copyOfView() lease.View {
+	view := m.view
+	view.Peers = maps.Clone(view.Peers)
+	return view
 }
 
 type container struct {
