@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/open-policy-agent/opa/v1/ast"
 	"github.com/open-policy-agent/opa/v1/cover"
@@ -122,6 +123,7 @@ func (a *Authorizer) suite(o authorizer.TestOptions) (*suite, error) {
 	}
 	s := &suite{modules: files.ParsedModules(), runner: tester.NewRunner()}
 	s.runner.SetStore(store).Filter(o.Run).CapturePrintOutput(true)
+	s.runner.SetTimeout(time.Minute) // on a busy machine, a correct test can take longer than OPA's default of 5 seconds
 	return s, nil
 }
 
