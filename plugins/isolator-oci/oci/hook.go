@@ -5,6 +5,7 @@ package oci
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	goruntime "runtime"
 	"strconv"
@@ -31,6 +32,7 @@ func Main() {
 	case len(os.Args) == 2 && os.Args[1] == first.Argument:
 		first.Main()
 	case len(os.Args) > 2 && os.Args[1] == moveArgument:
+		_, _ = io.Copy(io.Discard, os.Stdin) // crun fails if a hook exits before crun has written the container's state to it
 		if err := (runtime{Cgroup: os.Args[2]}).move(os.Args[3:]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
