@@ -290,7 +290,11 @@ func (l *Launcher) limited(c *container, reached containerizer.Limitation) {
 		return
 	}
 	l.emit(containerizer.Limited{ID: c.id, Limitation: reached})
-	c.kill()
+	select {
+	case <-c.launched: // an interrupted launch would be reported as failed, without the limit
+		c.kill()
+	case <-l.ctx.Done():
+	}
 }
 
 // maxLimitationRanges is how many port ranges a limitation keeps. A container can listen on thousands of ports, and the agent keeps and

@@ -45,6 +45,25 @@ func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 	})
 }
 
+// A command can reach a limit before its runtime has said that it started. The task must end for that limit, not as a failed launch.
+func TestLimitInterruptsNoLaunch(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &Launcher{ctx: t.Context(), events: make(chan containerizer.Event, eventBuffer)}
+		c := l.newContainer("c", record{})
+		go l.limited(c, containerizer.Limitation{Resource: "disk"})
+		synctest.Wait()
+		if c.wasDestroyed() {
+			t.Error("the launch was interrupted")
+		}
+		l.announce(c)
+		synctest.Wait()
+		if !c.wasDestroyed() {
+			t.Error("the container runs on beyond its limit")
+		}
+	})
+}
+
 // The built-in runtime gets what the agent has recorded when it started a container itself.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
