@@ -91,7 +91,7 @@ func (c *copyCommand) container(ctx context.Context, found foundTask) (*client.C
 	return (&client.Client{Client: c.client.Client, ByID: true}).FindContainer(ctx, ref.id, ref.framework)
 }
 
-// download uses the task's own tar if it can, because only that tar sees the files outside the sandbox.
+// download runs tar inside the task if it can, because that's the only way to reach files outside the sandbox.
 func (c *copyCommand) download(ctx context.Context, found foundTask, from, to string) error {
 	if !framework.IsTerminal(found.task.GetState()) {
 		box, err := c.container(ctx, found)

@@ -59,7 +59,7 @@ func (c *copyCommand) downloadIndex(ctx context.Context, t jobtask.Task, from, f
 	if err, found := away.Load(t.Agent); found {
 		return fmt.Errorf("%v", err)
 	}
-	// Teammates share job names, so the latest run may be a teammate's. Its results must not overwrite those of an earlier run.
+	// Teammates share job names, so the latest run may be a teammate's. Don't let a teammate's results overwrite an earlier download.
 	if _, err := os.Stat(folder); err == nil && t.Teammate != "" {
 		return fmt.Errorf("%s exists, and these results are from %s's run; copy them into another folder", folder, t.Teammate)
 	}

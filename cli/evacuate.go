@@ -72,7 +72,7 @@ func (e *evacuation) say(format string, args ...any) {
 type evacuationState struct {
 	drainStatus
 
-	// NoticeDeadline is in Unix nanoseconds, or 0 without a notice. It's nil if the master is too old for notices.
+	// NoticeDeadline is in Unix nanoseconds, or 0 if there's no drain notice. It's nil if the master is too old to support notices.
 	NoticeDeadline *int64 `json:"notice_deadline"`
 
 	// frameworks are the frameworks that support evacuation and have a task on the agent, or a report about the agent.
@@ -127,8 +127,8 @@ func (s *evacuationState) start() int64 {
 	return *s.NoticeDeadline
 }
 
-// run waits until the frameworks that support evacuation have moved what they can, or their time is up. It fails if,
-// after the deadline, a task still can't move without breaking a quorum.
+// run waits until the frameworks that support evacuation have moved the tasks they can, or until time runs out. It
+// returns an error if the deadline has passed and moving a task would still break a quorum.
 func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 	s, err := e.state(ctx)
 	if refused(err) {
@@ -209,8 +209,8 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 	}
 }
 
-// look returns what the drain is still waiting for, and announces the drain again if needed. Another drain may have
-// removed the announcement, or the new leader may be an older master or scheduler that needs a maintenance window.
+// look returns what the drain is still waiting for. It also announces the drain again if needed, because another drain
+// may have removed the announcement, or an older master or scheduler may have taken over and need a maintenance window.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
 	if err != nil {

@@ -96,7 +96,7 @@ func warnf(cmd *cobra.Command, format string, a ...any) {
 	fmt.Fprintln(cmd.ErrOrStderr(), "mezzo:", Escape(fmt.Sprintf(format, a...)))
 }
 
-// labels formats the task names that prefix output lines. Each name keeps its color.
+// labels formats the task names that prefix output lines. A name always gets the same color.
 type labels struct {
 	colors map[string]text.Color
 	width  int

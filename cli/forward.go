@@ -127,8 +127,8 @@ func (f *forwarding) open(ctx context.Context, ports []*forwardedPort) error {
 	return nil
 }
 
-// find returns the task that new connections go to. It only accepts tasks with the same name and framework as the first
-// task, because the name of a job that is gone could match another job's task.
+// find returns the task that new connections go to. Once a job is gone, its name could match another job's task, so
+// find only accepts tasks with the same name and framework as the first task it found.
 func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 	ref, owner := f.ref, f.owner
 	if f.last != nil {

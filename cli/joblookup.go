@@ -138,7 +138,7 @@ type foundTask struct {
 	// task is incomplete if it comes from the scheduler: it has only IDs and a state, which is TASK_RUNNING or TASK_FINISHED.
 	task    *mesos.Task
 	sandbox *client.Sandbox
-	// among is how many tasks with the requested name the master knows. It's 0 if the task comes from the scheduler.
+	// among counts the master's tasks that have the requested name. It's 0 if the task comes from the scheduler.
 	among int
 }
 
@@ -187,8 +187,8 @@ func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (foun
 	return found, err
 }
 
-// schedulerKnowsBetter reports whether the master's answer for ref may be wrong. The master doesn't know which of an instance's
-// tasks is the main task. Also, if the master has forgotten a job, the job's name can match the start of another job's task IDs.
+// schedulerKnowsBetter reports whether the master may have returned the wrong task for ref, or missed it. The master doesn't know which
+// task of an instance is the main one. And once it has forgotten a job, the job's name can match a prefix of another job's task IDs.
 func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
 	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
 		tasks, err := c.Tasks(ctx)

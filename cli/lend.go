@@ -82,7 +82,7 @@ func (f quotaFlag) numbers() map[string]float64 {
 	return amounts
 }
 
-// changeTerms edits a role's lending terms, and describes the new terms. They're stored in a document of the given allocator instance.
+// changeTerms edits a role's lending terms in the allocator instance's document, and returns a description of the new terms.
 func changeTerms(ctx context.Context, c *client.Client, instance, role string, change func(*lending.RoleTerms)) (text string, err error) {
 	key := document.Key{Owner: instance, Name: lending.TermsDocument}
 	err = replica.Edit(ctx, replica.Client{Masters: c.Client}, key, document.Masters, "change the terms of "+role, func(all *lending.Terms) error {
@@ -124,8 +124,8 @@ type quotaRole struct {
 	Borrow   bool               `json:"borrow,omitempty"`
 }
 
-// withLending adds each role's lent and borrowed amounts to roles. The master reports a quota shortfall for lenders, because it doesn't
-// know that they can reclaim what they lent. withLending clears that shortfall unless the lender is actually waiting for resources.
+// withLending adds the lent and borrowed amounts to each role. The master doesn't know that a lender can reclaim what it lent,
+// so it reports a quota shortfall. withLending clears the shortfall unless the lender is actually waiting for resources.
 func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
 	all := make([]quotaRole, len(roles))
 	for n, r := range roles {

@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
-// listVolumesTimeout keeps one silent agent from holding up the whole list.
+// listVolumesTimeout keeps an unresponsive agent from holding up the whole list.
 const listVolumesTimeout = 20 * time.Second
 
 // localVolumeLine is a volume in the output of `mezzo volumes local -o json`.

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 )
 
-// notFollowedError means that the scheduler failed before it named any task.
+// notFollowedError means that the request to the scheduler failed before it returned any task.
 type notFollowedError struct{ error }
 
 // jobFollower implements `mezzo logs -f` for a job. The scheduler tells it when tasks start and end.

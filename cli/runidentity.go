@@ -46,8 +46,8 @@ func asksForImageUser(t *mesos.TaskInfo) bool {
 	return false
 }
 
-// chooseIdentity picks a role and a user that the policies allow, because the policies may deny the framework's
-// defaults. If it can't find out what is allowed, it keeps the defaults and lets the master report any problem.
+// chooseIdentity picks a role and a user that the policies allow, because the framework's defaults may be denied. If it
+// can't find out what the policies allow, it keeps the defaults and lets the master report any problem.
 func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Job) error {
 	if f.role != "" && f.user != "" || f.needsJob() {
 		return nil

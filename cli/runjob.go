@@ -25,8 +25,8 @@ func (f *runFlags) needsJob() bool {
 	return len(f.uploads) > 0 || f.jobs.team != "" || f.gpus != math.Trunc(f.gpus)
 }
 
-// runsAsJob reports whether to run the task as a job rather than as a framework. A user without a role can only run jobs, which
-// require a team. For a user with neither, runsAsJob returns false, so that the master rejects the framework and explains why.
+// runsAsJob reports whether to run the task as a job rather than as a framework. A user without a role can only run jobs.
+// If the user has no team either, runsAsJob returns false, so that the master rejects the framework and explains why.
 func (f *runFlags) runsAsJob(ctx context.Context, r *taskRun) bool {
 	if f.needsJob() || f.jobs.cmd == nil || !r.noRole || f.role != "" {
 		return f.needsJob()

@@ -43,7 +43,7 @@ type usageRecord struct {
 	Start time.Time          `json:"start"`
 	End   time.Time          `json:"end"`
 	Hours map[string]float64 `json:"hours"`
-	// Cost is nil without prices.
+	// Cost is nil if there are no prices.
 	Cost *float64 `json:"cost,omitempty"`
 }
 

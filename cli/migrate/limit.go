@@ -8,9 +8,9 @@ import (
 // limit is a restriction that Mezzo puts on tasks, and that Mesos either lacks or enforces only with certain isolators.
 type limit struct {
 	name string
-	// needs names the configuration block that enables the limit, or is inContainers for a limit that requires the Linux launcher.
+	// needs names the configuration block that enables the limit. It's inContainers if the limit requires the Linux launcher.
 	needs string
-	// had lists the Mesos isolators that impose the same limit. If the agent used any of them, the limit isn't new.
+	// had lists the Mesos isolators that impose the same limit. The limit isn't new to an agent that used one of these isolators.
 	had  string
 	text string
 }

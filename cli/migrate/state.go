@@ -151,8 +151,8 @@ func (s State) Compare(destination State, overwrite bool) {
 	}
 }
 
-// Write sends the entries marked Copied or Replaced to a Mezzo master, and removes nothing there. Each kind of entry is written
-// atomically. Because most agents haven't moved yet, Write forces the master to accept guarantees that exceed the cluster's resources.
+// Write sends the entries marked Copied or Replaced to a Mezzo master, in one atomic call per kind of entry. It removes nothing.
+// Most agents haven't moved to the new cluster yet, so Write forces the master to accept guarantees that exceed its resources.
 func (s State) Write(ctx context.Context, c *client.Client) error {
 	quotas, weights, schedule := &master.Call_UpdateQuota{Force: new(true)}, &master.Call_UpdateWeights{}, &maintenance.Schedule{}
 	for _, e := range s {

@@ -1,5 +1,5 @@
-// Package gang has the rules for placing tasks that must start together: which agents to choose, and how long to keep offers that aren't
-// enough yet. The job scheduler and `mezzo mpirun` share them. It has no clock, and does no I/O.
+// Package gang has the rules for placing tasks that must start together: which agents to choose, and how long to hold offers
+// while waiting for more. The job scheduler and `mezzo mpirun` both use it. The package reads no clock and does no I/O.
 package gang
 
 import (
@@ -58,7 +58,7 @@ func pack[T any](places []Place[T], n int) []Place[T] {
 	return places
 }
 
-// Period is the minimum time that a Hold keeps offers, and the minimum pause afterward. Random jitter can double either time.
+// Period is the minimum time that a Hold keeps offers, and the minimum pause afterward. Jitter can make each up to twice as long.
 const Period = 2 * time.Second
 
 // maxDoublings limits how many times the pause doubles after failed holds. Longer pauses help when many gangs compete.

@@ -32,7 +32,7 @@ func (r *runner) request(ctx context.Context) {
 	}
 }
 
-// anywhere returns request entries that any agent can satisfy. Each rank gets an entry, but ranks are batched to stay within maxEntries.
+// anywhere returns request entries that any agent can satisfy: one per rank, or one per batch of ranks if there would be too many.
 func (j Job) anywhere() (entries []*mesos.Request) {
 	each := (j.Ranks + maxEntries - 1) / maxEntries
 	for left := j.Ranks; left > 0; left -= each {
@@ -67,8 +67,8 @@ func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	return best
 }
 
-// exceedsShare reports whether the allocator is setting resources aside for this job even though it needs more than its role's
-// fair share. The rest has to come from ordinary offers, so the job must hold those offers for as long as the allocator allows.
+// exceedsShare reports whether the allocator is setting resources aside for this job, and the job needs more than its role's fair
+// share. The excess can only come from ordinary offers, so the job must hold its offers for as long as the allocator allows.
 func (r *runner) exceedsShare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

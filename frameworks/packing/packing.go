@@ -84,8 +84,8 @@ func (w Workload) fragmentation(m Machine) (sum float64) {
 	return sum + proportionalWeight*max(0, float64(free)-m.servedGPUs())
 }
 
-// fragmentsFor returns the free GPU capacity that a task can't use. That is all of it if the task doesn't fit on the
-// machine. Otherwise, it's the sum of the free GPU fractions that are too small for the task.
+// fragmentsFor returns how much of the free GPU capacity a task can't use. If the task doesn't fit on the machine, it
+// can't use any. Otherwise, the result is the sum of the free GPU fractions that are too small for the task.
 func (m *Machine) fragmentsFor(task Size, free int64) int64 {
 	if task.CPUs > m.Free.CPUs || task.Mem > m.Free.Mem || task.GPUs > max(m.Free.GPUs, WholeGPU) {
 		return free

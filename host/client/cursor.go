@@ -30,7 +30,7 @@ func (s *Sandbox) start(name string) *cursor {
 	return &cursor{sandbox: s, name: name, rewind: name == "stdout" || name == "stderr"}
 }
 
-// copy writes everything from the cursor to the end of the newest file to w. It reports whether there was any data.
+// copy writes all data after the cursor to w, up to the end of the newest file. It reports whether there was any data.
 func (c *cursor) copy(ctx context.Context, w io.Writer) (moved bool, _ error) {
 	const remembered = 256
 	for ; ; moved = true {

@@ -159,12 +159,12 @@ type Forwarder struct {
 	task *mesos.Task
 }
 
-// NewForwarder returns a Forwarder that calls find for the first connection, and after each failure. find should use FindReadyTask.
+// NewForwarder returns a Forwarder. The callback finds the task at first use and after each failure, and should call FindReadyTask.
 func (c *Client) NewForwarder(find func(context.Context) (*mesos.Task, error)) *Forwarder {
 	return &Forwarder{client: c, find: find, turn: make(chan struct{}, 1)}
 }
 
-// Connect opens a connection that lasts until ctx ends. port is a name or a number. Connect reuses one task until a connection fails.
+// Connect connects to a port by name or number. The connection lasts until ctx ends. Connect reuses a task until a connection fails.
 func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	task, fresh, err := f.current(ctx, nil)
 	if err != nil {
@@ -189,7 +189,7 @@ func isFinal(err error) bool {
 	return leader.IsStatus(err, http.StatusConflict) || leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusBadRequest)
 }
 
-// current returns the cached task. If there's none, or it's the task passed as failed, current does a new lookup and sets fresh.
+// current returns the cached task. If there is none, or the cached task is the one that failed, it does a new lookup and returns true.
 func (f *Forwarder) current(ctx context.Context, failed *mesos.Task) (task *mesos.Task, fresh bool, err error) {
 	select {
 	case f.turn <- struct{}{}:

@@ -11,8 +11,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// FindNewestTask is like FindTask, but ref may match several tasks of one principal. It prefers running tasks, then starting
-// tasks, and picks the newest of those. It also returns the number of matches. Ended tasks only count if all matches have ended.
+// FindNewestTask is like FindTask, but ref may match several tasks of one principal. It picks the newest, preferring running tasks
+// and then starting ones. It also returns the number of matches, which leaves out ended tasks unless all matches have ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {

@@ -38,7 +38,7 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts lists the ranges to pick a free port from, best first. Ports that tasks are likely to ask for by number come last.
+// unnumberedPorts lists the ranges to pick from when any port will do, best first. Ports that tasks often ask for by number come last.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// RefusingAgent is an agent that refuses new tasks, for example because a disk is full. The master doesn't offer it.
+// RefusingAgent is an agent that refuses new tasks, for example because a disk is full. The master makes no offers for the agent.
 type RefusingAgent struct {
 	ID       string `json:"id"`
 	Hostname string `json:"hostname"`

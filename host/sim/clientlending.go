@@ -30,9 +30,9 @@ const pieceCPUs resource.Scalar = 500
 // demand is what an owner wants to run.
 type demand struct {
 	cpus resource.Scalar
-	// piece is the size of the pieces in its request.
+	// piece is the number of cpus in each piece of the owner's request.
 	piece resource.Scalar
-	// unused makes the owner decline what it has asked for.
+	// unused makes the owner decline the offers that it has asked for.
 	unused bool
 	// tasks maps each task that was launched for the demand to its cpus.
 	tasks map[*task]resource.Scalar
@@ -60,7 +60,6 @@ func (s *client) choosePart() {
 	}
 }
 
-// chooseRoles returns random roles that suit the client's part.
 func (s *client) chooseRoles() []string {
 	switch {
 	case s.part.owns():
@@ -158,7 +157,7 @@ func (s *client) playPart(group []*mesos.Offer) bool {
 	return true
 }
 
-// useForDemand launches as much of an owner's demand as fits into some offers of one agent.
+// useForDemand launches as much of an owner's demand as fits into the given offers, which are all for one agent.
 func (s *client) useForDemand(group []*mesos.Offer) {
 	cpus := min(offeredCPUs(group), s.demand.missing())
 	if s.part == requestingOwner {

@@ -13,7 +13,7 @@ import (
 // A contest tests resource requests in a cluster without guarantees. The scheduler that was the owner becomes the requester. A
 // second scheduler, the rival, launches a small service on every offer. So the requester gets only what the allocator saves for it.
 
-// contestTimeout is how long a request may starve, or keep others from resources that it can't use.
+// contestTimeout is how long a request may go unserved, and how long it may hold resources that it can't use.
 const contestTimeout = 3 * time.Minute
 
 // contest lets the rival fill the cluster, and then checks one of the rules for requests.
@@ -37,7 +37,7 @@ func (w *world) contest() {
 	}
 }
 
-// checkNoStarving checks that a request is eventually served. The request is for twice the size of a rival's task, which is within the
+// checkNoStarving checks that a request is eventually served. The request is twice the size of a rival's task, and is within the
 // requester's fair share. The rival's tasks end one at a time, so the request can only fit if the allocator saves resources for it.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
@@ -62,9 +62,9 @@ func (w *world) checkNoStarving(requester, rival *client) {
 	w.cover.hit("check", "request doesn't starve")
 }
 
-// checkNoHoarding checks that a request that can't fit doesn't hold resources forever. The requester asks for everything
-// that the rival uses, and then the rival ends all but one task. The allocator may save at most the requester's fair share,
-// which is no more than half the cluster. After a while, the allocator must let the rival have some of that share too.
+// checkNoHoarding checks that an oversized request doesn't hold resources forever. The requester asks for everything that
+// the rival uses, and then the rival ends all but one task. The allocator may save at most the requester's fair share, which
+// is no more than half the cluster. After a while, the allocator must let the rival have some of the saved resources too.
 func (w *world) checkNoHoarding(requester, rival *client) {
 	services := rival.services()
 	room := pieceCPUs * resource.Scalar(len(services))

@@ -12,8 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
-// In some runs, one role is guaranteed most of the cluster and lends it. The first scheduler is in that role,
-// and the others borrow.
+// In some runs, one role is guaranteed most of the cluster and lends it out. The first scheduler has that role. The others borrow.
 
 const (
 	lendEvery, lendOffset = 5, 2 // seeds
@@ -68,7 +67,7 @@ func (w *world) changeTerms() bool {
 	return true
 }
 
-// setTerms makes the owner lend cpus, with a random notice period. If marked is true, even frameworks unaware of lending may borrow.
+// setTerms makes the owner lend cpus, with a random notice period. Pass true to allow borrowing by frameworks that are unaware of lending.
 func (w *world) setTerms(cpus float64, marked bool) {
 	owner := lending.RoleTerms{Lend: map[string]float64{"cpus": cpus}, NoticeSeconds: new(float64(1+w.rng.IntN(5)) / 2)}
 	w.lending.terms.Roles = map[string]lending.RoleTerms{
@@ -126,8 +125,8 @@ func (c *channel) takeBack() {
 	}
 }
 
-// distrustSnapshot asks for another snapshot if the allocator has sent notices since the previous one, as the SDK does.
-// The notices may still have been in transit when the master took the latest snapshot, so that snapshot may lack them.
+// distrustSnapshot asks for another snapshot, as the SDK does, if the allocator has sent notices since the previous snapshot.
+// Those notices may still have been in transit when the master took the latest snapshot, so that snapshot may lack them.
 func (c *channel) distrustSnapshot() {
 	c.distrusts, c.noticed = c.noticed, false
 	if c.distrusts {

@@ -77,8 +77,8 @@ func (w *world) orderRoles(ev master.ChangeRoles, err error) {
 	w.await(reclaimTimeout, "roles are unchanged", func() bool { return len(w.leader.check.replies) == 0 })
 }
 
-// reclaimable returns how much of the owner's unused guarantee is free, offered or borrowed, in whole pieces. The rest
-// may be held by tasks that started while the quota was lower or the cluster was larger.
+// reclaimable returns how many cpus of its unused guarantee the owner can expect to get, in whole pieces. Only free, offered
+// and borrowed cpus count. Other cpus may be held by tasks that started while the quota was lower or the cluster was larger.
 func (w *world) reclaimable() resource.Scalar {
 	s := w.leader.state
 	borrowed, unused := w.borrowedResources(s), s.Roles().Quotas[ownerRole].Guarantees.Get("cpus")

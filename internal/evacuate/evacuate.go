@@ -1,12 +1,12 @@
-// Package evacuate defines the messages between `mezzo agent drain` and the job scheduler, which let services leave an
+// Package evacuate defines the messages between `mezzo agent drain` and the job scheduler. They let services leave an
 // agent before the agent kills its tasks. Both sides talk only to the master. The package imports only the SDK's types.
 //
-// The command announces the drain. The master then deactivates the agent, and sends its frameworks a notice: an inverse offer whose
-// cause is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has
+// The command announces the drain. The master then deactivates the agent, and sends the agent's frameworks a notice: an inverse offer
+// whose cause is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has
 // tasks left, the command sends DRAIN_AGENT. The web UI takes the same steps, and gets the reports from the master's /drain/status.
 //
-// Release 0.1.0 has no notices. If the master or a framework is that old, the command puts the agent's machine into the
-// maintenance schedule with a Window, and deactivates the agent. Both steps are needed, because a machine can have several agents.
+// Release 0.1.0 has no notices. If the master or a framework is that old, the command schedules a maintenance Window for
+// the agent's machine, and deactivates the agent. The Window alone isn't enough, because a machine can have several agents.
 package evacuate
 
 import (

@@ -93,15 +93,15 @@ func (s *Store) newView(container, destination string, i *Image) (folder string,
 // usedName is the file in a view's folder that names the view's image. It needs no fsync, because no container survives a reboot.
 const usedName = "image.json"
 
-// Hold keeps images from being evicted until the container is removed. Call it for a container whose views have no
-// image.json file, because Recover can't find that container's images.
+// Hold keeps images from being evicted until the container is removed. Recover finds a container's images through the
+// image.json files in its views, so call Hold for a container that lacks those files.
 func (s *Store) Hold(container string, images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users[container] = append(s.users[container], images...)
 }
 
-// Recover holds the images of known containers, and discards all other containers' views. If it fails, it isn't safe to remove images.
+// Recover keeps known containers' images from being evicted, and discards other containers' views. If it fails, don't remove any images.
 func (s *Store) Recover(known func(container string) bool) error {
 	root := filepath.Join(s.config.Folder, containersFolder)
 	entries, err := os.ReadDir(root)

@@ -22,10 +22,10 @@ type diskFullError struct{ error }
 // Unwrap keeps IsDiskFull true.
 func (diskFullError) Unwrap() error { return syscall.ENOSPC }
 
-// withRoom calls write. As long as write finds the disk full, withRoom removes unused images and retries. The space needed is unknown
+// withRoom calls the write function. If the disk is full, withRoom removes unused images and retries. The space needed is unknown
 // until an image is unpacked, so each round removes twice as many images as the last. That spares most images, and takes few rounds.
 //
-// If write fails, it must remove what it has written, so that an oversized image doesn't leave the disk full.
+// A failed write must remove what it has written, so that an oversized image doesn't leave the disk full.
 func (s *Store) withRoom(ctx context.Context, write func() error) error {
 	for count := 1; ; count *= 2 {
 		before := s.evicted.Load()

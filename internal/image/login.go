@@ -27,8 +27,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// The store runs the credential helpers, and only those that the agent's docker_config names. mezzo-fetch doesn't run
-// them, because it handles credentials that come from tasks, and it lacks the environment and memory that helpers need.
+// Store runs the credential helpers, but only those that the agent's docker_config names. mezzo-fetch doesn't run them,
+// because it handles credentials from tasks, and because it lacks the environment and memory that helpers need.
 
 // Login is a credential helper's answer for one registry.
 type Login struct {
@@ -80,7 +80,7 @@ func (j Job) registries() []string {
 	return []string{endpoint.Canonical(registry)}
 }
 
-// At returns the job to use for one registry. It drops the task's credentials if they're a team's login for a different registry.
+// At adapts the job to one registry: it drops the task's credentials if TeamLoginKey limits them to a different registry.
 func (j Job) At(registry string) Job {
 	var file map[string]json.RawMessage
 	var only string
@@ -100,11 +100,11 @@ type helperConfig struct {
 	Auths   map[string]any    `json:"auths"`
 }
 
-// ecrHost matches Amazon's registries. It matches the region strictly, because anybody can name an S3 bucket under amazonaws.com.
+// ecrHost matches Amazon's registries. The region pattern is strict, because anybody can get an amazonaws.com name for an S3 bucket.
 var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
 
-// helperFor returns the name of a registry's credential helper, or "". A task can choose any registry, and some helpers
-// return the machine's token for any host. So credsStore applies only to the registries that the configuration names.
+// helperFor returns the name of a registry's credential helper, or "". It uses credsStore only for registries that the
+// configuration names, because a task can choose any registry, and some helpers would return the machine's token for any host.
 func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
 	for of, own := range c.Helpers {
 		if endpoint.Canonical(of) == registry {

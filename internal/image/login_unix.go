@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// killAsGroup makes canceling a command's context kill its children too. Many helpers are scripts.
+// killAsGroup sets up a command so that canceling its context also kills its children, because many credential helpers are scripts.
 func killAsGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

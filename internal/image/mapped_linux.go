@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TryMappedOverlay is TryOverlay for a container with a user namespace. Call it only for a folder in which TryOverlay succeeds.
-// It returns ErrNoMappedOverlays if ID-mapped mounts work but overlays on them don't. Copying the image still works then.
+// TryMappedOverlay is like TryOverlay, for a container with a user namespace. Call it only for a folder in which TryOverlay succeeds.
+// It returns ErrNoMappedOverlays if ID-mapped mounts work but overlays on them don't. The image can still be copied in that case.
 func TryMappedOverlay(folder string) error {
 	users, err := newUserNamespace()
 	if err != nil {
@@ -31,7 +31,7 @@ func TryMappedOverlay(folder string) error {
 	})
 }
 
-// newUserNamespace returns a user namespace that maps only root. Only a new process can create one, so this starts and kills a child.
+// newUserNamespace returns a user namespace that maps only root. Creating it takes a new process, which is killed right away.
 func newUserNamespace() (*os.File, error) {
 	root := []syscall.SysProcIDMap{{Size: 1}}
 	holder := &exec.Cmd{

@@ -12,7 +12,7 @@ import (
 // defaultMaster is where commands look for a master if neither a login nor a flag names one.
 const defaultMaster = "127.0.0.1:5050"
 
-// Advise adds a hint to run `mezzo login` to an error that a login would fix. It returns other errors unchanged.
+// Advise adds a hint to an error if running `mezzo login` would fix it. It returns other errors unchanged.
 func Advise(err error) error {
 	if leader.IsStatus(err, http.StatusUnauthorized) {
 		return fmt.Errorf("%w; or run 'mezzo login'", err)

@@ -18,7 +18,7 @@ func (l Login) Anonymous() (*leader.Client, error) {
 	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
 }
 
-// Client returns a client with the login's credentials, ignoring flags and variables. It passes announced on to leader.Config.
+// Client returns a client with the login's credentials, ignoring flags and variables. For the callback, see leader.Config.Announced.
 func (l Login) Client(announced func([]*url.URL)) (*leader.Client, error) {
 	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Announced: announced}
 	if err := l.addCredentials(&c); err != nil {
@@ -91,8 +91,8 @@ func (l Login) HasMasters(addresses ...string) bool {
 	return len(given) == len(addresses) && !slices.ContainsFunc(given, isForeign)
 }
 
-// SetMasters replaces the login's masters with the list that a master has announced. The master that answered comes
-// first, so that the next command doesn't wait for a dead one.
+// SetMasters replaces the login's masters with the list that a master has announced. That list starts with the
+// announcing master, so the next command doesn't begin by waiting for a dead master.
 func (l *Login) SetMasters(all []*url.URL) {
 	l.Masters = nil
 	for _, u := range all {

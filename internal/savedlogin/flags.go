@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Flags choose a command's cluster and credentials. Flags and environment variables win, and a saved login fills in the rest.
+// Flags selects a command's cluster and credentials. A saved login supplies whatever the flags and environment variables don't set.
 type Flags struct {
 	given          *leader.Login
 	defaultMasters []string

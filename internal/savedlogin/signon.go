@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// renewBefore is how long before its expiry a token is renewed.
+	// renewBefore is how much time a token has left when it's renewed.
 	renewBefore = time.Minute
 	// renewTime is the timeout for a renewal, and renewPause is the delay before a retry.
 	renewTime, renewPause = 20 * time.Second, 10 * time.Second

@@ -26,8 +26,8 @@ func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Hand
 	return RefusalOr(ticket.Context(), next(gated, r))
 }
 
-// Address returns the principal name that the gate uses for an unauthenticated client, which is its IP address. For
-// IPv6, it returns the /64 prefix, because one machine can own that whole network.
+// Address returns an unauthenticated client's IP address, which the gate uses as its principal name. For IPv6, it
+// returns the /64 prefix, because one machine can own that whole network.
 func Address(remote string) string {
 	if port := strings.LastIndexByte(remote, ':'); port > 0 && remote[0] != '[' {
 		return remote[:port]
@@ -69,9 +69,9 @@ func RefusalOr(ctx context.Context, err error) error {
 // HalfCloseGrace is how long a POST may run, counting from its start, if the client has half-closed the connection.
 const HalfCloseGrace = time.Second
 
-// AllowHalfClose lets a request continue after its client half-closes the connection, as nc does. Normally, net/http would
-// cancel it. Streams must still notice a disconnect, so a GET is protected only if plain(r) says that it isn't a stream. Any
-// POST might be a stream, so it's protected only for HalfCloseGrace. Requests on keep-alive connections aren't protected.
+// AllowHalfClose stops net/http from canceling a request when the client half-closes the connection, as nc does. Streams
+// must still notice a disconnect, so a GET is protected only if plain(r) reports that it isn't a stream. Any POST might be a
+// stream, so a POST is protected only until HalfCloseGrace has passed. Requests on keep-alive connections aren't protected.
 func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
 	if !r.Close {
 		return r

@@ -14,7 +14,7 @@ import (
 const lastWords = time.Second
 
 // InterruptWrites makes writes fail one second after ctx ends, even if they're blocked on the client. They fail at once
-// if the request was shed, or if the context's cause is listed in urgent. Call stop before the handler returns.
+// if the request was shed, or if the context's cause is one of the given errors. Call stop before the handler returns.
 func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
 	return Interrupt(ctx, func() { _ = control.SetWriteDeadline(LastWrite(ctx, urgent...)) })
 }

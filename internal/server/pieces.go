@@ -12,8 +12,8 @@ const (
 	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
-	// bookAfter is how long a write may block before its memory is reported to the gate. Without the delay, all streams
-	// that send the same event would report their memory at once, and the gate might drop many of them.
+	// bookAfter is how long a write may block before its memory is charged to the admission gate. Without the delay,
+	// all streams that send the same event would be charged at once, and the gate might drop many of them.
 	bookAfter = 20 * time.Millisecond
 )
 
@@ -47,7 +47,7 @@ type pieceWriter struct {
 	err       error // the first write error
 }
 
-// Write implements io.Writer. It holds a piece back until more data follows, so a response with one write never queues at the gate twice.
+// Write implements io.Writer. It sends a full piece only when more data follows, so a single-write response queues at the gate only once.
 func (w *pieceWriter) Write(p []byte) (int, error) {
 	_, seated := w.ticket.Seated()
 	direct := !seated || len(p) > maxCopied

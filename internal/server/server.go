@@ -36,7 +36,7 @@ type Limits struct {
 const (
 	// MaxBody is the default for the maximum length of a request body.
 	MaxBody = 16 << 20
-	// MaxParams limits the parameters of a request, which stay in memory for as long as it's open.
+	// MaxParams limits the number of query and form parameters, because they stay in memory for as long as the request is open.
 	MaxParams = 100
 )
 
@@ -49,8 +49,8 @@ func DefaultLimits() Limits {
 }
 
 // New returns an HTTP server for h, which must already be wrapped in Limit. Responses have no time limit, because event
-// streams stay open. Every request's context derives from the base context, so cancel that with a cause to end the
-// streams at shutdown. If a handler panics, the server logs an error and closes only that connection.
+// streams stay open. To end the streams at shutdown, cancel the base context with a cause: all requests' contexts
+// derive from it. If a handler panics, the server logs an error and closes only that connection.
 func New(base context.Context, h http.Handler, limits Limits, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
@@ -102,8 +102,8 @@ func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, 
 			return
 		}
 		unlimited := r.Body
-		// Don't pass w, because MaxBytesReader would then write to the response's header. The proxy reads the body on
-		// another goroutine, so that write could crash the process.
+		// Don't pass w, because MaxBytesReader would then write to the response's header. When a request is proxied,
+		// its body is read on another goroutine, so that write would be a race that could crash the process.
 		r.Body = http.MaxBytesReader(nil, r.Body, limits.Body)
 		if r.ContentLength != 0 {
 			control := http.NewResponseController(w)

@@ -43,7 +43,7 @@ func mezzoOf(info *debug.BuildInfo) string {
 // Number returns Source without its "v". The shipped plugins report it as their own version.
 func Number() string { return strings.TrimPrefix(Source, "v") }
 
-// SDK returns the SDK version that new plugins should require. It's the version that `go install` downloaded for this build, or Source.
+// SDK returns the SDK version that new plugins should require: the version that `go install` downloaded for this build, or else Source.
 func SDK() string { return sdkOf(buildInfo()) }
 
 func sdkOf(info *debug.BuildInfo) string {

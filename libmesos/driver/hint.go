@@ -2,7 +2,7 @@ package driver
 
 import "strings"
 
-// variablesForFlags rewrites package leader's errors to name environment variables instead of flags, which frameworks don't have.
+// variablesForFlags replaces the flags in package leader's errors with environment variables, because frameworks lack those flags.
 var variablesForFlags = strings.NewReplacer(
 	"pass --ca-file FILE with", "set MEZZO_CA_FILE to a file with",
 	"remove --ca-file (or MEZZO_CA_FILE)", "remove MEZZO_CA_FILE",

@@ -5,7 +5,7 @@ import "C"
 
 import "time"
 
-// In jars older than 0.22, futures are anonymous classes. They call the AbstractState methods below, and pass a number as their handle.
+// Jars older than 0.22 implement futures as anonymous classes, which call the AbstractState methods below with a numeric handle.
 
 //export Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel
 func Java_org_apache_mesos_state_AbstractState__1_1fetch_1cancel(e env, _ value, n int64) bool {

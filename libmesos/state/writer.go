@@ -30,7 +30,7 @@ func (l *Log) Elect(ctx context.Context) (*Writer, error) {
 	if err := l.create(ctx); err != nil {
 		return nil, err
 	}
-	// The term has its own node and is incremented unconditionally. That way, a busy writer can't block its successor's election.
+	// Increment the term unconditionally, in its own node, so that a busy writer can't block its successor's election.
 	var stat *zk.Stat
 	if err := l.zk.repeat(ctx, func() (err error) {
 		stat, err = l.zk.conn.Set(l.zk.path(writerNode), []byte{}, -1)
@@ -99,7 +99,7 @@ func (w *Writer) Truncate(ctx context.Context, to uint64) (uint64, error) {
 	return position, err
 }
 
-// commit creates a node and sets the bounds in one transaction. A retry never applies it twice. It fails if the writer's term is over.
+// commit creates a node and sets the bounds in one transaction. Its retries are idempotent. It fails if the writer's term is over.
 func (w *Writer) commit(ctx context.Context, b Bounds, name string, data []byte) error {
 	if w.failure != nil {
 		return w.failure

@@ -28,26 +28,27 @@ type Request struct {
 type Piece struct {
 	// Agent is empty if any agent will do.
 	Agent string
-	// Amounts counts ranges and sets, such as ports, by size. The framework picks the resource names, so some may not exist on any agent.
+	// Amounts is what the piece needs. A range or set, such as ports, is given as a count. The framework picks the
+	// resource names, so some may not exist on any agent.
 	Amounts resource.Quantities
 	// Count is how many such pieces the request has. It's at least 1.
 	Count int
 }
 
-// InUse lists everything that a framework's tasks and executors occupy on an agent, excluding offers. It replaces the previous
-// InUse, and is empty once they have all ended. Unlike Answer, Allocated and Recovered, it doesn't change what is allocated.
+// InUse lists what a framework's tasks and executors use on an agent, not counting offers. It replaces the previous InUse,
+// and is empty once they have all ended. Unlike Answer, Allocated and Recovered, it doesn't change what is allocated.
 //
-// InUse arrives after the AgentAdded, Allocated or Recovered that caused it, so the last InUse can briefly exceed the
-// framework's Use. Updates continue for a removed framework until its tasks have ended, but stop for a removed agent.
-// If the encoded resources exceed 16 KiB, the host sends only scalar amounts, without reservations and volumes.
+// An InUse arrives after the AgentAdded, Allocated or Recovered that caused it. In between, the previous InUse can exceed
+// the framework's Use. A removed framework still has InUse updates until its tasks have ended, but a removed agent has
+// none. If the encoded resources exceed 16 KiB, the host sends only scalar amounts, without reservations and volumes.
 type InUse struct {
 	Framework string
 	Agent     string
 	Resources resource.Resources // with the role they're allocated to
 }
 
-// Borrowed means that a task runs on borrowed resources, so a Notice may name the task. It replaces any earlier Borrowed for
-// that task. An executor and all its tasks, such as a task group, share a single Borrowed, whose Task field isn't a task ID.
+// Borrowed means that a task runs on borrowed resources, so a Notice may name the task. It replaces any earlier Borrowed for that task.
+// An executor and all its tasks, such as a task group, share one Borrowed. Its Task is then neither a task ID nor a plain executor ID.
 type Borrowed struct {
 	Framework string
 	Agent     string
@@ -65,9 +66,9 @@ type Returned struct {
 	Task      string
 }
 
-// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. The host sends it in snapshots. It also
-// follows the Allocated update for a borrowed allocation that was proposed before a Reset. To track the total in borrowed
-// offers, add each BorrowedOffer and each borrowed allocation that an Answer accepts, and subtract each OfferSettled.
+// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. The host sends it in snapshots. If a borrowed
+// allocation was proposed before a Reset, the host also sends a BorrowedOffer after the Allocated update. To track the total in
+// borrowed offers, add each BorrowedOffer and each borrowed allocation that an Answer accepts, and subtract each OfferSettled.
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
@@ -83,7 +84,7 @@ type OfferSettled struct {
 	Resources resource.Resources // with the role they were allocated to
 }
 
-// Noticed tells the allocator about a Notice that is already in effect. It appears only in snapshots, after the Borrowed for its tasks.
+// Noticed reports a Notice that is already in effect. It appears only in snapshots, after the Borrowed updates for the notice's tasks.
 type Noticed struct{ Notice Notice }
 
 func (Waiting) update()       {}
@@ -130,7 +131,7 @@ type ShareReporter interface {
 	Shares(r SharesRequest) ([]Share, error)
 }
 
-// SharesRequest asks about all roles that have a quota, use something, or wait.
+// SharesRequest asks about every role that has a quota, uses resources, or is waiting for resources.
 type SharesRequest struct{ Now time.Time }
 
 // Share describes a role's part of the cluster. Its maps are keyed by resource name.
@@ -163,6 +164,6 @@ type Waiter struct {
 	// Code and Text say why the request is waiting. Text must not name other roles or their frameworks.
 	Code ReasonCode `json:"code"`
 	Text string     `json:"text"`
-	// Until is set if borrowed resources are being taken back for the request. It's the last of those notices' deadlines.
+	// Until is the latest deadline among the notices that take back borrowed resources for this request. It's zero if there are none.
 	Until time.Time `json:"until,omitzero"`
 }

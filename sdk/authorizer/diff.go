@@ -11,7 +11,7 @@ type Replayer interface {
 
 // Shadower evaluates shadow policies alongside the active policies. An Authorizer can implement it. The web UI shows its report.
 type Shadower interface {
-	// Shadow returns the differences so far.
+	// Shadow reports where the shadow policies have disagreed with the active policies so far.
 	Shadow(ctx context.Context, r ShadowRequest) (ShadowReport, error)
 }
 
@@ -19,7 +19,7 @@ type Shadower interface {
 const (
 	NewlyDenied  = "denied"
 	NewlyAllowed = "allowed"
-	// Uncertain means that the decision may change, but something that it depends on isn't known.
+	// Uncertain means that the decision may change, because it depends on information that isn't available.
 	Uncertain = "uncertain"
 	// Broken means that the entry can't be read.
 	Broken = "broken"

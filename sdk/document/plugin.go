@@ -46,8 +46,8 @@ var ErrNotAllowed = errors.New("the plugin isn't allowed to write the document")
 type Rights struct {
 	// Leading is set while the plugin's master is the leader. The plugin may then write all its documents.
 	Leading bool
-	// Entry is the name of the only document that a plugin on an agent may write, agents/AGENT-ID. It's set once the
-	// agent has an ID. The document's audience must be Cluster.
+	// Entry names the only document that a plugin on an agent may write. It's set to agents/AGENT-ID once the agent has
+	// an ID. The document's audience must be Cluster.
 	Entry string
 }
 

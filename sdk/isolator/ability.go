@@ -24,9 +24,9 @@ const (
 	CanTellState Ability = "state"
 	// CanMount is for changing the mounts of a running container. It needs [Mounter].
 	CanMount Ability = "mounting"
-	// CanOpenNetworks means that the launcher can let all users in a container's network use ping and listen on ports below 1024. It needs
-	// [NetworkOpener]. If the launcher lacks this ability, the built-in runtime grants these permissions instead, in the network namespace
-	// of the container's first process.
+	// CanOpenNetworks means that the launcher can allow every user in a container's network to ping and to listen on
+	// ports below 1024. It needs [NetworkOpener]. If the launcher lacks this ability, the built-in runtime grants these
+	// permissions instead, in the network namespace of the container's first process.
 	CanOpenNetworks Ability = "networks"
 	// CanMapUsers is for user namespaces. It needs [IDMapper]. See Confinement.Users.
 	CanMapUsers Ability = "user-namespaces"
@@ -95,7 +95,7 @@ type Enterer interface {
 	// Enter invokes the callback with the PID of a process that lives as long as the command, or with 0. If Enter fails
 	// before invoking the callback, nothing ran. If ctx ends, Enter kills the command.
 	Enter(ctx context.Context, r EnterRequest, started func(pid int)) (ExitStatus, error)
-	// Inspect returns the container's account files and memo, which the agent needs to run a command as a different user.
+	// Inspect returns the container's account files and LaunchRequest.Memo. The agent needs them to run a command as another user.
 	Inspect(ctx context.Context, r InspectRequest) (Inspection, error)
 }
 
@@ -106,7 +106,7 @@ type Checker interface {
 	Check(ctx context.Context, r CheckRequest) (CheckResult, error)
 }
 
-// Within runs a check attempt under the request's timeout. If the timeout makes the attempt fail, the result has TimedOut set.
+// Within calls the given function with r.Timeout applied. If the function fails because of that timeout, the result has TimedOut set.
 func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) (CheckResult, error)) (CheckResult, error) {
 	limited, stop := context.WithCancel(ctx) // with a deadline, a connection could time out before limited.Err is set
 	defer stop()
@@ -123,9 +123,9 @@ func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) 
 // Stater is a Launcher that reports its containers' states. The agent stores a handle for each container, which lets the launcher
 // find the container again. If the plugin exits before a container has started, the container may be lost, and Start then fails.
 type Stater interface {
-	// HandleOf returns the handle of a container that Launch has just created. It replaces the handle from Prepare.
+	// HandleOf returns the handle of a container that Launch has just created. This handle replaces the one that Prepare returned.
 	HandleOf(id string) Handle
-	// State returns the containers' states, in request order. If a command hasn't started yet, the launcher must never start it later.
+	// State returns the containers' states, in request order. Once it reports a command as not started, that command must never start.
 	State(ctx context.Context, r StateRequest) ([]State, error)
 }
 
@@ -144,7 +144,7 @@ type FileReplacer interface {
 
 // NetworkOpener is a Launcher that changes the settings of network namespaces.
 type NetworkOpener interface {
-	// OpenNetwork lets all users in the network ping and, if requested, use low ports.
+	// OpenNetwork lets all users in a container's network use ping. If r.LowPorts is set, they can also listen on ports below 1024.
 	OpenNetwork(ctx context.Context, r OpenNetworkRequest) error
 }
 

@@ -21,12 +21,12 @@ type Intent struct {
 	Task *mesos.TaskInfo
 	// OS is the operating system of the task's agent. Empty means linux.
 	OS string
-	// Reserve also asks whether the framework may reserve disk space for its role.
+	// Reserve tells Client.Choices to also ask whether the framework may reserve disk space for its role.
 	Reserve bool
 }
 
-// Choices lists the roles and users that policies allow for an Intent. If the requested role is allowed, Roles lists only that role,
-// and likewise for Users. Users is set only if Roles has exactly one entry. A list is empty if the master can't tell what's allowed.
+// Choices lists the roles and users that policies allow for an Intent. If the requested role or user is allowed, it's the only
+// entry in its list. Users is set only if Roles has exactly one entry. A list is empty if the master can't tell what's allowed.
 type Choices struct {
 	Roles []string `json:"roles"`
 	Users []string `json:"users"`
@@ -34,7 +34,7 @@ type Choices struct {
 	CannotReserve string `json:"cannot_reserve,omitempty"`
 }
 
-// Choices asks the master which roles and users the client may use. The result is empty if the master lacks this endpoint, as Mesos does.
+// Choices asks the master which roles and users the client may use. The result is empty if the master (such as Mesos) lacks the endpoint.
 func (c *Client) Choices(ctx context.Context, in Intent) (Choices, error) {
 	call := &scheduler.Call{Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: in.Framework}}
 	if in.Task != nil {

@@ -15,7 +15,7 @@ const (
 	FrameworkLabel = "mezzo.borrow"
 	// PreemptibleLabel, with the value "true", marks a task that may borrow.
 	PreemptibleLabel = "mezzo.preemptible"
-	// BorrowedLabel is added by the master when a task launches on borrowed resources. Borrowed offers have an attribute of this name.
+	// BorrowedLabel is the label that the master adds to a task that runs on borrowed resources. It's also an attribute of borrowed offers.
 	BorrowedLabel = "mezzo.borrowed"
 	// CauseParameter is the query parameter in an inverse offer's URL that holds the Cause.
 	CauseParameter = "mezzo.cause"

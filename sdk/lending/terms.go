@@ -41,7 +41,7 @@ func (t RoleTerms) Notice() time.Duration {
 	return time.Duration(*t.NoticeSeconds * float64(time.Second))
 }
 
-// Validate returns an error if the allocator would ignore these terms for the role.
+// Validate returns an error if the role's name or terms are invalid. The allocator ignores invalid terms.
 func (t RoleTerms) Validate(role string) error {
 	if err := resource.ValidateRole(role); err != nil {
 		return err

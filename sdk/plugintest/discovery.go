@@ -20,7 +20,7 @@ import (
 )
 
 // reloads is a shell command that starts a child shell. On SIGHUP, the child prints the new and the old contents of the
-// file "conf". The parent shell has no handler, so SIGHUP would kill it.
+// file "conf". The parent shell has no handler, so it would die if the launcher signaled it too.
 const reloads = `sh -c 'exec 3<conf; trap "cat conf; stat -c %a conf; cat <&3; touch conf 2>/dev/null || echo read-only" HUP; ` +
 	`cat conf || { echo missing; exit; }; while :; do sleep 0.02; done'; echo ended`
 

@@ -17,10 +17,10 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// Owner is the plugin's name during the checks, which makes it the owner of the plugin's shared documents.
+// Owner is the plugin's name during the checks. It's also the Key.Owner of the plugin's shared documents.
 const Owner = "kit"
 
-// documentChecks test plugins that serve DocumentService. They're skipped for others.
+// documentChecks returns the checks for DocumentService. They're skipped if the plugin doesn't serve it.
 func documentChecks() []check {
 	const read = "docs/reference/wire.md#shared-documents"
 	return []check{
@@ -139,8 +139,8 @@ func (p *plugin) openWrites() writes {
 	return w
 }
 
-// fail answers every write with the given error until the time is up. It also checks that the given rights allow each
-// write. If the stream ends early, fail returns the stream's error.
+// fail answers every write with the given error, for the given duration. It also reports any write that the given
+// rights don't allow. If the stream ends early, fail returns the stream's error.
 func (w writes) fail(b *bench, rights document.Rights, answer error, within time.Duration) error {
 	for over := time.After(within); ; {
 		select {

@@ -190,7 +190,7 @@ func checkSessionUser(p *ablePlugin) {
 	p.leaves(s, 0, 0)
 }
 
-// lingers is a shell command that runs until it's killed. It holds a pipe open, so that [ablePlugin.outlasts] can tell when it ends.
+// lingers is a shell command that runs until it's killed. It holds a pipe open, so that [ablePlugin.outlasts] can detect its exit.
 const lingers = `trap "" TERM HUP PIPE; exec 3>pipe; echo open; sleep 1000 & wait`
 
 // outlasts returns a container that prints a line each time a [lingers] command ends.

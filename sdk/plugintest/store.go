@@ -28,7 +28,7 @@ type Store struct {
 	deliveredRights document.Rights
 }
 
-// NewStore returns an empty store for the plugin whose sdk.Host.Instance is owner. The plugin has no rights yet.
+// NewStore returns an empty store for one plugin. Pass the plugin's sdk.Host.Instance as the owner. The plugin has no rights yet.
 func NewStore(owner string) *Store { return &Store{owner: owner, documents: document.Set{}} }
 
 // Put creates or replaces a document, as if another machine had written it. Its audience is document.Cluster.

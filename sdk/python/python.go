@@ -15,8 +15,8 @@ var source embed.FS
 // ownImport matches the import statement that the modules use to import each other. They use no other form.
 var ownImport = regexp.MustCompile(`(?m)^\s*from \.(\w+) import `)
 
-// Modules returns the source of the named modules, such as "workers", and of everything they import from this package.
-// The map is keyed by path. Its __init__.py is empty, because the real file would import the framework modules.
+// Modules returns the source of the named modules, such as "workers", and of everything they import from this package, keyed by
+// path. It includes an empty __init__.py, because the real one would import framework modules that may not be in the result.
 func Modules(names ...string) (map[string]string, error) {
 	files := map[string]string{"mezzo_framework/__init__.py": ""}
 	for waiting := slices.Clone(names); len(waiting) > 0; waiting = waiting[1:] {

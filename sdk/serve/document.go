@@ -17,7 +17,7 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// withDocuments returns a wrapped constructor and an option that together serve shared documents, if T is a document.Reader.
+// withDocuments adds support for shared documents if T is a document.Reader. Use both results: the wrapped constructor and the option.
 func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Option) {
 	var server *documentServer
 	if implements[T, document.Reader]() {
@@ -50,7 +50,6 @@ type documentServer struct {
 	changed  chan struct{} // signaled after each update, without blocking
 }
 
-// write is a pending Write call that is waiting for the host's response.
 type write struct {
 	message *documentv1.WritesResponse
 	result  chan *documentv1.WritesRequest // has room for the one result

@@ -36,7 +36,7 @@ func WithNoise(image v1.Image, size int64) v1.Image {
 	return must(mutate.AppendLayers(image, layer))
 }
 
-// Certificate is a self-signed certificate and its key. Clients can use it, and so can servers at 127.0.0.1 to 127.0.0.3.
+// Certificate is a self-signed certificate and its key. It's valid for clients, and for servers at 127.0.0.1 to 127.0.0.3.
 type Certificate struct{ PEM, Key string }
 
 // NewCertificate returns a certificate with a new key.

@@ -29,10 +29,11 @@ type Quirks struct {
 	// later downloads. Each cut also expires all tokens and signed URLs.
 	Cuts        []int64
 	KeepCutting bool
-	// Range[n] is the response to the nth Range request for a layer: "ignore", "refuse", or anything else to honor it. The last entry repeats.
+	// Range[n] says how to treat the nth Range request for a layer: "ignore" or "refuse". Any other value honors the
+	// request. The last entry applies to all later requests.
 	Range []string
-	// Trouble lists the failures that the first requests of each kind get. Each failure is an HTTP status, Reset or
-	// Cut. The keys are "ping", "token", "manifest", "config" and "layer".
+	// Trouble maps a kind of request to the failures that the first such requests get, in order. The kinds are "ping",
+	// "token", "manifest", "config" and "layer". A failure is an HTTP status, Reset or Cut.
 	Trouble map[string][]int
 	// RetryAfter is the Retry-After header of the responses in Trouble.
 	RetryAfter string
@@ -190,7 +191,7 @@ func (r *Registry) serveStore(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// troubled records a request. If Quirks.Trouble has another response for this kind of request, troubled sends it and returns true.
+// troubled records a request. If Quirks.Trouble lists a failure for the request, troubled responds with that failure and returns true.
 func (r *Registry) troubled(w http.ResponseWriter, what string) bool {
 	r.mu.Lock()
 	n := len(r.asked[what])

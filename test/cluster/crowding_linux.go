@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Stretch starts measuring the share of CPU time that goes to processes outside the tests' PID namespace. It returns a function that scales
-// a time limit to compensate. For example, the limit doubles if those processes have taken half the CPU time since Stretch was called.
+// Stretch returns a function that lengthens a time limit on a busy machine. It measures the share of CPU time that processes
+// outside the tests' PID namespace have taken since Stretch was called. For example, if they've taken half, the limit doubles.
 func Stretch(t testing.TB) func(limit time.Duration) time.Duration {
 	t.Helper()
 	began, before := time.Now(), othersCPUTime(t)

@@ -56,7 +56,7 @@ type Vendor struct {
 	Key, KeyFile string
 }
 
-// NewVendor makes a key.
+// NewVendor returns a vendor with a new signing key.
 func NewVendor(t *testing.T) *Vendor {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "vendor")

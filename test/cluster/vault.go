@@ -16,7 +16,7 @@ type Vault struct {
 	URL string
 	// UnsealKey unseals the server after `vault operator seal`.
 	UnsealKey string
-	// ClientEnv makes the command `vault` available to Cluster.Script, with all rights.
+	// ClientEnv holds the environment variables that let a Cluster.Script run the `vault` command with the root token.
 	ClientEnv []string
 }
 

@@ -1,5 +1,5 @@
-// Command collector runs the OpenTelemetry Collector's own OTLP receiver at an address, and appends the logs that it gets to a file, as
-// one line of OTLP's JSON for each request. It's a module of its own, so that Mezzo doesn't depend on the Collector.
+// Command collector runs the OpenTelemetry Collector's OTLP receiver at a given address. It appends each request's logs
+// to a file, as one line of OTLP JSON. It's a separate module, so that Mezzo doesn't depend on the Collector.
 package main
 
 import (

@@ -125,7 +125,7 @@ own_user() {
 as() { MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 mezzo "${@:2}"; }
 `
 
-// AskingPrelude has functions for jobs that serve their own name over HTTP, on port 8080.
+// AskingPrelude defines shell functions that describe and query test jobs. Each job serves its own name over HTTP, on port 8080.
 const AskingPrelude = `
 teams shop
 # site NAME MACHINE TASK_SETTINGS

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// commands generates a section for each command from its help. It only runs `mezzo`, whose help covers all three programs' commands.
+// commands generates a section for each command from its help text. It gets all the help from `mezzo`, which covers the other programs too.
 func commands() parts { return parts{"commands": command([]string{"mezzo"}, map[string]bool{})} }
 
 // mezzo returns a mezzo command that runs with an empty environment.
@@ -59,7 +59,7 @@ func command(words []string, listed map[string]bool) string {
 	return text
 }
 
-// subcommandList returns the subcommands' names and a Markdown list. The names exclude cobra's built-ins, which get no section.
+// subcommandList returns the names of a command's subcommands, except for cobra's built-ins, and a Markdown list of all subcommands.
 func subcommandList(parent, help string) (names []string, list string) {
 	for _, m := range helpSubcommand.FindAllStringSubmatch(help, -1) {
 		link := code(m[1])

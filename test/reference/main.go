@@ -85,7 +85,7 @@ func (p parts) fill(page string) string {
 	return page
 }
 
-// failure is the panic value that aborts a page; try recovers it. The generator uses panics because no step could handle an error anyway.
+// failure is the panic value that aborts a page. The try function recovers it. The generator panics because no step can handle an error.
 type failure struct{ error }
 
 func try(work func()) (err error) {

@@ -23,7 +23,7 @@ func metrics() parts {
 	return p
 }
 
-// schedulerTable lists the job scheduler's metrics. It uses their definitions, because some appear only when certain kinds of jobs run.
+// schedulerTable lists the job scheduler's metrics from their definitions. A scrape would miss those that only some kinds of jobs produce.
 func schedulerTable() string {
 	var rows [][]string
 	for _, g := range jobmetrics.Gauges() {

@@ -80,7 +80,7 @@ func (s source) pluginBlock(name, plugin string, path []string) string {
 	return settingsTable(plugin, all) + blocks
 }
 
-// pluginAttribute returns a description of an attribute's type and allowed values, and its default formatted as HCL.
+// pluginAttribute returns two strings for an attribute's table row: its type with the allowed values, and its default in HCL syntax.
 func pluginAttribute(f field) (kind, value string) {
 	kind = kindOf(f.goType)
 	value, given := f.tag.Lookup("default")

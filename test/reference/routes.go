@@ -17,9 +17,9 @@ type route struct {
 	audience             audience
 	query                []parameter
 	request, response    string
-	// stream describes a request that isn't JSON.
+	// stream describes the request's body, if it isn't JSON.
 	stream string
-	// download describes a response that isn't JSON.
+	// download describes the response's body, if it isn't JSON.
 	download string
 }
 

@@ -152,7 +152,7 @@ func firstParagraph(comment string) string {
 	return strings.Join(strings.Fields(first), " ")
 }
 
-// goField matches a possible field name. It matches Version.Secrets as a whole, so that Secrets isn't mistaken for a local field.
+// goField matches a possible field name. It includes any qualifier, so that Version.Secrets isn't taken for this struct's Secrets field.
 var goField = regexp.MustCompile(`\b[A-Z]\w*(\.[A-Z]\w*)?`)
 
 // withJSONNames replaces the first mention of each field with its JSON name. It leaves later mentions alone, because

@@ -21,7 +21,7 @@ type field struct {
 	base string
 }
 
-// source maps PACKAGE.NAME to a struct's fields. Unlike reflection, parsing the source yields comments and covers all platforms.
+// source maps PACKAGE.NAME to a struct's fields. It comes from parsed code, because reflection can't see comments or other platforms.
 type source map[string][]field
 
 // readSource reads the structs in a folder and below.
@@ -81,8 +81,8 @@ func fieldsOf(pkg string, t *ast.StructType) (all []field) {
 
 var camelCase = regexp.MustCompile(`\b[A-Z]\w*[A-Z][a-z]\w*`)
 
-// description returns the first paragraph of the field's comment, without the leading "NAME is". It returns "" if the comment
-// doesn't start with the field's name. The names map translates the struct's Go field names to the names that users see.
+// description returns the first paragraph of the field's comment, without the leading "NAME is". It returns "" if the
+// comment doesn't start with the field's name. The argument maps the struct's Go field names to the names that users see.
 func (f field) description(names map[string]string) string {
 	first, _, _ := strings.Cut(f.comment, "\n\n")
 	words := strings.Fields(first)
@@ -109,7 +109,6 @@ func blockName(name, label string) string {
 	return name + " {}"
 }
 
-// blockKind returns "blocks" if the block can be repeated, and "block" otherwise.
 func (f field) blockKind() string {
 	if strings.HasPrefix(f.goType, "[]") || strings.HasPrefix(f.goType, "map[") {
 		return "blocks"

@@ -46,7 +46,7 @@ func run(args []string) error {
 	return nil
 }
 
-// load returns the packages that other modules can import.
+// load loads the packages that match the patterns. It leaves out commands and internal packages, which other modules can't import.
 func load(dir string, patterns []string) (*apidiff.Module, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes}, patterns...)
 	if err != nil {

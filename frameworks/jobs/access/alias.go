@@ -14,7 +14,7 @@ import (
 // A request can reach a job through an alias as well as through its name. So the scheduler checks each alias against the policies
 // as if it were a job's name. Without this check, anyone who may run one job could use an alias to take another job's requests.
 
-// aliasClaim is an alias that a step of a request adds to a job.
+// aliasClaim is an alias being added to a job by one step of a request.
 type aliasClaim struct {
 	step int
 	job  *jobObject
@@ -68,8 +68,8 @@ type deniedJob struct {
 	verdict
 }
 
-// obstacle returns a job that blocks the claim, if there is one. The caller must be allowed to run any other job that holds
-// the alias, and also a job named after the alias. The renamed parameter is the verdict on the latter, which is c.renamed().
+// obstacle returns a job that blocks the claim, if any. To take an alias, the caller must be allowed to run every other
+// job that holds it, and also a job named after the alias. Pass the verdict on c.renamed() as the first argument.
 func (c aliasClaim) obstacle(renamed verdict, holders []deniedJob) (_ deniedJob, found bool) {
 	own := c.job.version.Spec.Name
 	for _, d := range holders {
@@ -88,7 +88,7 @@ func (d deniedJob) forAlias(alias string) verdict {
 	return verdict{reason: why, revision: d.revision}
 }
 
-// deniedHolders maps each claimed alias to the stored jobs that use it (as a name or an alias) and that the caller may not
+// deniedHolders finds the stored jobs that use each claimed alias as a name or an alias, and returns those the caller may not
 // run. It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
 func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
 	var objects []object

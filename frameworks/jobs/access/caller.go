@@ -41,7 +41,7 @@ type Standing struct {
 	// Membership is the value of the "membership" field in the policies' input.
 	Membership string
 	Viewer     bool
-	// Owner is set for the team's owners and for admins, who may change other people's personal jobs.
+	// Owner is true for the team's owners and for admins. Both may change other people's personal jobs.
 	Owner bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
@@ -62,7 +62,7 @@ func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows reports whether s permits an action. It stands in for the shipped policies' allow rules when the policies don't govern jobs.
+// allows reports whether s permits an action. If the policies don't govern jobs, it's used in place of the shipped allow rules.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

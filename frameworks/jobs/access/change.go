@@ -52,8 +52,8 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 				recorded[key] = true
 				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
 			}
-			// Start over if the job changes after the decision. Without policies, the decision depends only on the
-			// job's name, so this check is skipped. Requests from a head job are always checked.
+			// Start over if the job changes after the decision. Without policies, only the job's name affects the
+			// decision, so there's no need to start over unless the caller is a head job.
 			if s.job != "" && (verdicts[n].revision != "" || t.caller.HeadOf != nil) {
 				basis.Add(s.job, state.Job(s.job))
 			}
@@ -191,8 +191,7 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	return t.censor(ctx, r), err
 }
 
-// prepare normalizes a change. If the change only mentions a job in ch.Expect, and the caller may not view that job,
-// prepare treats the job as nonexistent.
+// prepare normalizes a change. If a job appears only in ch.Expect and the caller may not view it, prepare treats it as nonexistent.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err

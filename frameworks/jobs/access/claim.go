@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A job's claims (hosts, ports and front doors) depend on its team's rights, so the job keeps them when its author leaves. The
-// scheduler therefore also queries the policies with the team's identity, both when a user makes a claim and when the policies change.
+// Claims (hosts, ports and front doors) rest on the team's rights, so a job keeps its claims when its author leaves. That's
+// why the scheduler also queries the policies as the team, both when a user makes a claim and when the policies change.
 
 // askAsTeam returns an Authorize function that uses the team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
@@ -56,7 +56,7 @@ func (c claimant) decide(ctx context.Context, action authorizer.Action, versions
 
 // ruling is what the policies say about the claims of a job.
 type ruling struct {
-	// denied maps each claim that the team may not make to the reason.
+	// denied maps each denied claim to the reason for the denial.
 	denied map[string]string
 	// frozen is set if a rule denies all changes, as in a change freeze. Such a denial isn't about claims, so it revokes no routes.
 	frozen bool
@@ -91,7 +91,7 @@ func needs(s *job.Spec, action authorizer.Action) bool {
 	return len(routesFor(s, action)) > 0 || action == authorizer.ManageFrontDoor && s.Task.FrontDoor != nil
 }
 
-// examine finds out which of a version's claims are to blame, after the policies have denied the action for the version as a whole.
+// examine works out which claims caused the policies to deny the action for the version as a whole.
 func (c claimant) examine(ctx context.Context, action authorizer.Action, v *job.Version, denial verdict) (ruling, error) {
 	r := ruling{denied: map[string]string{}}
 	general, err := c.decide(ctx, authorizer.RunJob, v)

@@ -36,7 +36,7 @@ type claimCheck struct {
 	asked   time.Time
 	version *job.Version
 	claims  *job.Claims
-	// doubted has the claims that the policies have denied for the first time.
+	// doubted lists the claims that have been denied once. A second denial in a row revokes them.
 	doubted []string
 }
 
@@ -80,7 +80,7 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 // mistake in the policies does no harm if it's fixed quickly.
 func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	last := w.checks[j.Name]
-	// The authorizer can learn of team changes later than the scheduler, so after a change, ask again with exponential backoff.
+	// The authorizer may learn of team changes later than the scheduler does. So after a change, recheck with exponential backoff.
 	lifetime := min(last.asked.Sub(w.changed), claimLifetime)
 	if last.version == j.Current() && last.claims.Equal(j.Claims) && time.Since(last.asked) < lifetime {
 		return nil

@@ -36,8 +36,8 @@ func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts [
 	return verdicts, nil
 }
 
-// forEachTask returns a copy of the job for each of its tasks. Each copy takes its labels and singleFields from its own
-// task, but its list fields still cover all tasks.
+// forEachTask returns one copy of the job per task. In each copy, the labels and singleFields describe only that task,
+// but the list fields still cover all tasks.
 func forEachTask(o object) (copies []object) {
 	j, isJob := o.(*jobObject)
 	if !isJob || len(j.version.Spec.Task.Containers) == 0 {

@@ -16,8 +16,8 @@ import (
 )
 
 // A head job acts with the rights of its grantor, the user who last ran it, but only while the grantor still has those rights.
-// The scheduler stores no user credentials, so it signs in as the shared team, with the cluster's key, to ask the masters
-// about the grantor. For a team that is defined in a team block, the scheduler only checks that the grantor is still a member.
+// The scheduler stores no user credentials. To ask the masters about the grantor, it uses the cluster's key to sign in as the
+// shared team. If the team comes from a team block instead, the scheduler only checks that the grantor is still a member.
 
 // absentCaller returns a Caller for asking the policies about a grantor, who didn't send the current request.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
@@ -32,7 +32,7 @@ func (c Caller) subject() *server.Principal {
 	return &server.Principal{Name: c.Principal, Groups: c.Groups, Claims: c.Claims}
 }
 
-// userOf looks up a Caller from absentCaller in the shared logins. It returns nil if the caller has no entry there.
+// userOf looks up c in the shared logins, and returns nil if there's no entry. c must come from absentCaller.
 func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, error) {
 	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	return answer.User, err
@@ -68,7 +68,7 @@ type Head struct {
 	StandingOf func(Caller) Standing
 }
 
-// WorkersOf returns the workers for which the head's grantor is still allowed h.Action. If there are none, it returns a 403 error.
+// WorkersOf returns the workers on which the head's grantor may still perform h.Action. If there are none, it returns a 403 error.
 func (p *Policies) WorkersOf(ctx context.Context, h Head) ([]string, error) {
 	g := h.Job.Grantor
 	if g == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
-// Refusals maps each action on a job (stop, restart, scale, promote, rollback) to the reason why the caller may not
-// perform it. Allowed actions are left out. Refusals doesn't attempt the actions, so it writes no audit records.
+// Refusals returns the reason for each action (stop, restart, scale, promote, rollback) that the caller may not perform
+// on a job. It doesn't attempt the actions, so it writes no audit records.
 func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, error) {
 	j, state, err := t.Job(ctx, name)
 	if err != nil {

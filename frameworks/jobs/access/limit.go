@@ -8,7 +8,7 @@ import (
 )
 
 // decidePriorities denies steps that run a job above the team's max_priority, unless the caller is an owner or an
-// admin. It doesn't deny restarting a job, or updating a service without raising its priority.
+// admin. Restarts are exempt, and so are service updates that don't raise the priority.
 func decidePriorities(t *Team, steps []step, verdicts []verdict) {
 	limit := scheduler.SettingsOf(t.team).MaxPriority
 	if limit == nil || t.standing.Owner {
@@ -27,7 +27,7 @@ func decidePriorities(t *Team, steps []step, verdicts []verdict) {
 	}
 }
 
-// Budgets returns what is left of a team's monthly budgets. An outsider gets none.
+// Budgets returns what is left of a team's monthly budgets. It returns nil if the caller isn't in the team.
 func Budgets(t *Team) []job.Budget {
 	if t.IsOutsider() || t.team.CheckOwner() != nil {
 		return nil

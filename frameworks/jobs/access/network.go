@@ -41,8 +41,8 @@ func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolici
 	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin
 }
 
-// sharedRights returns the extra actions that must be allowed because a step involves routes or a front door. Each
-// action maps to the object to check. The stored argument is nil for a new job.
+// sharedRights returns the extra actions that a step needs because it involves routes or a front door, with the object
+// to check for each action. The stored argument is nil for a new job.
 func (t *Team) sharedRights(s step, stored *job.Job) map[authorizer.Action]object {
 	o, isJob := s.object.(*jobObject)
 	rights := map[authorizer.Action]object{}

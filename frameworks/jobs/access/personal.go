@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A personal job or a home volume belongs to one person. Only that person and the team's owners may change or use it. The scheduler
-// enforces this rule in its own API, whatever the policies allow. The policies enforce it for direct access to the job's tasks.
+// A personal job or a home volume belongs to one person. Only that person and the team's owners may change or use it. In the
+// scheduler's API, this rule applies no matter what the policies allow. For direct access to the job's tasks, the policies enforce it.
 
 const (
 	// personalProbe is a dummy operation that tests whether the policies protect the tasks of personal jobs. If they do,
@@ -23,8 +23,8 @@ const (
 	personalProof = "these policies protect personal tasks"
 )
 
-// person returns the name of the person whose personal jobs the caller may use. A head job acts as the person it
-// belongs to. For a head job that isn't personal, person returns "", because any teammate can get that job's token.
+// person returns the name of the person whose personal jobs the caller may use. A personal head job acts as the person
+// who owns it. Any teammate can get the token of a head job that isn't personal, so for such a job, person returns "".
 func (c Caller) person() string {
 	if c.HeadOf != nil {
 		return c.HeadOf.Spec().Person
@@ -35,9 +35,9 @@ func (c Caller) person() string {
 // Owns reports whether the caller of t is the owner of a job.
 func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
 
-// markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. Spec.Person is left
-// alone if it matches the stored job's, so that a team owner can restart somebody else's job without taking it over. If
-// the team has personal_users, the person also becomes the tasks' default user.
+// markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. If Spec.Person
+// already names the stored job's person, it stays, so that a team owner can restart someone else's job without taking
+// it over. If the team has personal_users, tasks that don't name a user run as Spec.Person.
 func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
 	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
@@ -138,7 +138,7 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	return ""
 }
 
-// ownershipRefusal returns a reason for denial if the keys include another person's workspace key. Team owners are exempt.
+// ownershipRefusal returns a reason to deny the request if a workspace key belongs to someone else. Team owners are exempt.
 func ownershipRefusal(t *Team, keys []string) string {
 	key := foreignKey(t.caller.person(), keys)
 	if key == "" || t.standing.Owner {

@@ -43,7 +43,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	return t.censorPlans(ctx, plans, len(runs), denied)
 }
 
-// foresee returns the reasons why the policies would deny the jobs. The blind result is true if the caller may not view a denied job.
+// foresee returns the reasons why the policies would deny the jobs. The blind result is true if a denied job is hidden from the caller.
 func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ denials, blind bool, _ error) {
 	verdicts, err := t.decideSteps(ctx, runs)
 	if err != nil {

@@ -26,16 +26,15 @@ const (
 	freshTime = time.Second
 	// askTime is the timeout for an authorization request, including time in the queue. It's shorter than the CLI's timeout.
 	askTime = 8 * time.Second
-	// quickTime is the timeout for a question if the request can proceed without an answer. If such a question fails,
-	// it isn't asked again until outageTime has passed.
+	// quickTime is the timeout for an authorization request whose answer is optional. If such a request fails, it isn't
+	// retried until outageTime has passed.
 	quickTime, outageTime = time.Second, 5 * time.Second
 	// staleTime is how long after its expiry a cached answer can still grant rights during an outage.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce is how many questions one principal can have open at the master for one team. This limit is
-	// needed because admission control doesn't limit streams.
+	// questionsAtOnce limits a principal's concurrent authorization requests for one team. The limit is needed because
+	// admission control doesn't cover streams.
 	questionsAtOnce = 4
-	// maxAnswers is the capacity of the answer cache.
-	maxAnswers = 2000
+	maxAnswers      = 2000
 )
 
 // Authorize asks a master, as remoteauth.Checker does.
@@ -63,8 +62,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns the answer to use while no master is available. If the cached answer is old or the teams have changed, the
-// caller may have lost rights. So such an answer can still deny a request, but it grants nothing beyond the caller's standing.
+// inOutage returns the answer to use while no master is available. The caller may have lost rights if the cached answer is old
+// or the teams have changed. In that case, the answer's denials still apply, but it grants nothing beyond the caller's Standing.
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():

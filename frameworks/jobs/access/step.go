@@ -43,7 +43,7 @@ var (
 	opRestoreSecret     = operation{authorizer.ChangeSecret, "", "RESTORE_SECRET", "bring back an old value of"}
 )
 
-// replacing is the "operation" in the policies' input when checking rights to a stored job, such as step.relabeled.
+// replacing is the "operation" that the policies see when a step also needs rights to a stored job. See step.relabeled.
 const replacing = "replace"
 
 // step is a part of a request that has its own decision and audit record.

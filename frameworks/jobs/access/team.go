@@ -83,7 +83,7 @@ func (t *Team) decide(ctx context.Context, action authorizer.Action, objects []o
 	return t.policies.decide(ctx, t.caller, action, objects)
 }
 
-// sees decides whether the caller may view each object. Unlike the verdicts from decide, its verdicts may lack reasons.
+// sees decides whether the caller may view each object. Unlike decide, it may return verdicts without reasons.
 func (t *Team) sees(ctx context.Context, objects ...object) ([]verdict, error) {
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil

@@ -27,7 +27,7 @@ func (t *Team) UploadLimits(ctx context.Context) (job.UploadLimits, error) {
 }
 
 // Upload stores an upload on a majority of the schedulers. If content is nil, Upload replicates this scheduler's
-// existing copy. With neither content nor a copy, it only checks that the upload would be accepted.
+// existing copy. If there's no such copy either, Upload only checks that the upload would be accepted.
 func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer, content io.Reader) (r job.UploadReceipt, _ error) {
 	if err := t.allowUpload(ctx, digest, offer, content != nil); err != nil {
 		return r, err

@@ -59,7 +59,7 @@ func (t *Team) hiddenJobs(ctx context.Context, state *job.State) (hidden []strin
 	return hidden, err
 }
 
-// hiddenGroups returns the notes of the groups that the caller may not view. Use the result as job.Change.Notes to delete them.
+// hiddenGroups returns a job.Change.Notes value that deletes the notes of the groups that the caller may not view.
 func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]string, error) {
 	var notes []string
 	var objects []object

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// goneTime is how long a purged job stays hidden, because its events can arrive after it has left the state.
+	// goneTime is how long a purged job stays hidden. Events about a job can still arrive after the job is purged.
 	goneTime = time.Minute
 	// hiddenSize is about how many bytes a Watch needs for each hidden job.
 	hiddenSize = 96
@@ -21,8 +21,8 @@ const (
 type Watch struct {
 	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
-	// state is the last state whose jobs were checked, and checked is the time of the last full check. versions holds
-	// the job versions checked since then, but only if each check requires a call to the master.
+	// state is the state that was checked last, and checked is the time of the last full check. If checks need a call
+	// to the master, versions remembers which job versions have been checked since the last full check.
 	state    weak.Pointer[job.State]
 	checked  time.Time
 	versions map[weak.Pointer[job.Version]]bool

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// searchAudit searches this scheduler's audit records. Each scheduler has only its own, so the request must not go to the leader.
+// searchAudit searches the local audit records. Each scheduler keeps its own records, so don't forward the request to the leader.
 func (s *Server) searchAudit(w http.ResponseWriter, r *http.Request) error {
 	params := r.URL.Query()
 	params.Del("team") // clients add this parameter to all requests

@@ -66,8 +66,8 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 	return nil
 }
 
-// seenWhole returns the teams in which the policies let the caller view a job of any name. A team's actual jobs must not matter.
-// If they did, a team could create a job that someone may view, and chooseTeam would send that person's requests to the team.
+// seenWhole returns the teams in which the policies let the caller view any job, whatever its name. It must ignore a team's actual
+// jobs. Otherwise, a team could create a job that someone may view, and chooseTeam would send that person's requests to the team.
 func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
 	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
 	if err != nil {

@@ -96,8 +96,8 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that the caller belongs to or may view. A team in which the caller may view only some jobs
-// is listed only if the request names that team, or if it's the only team in the roster.
+// usable returns the teams that the caller belongs to or may view. If the caller may view only some of a team's jobs,
+// that team is listed only if the request names it or it's the only team in the roster.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)
@@ -152,7 +152,7 @@ func needsOf(j *job.Job) *Demand {
 	return d
 }
 
-// expected parses the "expect" query parameter, the version that the job must have, into the format of job.Submission.Expect.
+// expected parses the "expect" query parameter for job.Submission.Expect. The parameter is the version that the job must have.
 func expected(r *http.Request) (map[string]int, error) {
 	if !r.URL.Query().Has("expect") {
 		return map[string]int{}, nil

@@ -15,7 +15,7 @@ import (
 type QueuedJob struct {
 	Team string `json:"team"`
 	Name string `json:"name"`
-	// Owner is who has started the job. It's left out in a cluster without authentication.
+	// Owner is the user who started the job. It's left out in a cluster without authentication.
 	Owner string `json:"owner,omitempty"`
 	// Mine is set if you are the job's owner.
 	Mine bool `json:"mine,omitempty"`

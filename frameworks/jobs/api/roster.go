@@ -114,7 +114,7 @@ func (r *Roster) membership(who access.Caller, part string) string {
 	return ""
 }
 
-// checkStanding returns an error if the caller has lost a role in a team. The last two arguments come from an earlier roster.
+// checkStanding returns an error if the caller has lost any of the rights that it had in a team under an earlier roster.
 func (r *Roster) checkStanding(who access.Caller, earlier *Team, had access.Standing) error {
 	at := slices.IndexFunc(r.Teams, func(t *Team) bool { return t.Name == earlier.Name })
 	switch {

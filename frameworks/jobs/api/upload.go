@@ -116,7 +116,7 @@ func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request) error {
 	return s.serveCopy(w, r, r.PathValue("team"), s.Uploads.Serve)
 }
 
-// serveCopy applies admission control to an already authenticated download of an upload or image, and then runs the next handler.
+// serveCopy runs a download of an upload or image under admission control. The request must already be authenticated.
 func (s *Server) serveCopy(w http.ResponseWriter, r *http.Request, team string, next handler) error {
 	ticket, err := s.Gate.Admit(r.Context(), admit.Streams, "(uploads) "+team, copyMemory)
 	if err != nil {

@@ -44,7 +44,7 @@ type place struct{ instance, port string }
 
 type detour struct {
 	place
-	// since is when a direct connection to the agent last failed and the tunnel was used instead. It's guarded by detours.mu.
+	// since is the last time that a direct dial failed and fell back to the tunnel. It's guarded by detours.mu.
 	since time.Time
 
 	mu sync.Mutex

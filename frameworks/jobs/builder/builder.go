@@ -95,7 +95,7 @@ func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (
 	}
 	args := []string{"build", "--iidfile", idFile, "--tag", tag}
 	if b.kind == podman || b.kind == buildah {
-		// --layers enables caching, without which any change resends the whole image. --format docker is needed for HEALTHCHECK.
+		// Without --layers, nothing is cached, so any change resends the whole image. HEALTHCHECK needs --format docker.
 		args = append(args, "--layers", "--format", "docker")
 	}
 	if err := b.run(ctx, dir, append(args, arguments(build)...)); err != nil {

@@ -13,7 +13,7 @@ import (
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
-	// shortPause replaces longestPause as the cap if the server was unreachable, or if the job has changed since the last attempt.
+	// shortPause is the backoff cap, instead of longestPause, if the server was unreachable or the job changed after the last attempt.
 	shortPause = 15 * time.Minute
 )
 

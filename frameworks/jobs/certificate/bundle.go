@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// maxCertificates limits the number of certificates in a secret, because sorting them into a chain checks a signature for each pair.
+// maxCertificates limits the certificates in a secret, because building the chain takes a signature check for each pair of them.
 const maxCertificates = 10
 
 // bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable

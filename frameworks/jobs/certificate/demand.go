@@ -76,8 +76,8 @@ func byHost(all []Claim) (names []string, claims map[string][]Claim) {
 }
 
 // choose returns the claim that decides a host's certificate. Teams that share a host must share its certificate,
-// because TLS picks a certificate before the path is known. The claim comes from the team that had the host first, so
-// that a newcomer can't break that team's clients with a bad certificate.
+// because TLS picks a certificate before the path is known. The team that had the host first wins, so that a newcomer
+// can't break that team's clients with a bad certificate.
 func choose(claims []Claim, team string) Claim {
 	chosen := claims[max(0, slices.IndexFunc(claims, func(c Claim) bool { return c.Team == team }))]
 	for _, c := range claims {

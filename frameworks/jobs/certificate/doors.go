@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// doorPatience is how long an order waits for a front door to pick up a new route or a new account.
+	// doorPatience is how long an order waits for a front door to learn about a new route or a new ACME account.
 	doorPatience = 20 * time.Second
 	doorTimeout  = 3 * time.Second
 	doorPause    = 500 * time.Millisecond

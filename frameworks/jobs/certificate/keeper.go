@@ -19,8 +19,8 @@ const (
 	round = 500 * time.Millisecond
 	// retention is how long to keep an ACME certificate after its host's last route is gone, because ACME servers rate-limit reissues.
 	retention = 7 * 24 * time.Hour
-	// maxOutdated limits the total size of a team's outdated certificates, in bytes. A certificate is outdated if a
-	// host still serves it after it was removed from the team's secret. The limit equals the quota for secrets.
+	// maxOutdated limits the total bytes of a team's outdated certificates. These are certificates that a host still
+	// serves, although they've been removed from the team's secret. The limit equals the quota for secrets.
 	maxOutdated = 4 << 20
 )
 

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// All teams share one account, for which Let's Encrypt allows 300 orders in three hours. Each team has a token bucket, so that
-	// no team can use up those orders. Retries can't take a bucket's last spareOrders tokens, which are saved for first attempts.
+	// All teams share one account, and Let's Encrypt allows an account 300 orders in three hours. Each team has a token bucket, so
+	// that no team can use up the orders. A bucket's last spareOrders tokens are saved for first attempts, so retries can't take them.
 	orderBurst    = 50
 	orderInterval = 2 * time.Minute
 	spareOrders   = 10

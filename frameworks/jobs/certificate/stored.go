@@ -31,7 +31,7 @@ const (
 
 // host is what is stored about a host name.
 type host struct {
-	// Team is the team that chooses the certificate: the team that has had routes for the host the longest.
+	// Team is the team that chooses the certificate. It's the team whose routes have used the host the longest.
 	Team string `json:"team"`
 	// Secret names the team's secret that is expected to hold the certificate. It's "" for ACME.
 	Secret string `json:"secret,omitempty"`

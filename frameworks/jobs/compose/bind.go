@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// claimFolders records which bind-mounted paths the service writes to. Other services that read such a path must share
-// a volume with this service, because they wouldn't see its writes in a copy.
+// claimFolders records which bind-mounted paths the service writes to. Other services that read such a path can't use a
+// copy, because they would miss the writes. They must share a volume with this service instead.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
 		switch info, err := os.Stat(v.Source); {
@@ -43,7 +43,7 @@ func (s *service) storageFor(target string) Storage {
 	return InVolume
 }
 
-// isUsers reports whether a path is specific to the user's machine. For example, ./data is, but /var/log is valid on any machine.
+// isUsers reports whether a path belongs to the user's machine, such as ./data. A path such as /var/log is valid on any machine.
 func (t *translator) isUsers(source, written string) bool {
 	return !filepath.IsAbs(written) && !path.IsAbs(written) || within(t.model.WorkingDir, source)
 }
@@ -164,8 +164,8 @@ func (s *service) seed(v *types.ServiceVolumeConfig) {
 	u.Sync, u.Owner = true, s.ownerOf(v.Source)
 }
 
-// ownerOf chooses an owner for the files that are copied from source into a volume. If a non-root service writes to the files, its user
-// becomes the owner. Root can write to them anyway. If there is no such service, the files keep their local owner, as under Docker.
+// ownerOf chooses the owner of the files that are copied from source into a volume. Root can write to any file, so if a non-root
+// service writes to the files, that service's user gets them. Otherwise, the files keep their local owner, as under Docker.
 func (t *translator) ownerOf(source string) job.Owner {
 	for _, writer := range t.writers[source] {
 		uid, gid, _ := strings.Cut(t.model.Services[writer.name].User, ":")

@@ -58,7 +58,7 @@ type Project struct {
 	Jobs []job.Spec
 	// Inactive lists the job names of the services whose profiles aren't enabled.
 	Inactive []string
-	// Replaced lists the volumes and host paths that were replaced with empty volumes, so that a preview doesn't share its original's data.
+	// Replaced lists the volumes and host paths that a preview replaces with empty volumes, to avoid sharing the original's data.
 	Replaced []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret

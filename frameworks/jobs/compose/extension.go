@@ -89,7 +89,7 @@ func (s *service) route(routes []job.Route) {
 	if slices.ContainsFunc(routes, func(r job.Route) bool { return r.PortIn(t) == "" }) && len(t.Ports) == 0 {
 		s.refuse(k, "a route needs the port that the service listens on, as in `port: 8080`")
 	}
-	// A ready check keeps requests from a new instance until it's listening. If the port isn't published, jobfile.Complete adds the check.
+	// A ready check holds back requests until a new instance is listening. For an unpublished port, jobfile.Complete adds the check.
 	if n := t.PortIndex(routes[0].Port); n >= 0 {
 		t.Ready = cmp.Or(t.Ready, &job.Check{Port: t.Ports[n].Name})
 	}

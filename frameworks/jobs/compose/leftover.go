@@ -105,7 +105,7 @@ func isUnset(v reflect.Value) bool {
 }
 
 func (r *report) noEffect(k key) {
-	// Notes with the same format string are condensed. To keep different keys apart, put the key's last part in the format.
+	// Notes with the same format string are merged. The format includes the key's last part, so that different keys aren't merged.
 	last := k[len(k)-1]
 	format := "%s" + strings.ReplaceAll(last, "%", "%%") + " has no effect"
 	if reason := reasons[last]; reason != "" {

@@ -149,7 +149,7 @@ func (s *service) restart() {
 	}
 }
 
-// retries parses a retry limit. As in Docker, "" and "0" mean no limit, for which it returns nil.
+// retries parses a retry limit, and returns nil if there's no limit. As in Docker, "" and "0" both mean no limit.
 func (s *service) retries(attempts string, from key) *int {
 	n, err := strconv.Atoi(cmp.Or(attempts, "0"))
 	switch {

@@ -54,7 +54,7 @@ func (r *report) finish() ([]Note, error) {
 	return r.notes, errors.Join(refusals...)
 }
 
-// Condense keeps only the first note on each topic. That note then lists the services, volumes or variables of the dropped notes.
+// Condense keeps only the first note on each topic, and appends the services, volumes or variables that the others were about.
 func Condense(all []Note) (short []Note) {
 	others := map[string][]string{}
 	for _, n := range all {

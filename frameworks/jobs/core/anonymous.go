@@ -15,9 +15,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Only an agent can read an image's VOLUME paths, but the scheduler must name the volumes, so that policies see them.
-// So the agent refuses the first launch of a job with Spec.KeepImageVolumes, and reports the paths. The scheduler then
-// gives the job an anonymous volume for each path, and later versions keep these volumes.
+// Only an agent can read an image's VOLUME paths. But the scheduler has to name the volumes, because the policies must
+// see them. So if a job has Spec.KeepImageVolumes, the agent refuses its first launch and reports the paths. The
+// scheduler then gives the job an anonymous volume for each path, and later versions keep these volumes.
 
 // maxImagePath limits the length of a path that an agent reports, because the path is stored with the job.
 const maxImagePath = 255
@@ -105,8 +105,8 @@ func isForImage(s *job.Spec, v job.Volume) bool {
 	return volumesFor(&bare, []string{v.Path})[0].Name == v.Name
 }
 
-// checkAnonymous returns an error if two jobs would share an anonymous volume. It also rejects a job that has anonymous
-// volumes and is still being purged.
+// checkAnonymous returns an error if two jobs would share an anonymous volume. It also rejects a new version of a job
+// that has anonymous volumes and is still being purged.
 func (c *Core) checkAnonymous(versions []*job.Version) error {
 	owners := map[string]string{}
 	for _, version := range versions {

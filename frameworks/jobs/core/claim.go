@@ -7,7 +7,7 @@ import (
 )
 
 // SetClaims records which of a job's claims the policies allow. If the job is a front door and its team may no longer
-// run one, SetClaims stops the job. Otherwise, the job would keep receiving the keys of all teams.
+// run one, SetClaims also stops the job, so that it doesn't keep receiving the keys of all teams.
 func (c *Core) SetClaims(name string, claims *job.Claims) {
 	e := c.cache.Jobs[name]
 	if e == nil {

@@ -7,7 +7,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// mayBorrow reports whether a job can use borrowed offers. The result is stable during a run, since each change needs a call to the master.
+// mayBorrow reports whether a job can use borrowed offers. Turning borrowing on or off takes a call to the master, so
+// the result is kept stable during a run.
 func mayBorrow(e *cache.Entry) bool {
 	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
 }

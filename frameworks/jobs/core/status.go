@@ -88,7 +88,7 @@ func updatePull(pulls *pull.Pulls, s *mesos.TaskStatus) {
 	}
 }
 
-// neverRan reports whether a status ends an instance that certainly never ran. An instance that was unreachable may have run.
+// neverRan reports whether a status shows that an instance ended without ever running. An instance that was unreachable may have run.
 func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 	return i.Started.IsZero() && !job.OutOfTouch(i) && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION && slices.Contains([]mesos.TaskState{
 		mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_DROPPED,

@@ -11,8 +11,8 @@ import (
 )
 
 // The core's caller renders templates and copies the files into running containers. The core stores the files and
-// launches instances with them. It also replaces the instances that can't be updated in place. The store shares a job's
-// Renderings, so replace them instead of modifying them.
+// launches instances with them. It also replaces the instances that can't be updated in place. A job's Renderings are
+// shared with the store, so never modify them in place.
 
 // maxContainerID limits the length of a container ID. The IDs that agents generate are shorter.
 const maxContainerID = 64
@@ -54,7 +54,7 @@ func lastGood(e *cache.Entry, template job.File) (content string, found bool) {
 	return "", false
 }
 
-// containerID returns a status's container ID, without any ancestors above its parent. It returns nil if the ID is missing or too long.
+// containerID returns a status's container ID with at most one level of parent. It returns nil if the ID is missing or too long.
 func containerID(s *mesos.TaskStatus) *mesos.ContainerID {
 	id := s.GetContainerStatus().GetContainerId()
 	if id == nil || max(len(id.GetValue()), len(id.GetParent().GetValue())) > maxContainerID {

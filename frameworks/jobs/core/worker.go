@@ -61,8 +61,8 @@ func (c *Core) workerJobs(e *cache.Entry) []string {
 	return s.Task.Dispatches
 }
 
-// releaseWorkers stops and returns the dispatches that the given head no longer needs, unless another head needs them.
-// The stops are stored in the same change as Job.WorkerJobs, so a new leader never finds the work half done.
+// releaseWorkers stops the dispatches that the given head no longer needs, unless another head needs them. It returns
+// the stopped jobs. They're stored in the same change as Job.WorkerJobs, so a new leader never finds the work half done.
 func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	before := head.WorkerJobs
 	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {

@@ -9,7 +9,7 @@ import (
 )
 
 // checkWorkers checks that the submitted heads name valid workers, and calls checkHeadsOf for each new or changed
-// worker. specs has all jobs as they would be after the submission.
+// worker. The specs map must have all jobs as they would be after the submission.
 func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map[string]*job.Spec) error {
 	for n := range s.Jobs {
 		for _, name := range s.Jobs[n].Task.Dispatches {
@@ -31,8 +31,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf keeps a head from gaining a worker that the head's author isn't allowed to dispatch. The policies only
-// check the sender of a request. So whoever submits the worker must either be the head's author or submit the head, too.
+// checkHeadsOf rejects a worker that somebody else's head would dispatch, unless that head is submitted, too. The policies
+// check only the sender of a request, so the head could otherwise gain a worker that its author isn't allowed to dispatch.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

@@ -30,7 +30,7 @@ const (
 // contact tracks whether a scheduler can reach the masters. The zero value is ready, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
-	// failure is the latest call's error. since is when the current streak of failures or successes began, or zero before the first call.
+	// failure is the latest call's error. since is when the calls began to fail or to succeed. It's zero before the first call.
 	failure error
 	since   time.Time
 	// ofTeams says which team's jobs can't run, and why.

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 )
 
-// publicDNS returns a server for the teams that have dns = true.
+// publicDNS returns a DNS server that answers for the teams that have dns = true.
 func (t *teams) publicDNS() *discovery.DNS {
 	return &discovery.DNS{Domain: t.config.DNSDomain, Public: &t.public}
 }

@@ -104,7 +104,7 @@ func (r *Report) addSettings(prefix string, v reflect.Value, body hcl.Body, scop
 	}
 }
 
-// settingOf describes one setting. a is nil if the setting has its default value, and scope is nil for a JSON file.
+// settingOf describes one setting. The attribute is nil if the setting has its default value. The scope is nil for a JSON file.
 func settingOf(name string, value reflect.Value, a *hcl.Attribute, scope *hclfile.Scope) Setting {
 	s := Setting{Name: name, Source: "default"}
 	if a != nil || !value.IsZero() || value.Kind() == reflect.Bool {

@@ -31,7 +31,7 @@ func (t *teams) wasRemoved(name string) bool {
 	return err == nil && slices.Contains(shared.Removed, name)
 }
 
-// withoutHosts returns a change that revokes all of a team's routes. If the team is added again, it regains the routes it's allowed.
+// withoutHosts returns a change that revokes all of a team's routes. If the team is added again, it gets its permitted routes back.
 func withoutHosts(state *job.State) (change job.Change) {
 	for _, j := range state.Jobs() {
 		if j.Claims == nil || len(j.Routes()) == 0 {

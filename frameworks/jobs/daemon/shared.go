@@ -134,7 +134,7 @@ func (d *documents) fetch(ctx context.Context, masters replica.Client, key docum
 	return nil
 }
 
-// explain returns an error's text. Authentication errors contain advice for CLI users, so explain gives advice for a scheduler instead.
+// explain returns an error's text. For an authentication error, it replaces the advice for CLI users with advice for a scheduler.
 func explain(err error) string {
 	if refusal, refused := errors.AsType[*leader.StatusError](err); refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden) {
 		return fmt.Sprintf(`%s refused the scheduler (%s); the masters need authentication "shared", with the key of cluster_key_file in scheduler_key_file`,

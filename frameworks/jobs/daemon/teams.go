@@ -26,7 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// quotaShare limits a team's stored state to one eighth of the machine's memory. With 4 GiB, that fits 200,000 instances with a port.
+// quotaShare limits a team's stored state to 1/8 of the machine's memory. With 4 GiB, a team can store 200,000 one-port instances.
 const quotaShare = 8
 
 // teams combines the teams in the config file with those in the shared document, for use by the API, the DNS servers and the leader.

@@ -14,7 +14,7 @@ import (
 
 const (
 	defaultMaxUploadMiB = 100
-	// defaultUploadsPerTeam exceeds the number of versions that a job keeps, so a single job can't use up the quota.
+	// defaultUploadsPerTeam is larger than the number of versions that a job keeps, so that one job can't use up the team's upload quota.
 	defaultUploadsPerTeam = 40
 	defaultTeamImagesMiB  = 20 << 10
 )

@@ -58,7 +58,8 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	return a
 }
 
-// isRemote reports whether an endpoint's address is valid only on another machine. Such an address could lead to the wrong container.
+// isRemote reports whether an endpoint's address is valid only on another machine. On the asker's machine, the same
+// address could belong to a different container.
 func (a asker) isRemote(e Endpoint) bool {
 	return a.job != "" && e.behind != "" && e.behind != a.machine
 }

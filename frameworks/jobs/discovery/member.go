@@ -11,10 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// This file resolves the member names, which don't depend on readiness: INDEX.JOB, tasks.JOB, Compose's
-// PROJECT-SERVICE-NUMBER, and host names. A job or an alias with the same name takes precedence.
+// This file resolves member names: INDEX.JOB, tasks.JOB, Compose's PROJECT-SERVICE-NUMBER, and host names. They resolve
+// even if the instance isn't ready. A job or an alias with the same name takes precedence.
 
-// allTasks is the first label of the name for all of a job's instances, as in Swarm.
+// allTasks is the first label in tasks.JOB, which resolves to all of a job's instances, as in Docker Swarm.
 const allTasks = "tasks"
 
 // likeContainer matches the host names that containers get by default.
@@ -136,9 +136,9 @@ func (a asker) matchHost(state *job.State, name string) match {
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
 }
 
-// findDispatch returns the dispatch that has the given name as both its ID and its host name, or nil. Anyone who
-// dispatches a job can choose the ID, and could use it to hijack a host name that unrelated jobs rely on. So the name
-// resolves only for the job's head and for other dispatches of the same job.
+// findDispatch returns the dispatch whose ID and host name both equal the given name, or nil. Anyone who dispatches a
+// job can choose the ID, and could use it to hijack a host name that unrelated jobs rely on. So only the job's head and
+// other dispatches of the same job can resolve the name.
 func (a asker) findDispatch(state *job.State, name string) *job.Job {
 	own := state.Job(a.job)
 	if own == nil {
@@ -172,8 +172,8 @@ func findComposeName(state *job.State, name string) (_ *job.Job, index int) {
 	return nil, 0
 }
 
-// findExposing returns the job for a DNS name that belongs to another team, or nil. It also accepts INDEX.JOB, because
-// clustered software redirects clients to individual members.
+// findExposing returns the job that has the given DNS name, or nil. The asker is from another team. The name can also
+// be INDEX.JOB, because clustered software redirects clients to individual members.
 func (a asker) findExposing(state *job.State, dnsName string) *job.Job {
 	j := a.find(state, dnsName)
 	label, rest, _ := strings.Cut(dnsName, ".")

@@ -41,7 +41,7 @@ func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 	}
 }
 
-// peersIn is one attempt of Directory.peers. The early result means that the asker needs an address that isn't known yet.
+// peersIn makes one attempt at Directory.peers. It returns early = true if the asker needs an address that isn't known yet.
 func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
 	var own []Endpoint
 	for _, j := range a.findInGroup(state, dnsName) {

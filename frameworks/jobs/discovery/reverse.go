@@ -26,7 +26,7 @@ func (d *Directory) reverse(m *dns.Msg, dnsName, domain string) int {
 	if len(found) == 0 {
 		return dns.RcodeNameError
 	}
-	// Pick the newest instance. After a reboot, it can reuse an address before the old instance is known to have ended.
+	// Pick the newest instance. After a reboot, a new instance can get the address of an old one that isn't known to have ended yet.
 	owner := slices.MaxFunc(found, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
 	m.Answer = []dns.RR{&dns.PTR{Hdr: header(m.Question[0].Name, dns.TypePTR), Ptr: nameOf(state, owner) + "." + d.Team + "." + domain}}
 	return dns.RcodeSuccess

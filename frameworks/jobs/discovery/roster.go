@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// maxHeld limits a team's long polls for roster changes. Each takes about 10 KB. Further queries are answered immediately.
+	// maxHeld limits how many long polls for rosters a team can have open. Each takes about 10 KB. Further polls are answered at once.
 	maxHeld = 8192
 	// settleTime is how long a waiting query sleeps after a change, so that it checks a busy team's changes in batches.
 	settleTime = 50 * time.Millisecond
 )
 
-// rosters caches the rosters for the resolvers that watch a Directory's jobs. The zero value is ready to use.
+// rosters caches each job's roster (the list of its instances) for the resolvers that watch the job. The zero value is ready to use.
 type rosters struct {
 	held atomic.Int64
 
@@ -65,7 +65,7 @@ func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string,
 	}
 }
 
-// scopeOf returns which instances may take over the addresses for a name. For a job's name or alias, any instance may.
+// scopeOf returns which instances may take over a name's traffic when an instance ends. For a job's name or alias, any instance may.
 func (a asker) scopeOf(state *job.State, dnsName string) taskdns.Scope {
 	switch {
 	case len(a.findInGroup(state, dnsName)) > 0 || len(a.findAll(state, dnsName)) > 0:

@@ -59,9 +59,9 @@ func readQuery(in io.Reader) ([]byte, error) {
 	return raw, err
 }
 
-// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener. To that server, a
-// DNS connection looks like a client that hung up without a request. A connection is DNS if its first byte is 0, 1 or
-// 2, because HTTP and TLS never start that way.
+// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener. A connection
+// counts as DNS if its first byte is 0, 1 or 2, because HTTP and TLS never start that way. To the HTTP server, a DNS
+// connection looks like a client that hung up without a request.
 func (d *TaskDNS) Share(l net.Listener) net.Listener { return sharedListener{l, d} }
 
 type sharedListener struct {

@@ -9,16 +9,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// HAProxy needs a file per certificate, but the scheduler can't add files to a running container. It can only replace
-// them. So it packs everything into a fixed number of files, called parts, which run.sh unpacks. An entry usually stays
-// in the same part, so most changes resend only one part.
+// HAProxy needs a file per certificate, but the scheduler can only replace files in a running container, not add new
+// ones. So the scheduler packs everything into a fixed number of files, called parts, which run.sh unpacks. An entry
+// usually stays in the same part, so most changes resend only one part.
 
 // entry has the lines that a job or a certificate adds to HAProxy's files. It doesn't depend on other entries.
 type entry struct {
 	team string
 	// key is unique. Its hash determines which part the entry goes into.
 	key string
-	// An entry is for either a job or a certificate. For a certificate, certifies lists its hosts.
+	// An entry belongs to either a job or a certificate. certifies lists the certificate's hosts.
 	job       jobID
 	certifies []string
 

@@ -136,7 +136,7 @@ func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
 			byFile[file] = &entry{team: r.Team, key: file}
 			byFile[file].add(file, string(pem))
 		}
-		// HAProxy uses the certificate only for this host, even if the certificate covers other names.
+		// The filter makes HAProxy use the certificate only for this host, even if the certificate covers other names.
 		e := byFile[file]
 		e.add("certificates.list", file+" "+filter)
 		e.certifies = append(e.certifies, r.Host)

@@ -40,8 +40,8 @@ func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	}
 }
 
-// filter returns the SNI filter for a host's certificate. A wildcard's filter must exclude the exceptions. Otherwise, HAProxy would
-// choose the wildcard's ECDSA certificate over an exact host's RSA certificate. fits is false if there are too many exceptions.
+// filter returns the SNI filter for a host's certificate, and false if there are too many exceptions. A wildcard's filter
+// must exclude the exceptions, or HAProxy would choose the wildcard's ECDSA certificate over an exact host's RSA certificate.
 func (all exceptions) filter(host string, certificates map[string][]byte) (_ string, fits bool) {
 	words := []string{host}
 	for _, exact := range all[host] {

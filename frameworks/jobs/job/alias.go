@@ -9,10 +9,10 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// aliasName is more lenient than the pattern for job names, because an application may be configured with host names that have underscores.
+// aliasName is more lenient than the pattern for job names, because applications may use host names with underscores.
 var aliasName = regexp.MustCompile(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
-// normalizeAliases checks, sorts and lowercases the aliases. DNS is case-insensitive.
+// normalizeAliases checks and sorts the aliases. It also lowercases them, because DNS is case-insensitive.
 func (s *Spec) normalizeAliases(p *problems) {
 	p.between("the number of aliases", len(s.Aliases), 0, maxBlocks)
 	for n, alias := range s.Aliases {
@@ -24,7 +24,7 @@ func (s *Spec) normalizeAliases(p *problems) {
 	s.Aliases = slices.Compact(s.Aliases)
 }
 
-// JobsWithAlias returns the jobs directly in a group that have the given alias. Jobs without a slash in their name are in the group ".".
+// JobsWithAlias returns a group's jobs that have the given alias. It doesn't search subgroups. Top-level jobs are in the group ".".
 func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
 	s.aliases.Root().WalkPrefix(aliasKey(group, alias, ""), func(_ []byte, name string) bool {
 		jobs = append(jobs, s.Job(name))

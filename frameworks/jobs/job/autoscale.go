@@ -62,7 +62,7 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp) // it stays empty, so that a file equals the job that an older release made of it
 }
 
-// SetCount sets the count of the submission's only job. For an autoscaled job, it creates no new version, and scaling resumes from n.
+// SetCount sets the count of the submission's only job. An autoscaled job gets no new version; its autoscaler just continues from n.
 func (s *Submission) SetCount(n int) {
 	if spec := &s.Jobs[0]; spec.Autoscale == nil {
 		spec.Count = &n

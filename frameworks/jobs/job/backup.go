@@ -90,7 +90,8 @@ const overdueAfter = time.Hour
 type Backups struct {
 	// Job is the name of the job that has the backup block.
 	Job string `json:"job"`
-	// Series is the snapshots' restic host name, without the team. It's JOB/INDEX or JOB/HOST, and is fixed at the first backup or restore.
+	// Series is the host name that restic records in the snapshots, without the team: JOB/INDEX or JOB/HOST. It never
+	// changes after the first backup or restore.
 	Series string `json:"series,omitempty"`
 	// Schedule is the backup block's schedule and time zone. It's empty while the job is stopped.
 	Schedule string `json:"schedule,omitempty"`
@@ -129,7 +130,7 @@ func (v *LocalVolume) BackupProblem(now time.Time) string {
 	return ""
 }
 
-// Repository has restic's variables, by name.
+// Repository has the environment variables that configure restic, by name.
 type Repository map[string]string
 
 var (

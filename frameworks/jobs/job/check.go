@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ChecksAtAddress decides Version.ChecksAtAddress for a job's next version. j is nil for a new job. If the task is unchanged, the
-// earlier value is kept. Otherwise, a restart, a new secret or a new count could move the checks to an address where they fail.
+// ChecksAtAddress decides Version.ChecksAtAddress for a job's next version. j is nil for a new job. An unchanged task keeps
+// its earlier value, so that a restart, a new secret or a new count can't move the checks to an address where they fail.
 func ChecksAtAddress(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {
@@ -24,7 +24,7 @@ func (v *Version) SendsToAddress(c *Check) bool {
 	return v.ChecksAtAddress && !c.IsCommand() && !c.Loopback && !c.IPv6
 }
 
-// WhyNotReady returns the latest message of a failing check on one of the revision's instances, or "" if there is none.
+// WhyNotReady finds an instance of the revision that has a failing check, and returns its message. It returns "" if there is none.
 func WhyNotReady(instances []*Instance, revision int) string {
 	for _, i := range instances {
 		if i.Revision == revision && i.Phase == Running && i.Unmet != 0 && i.Message != "" {

@@ -9,10 +9,10 @@ import (
 // A claim is a cluster-wide resource that a job holds: either a Route.Claim or DoorClaim. The job's team must have
 // permission for the claim the whole time, not just when the job is submitted.
 
-// DoorClaim is the claim of a front door. It can't collide with a host name, because those have no underscores.
+// DoorClaim is the claim of a front door. It can't collide with a route's claim, because host names have no underscores.
 const DoorClaim = "front_door"
 
-// Claims lists the claims of a job that the policies don't allow the job's team to make. It's never modified.
+// Claims records which of a job's claims the policies deny to the job's team. A Claims value is never modified.
 type Claims struct {
 	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`
@@ -48,8 +48,8 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the new Claims after the policies have allowed a user to make claims. The first slice lists all of
-// those claims. The second lists the ones that the team itself isn't allowed to make. c can be nil.
+// Renewed returns the new Claims after the policies have allowed a user to make claims. The "made" argument lists all
+// of these claims, and "exempt" lists those that the team itself isn't allowed to make. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {

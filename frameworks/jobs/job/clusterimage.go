@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 )
 
-// ImageHost is the registry host in the names of the images that the schedulers store. It's never looked up in DNS.
+// ImageHost is the registry host name for images that the schedulers store. It's never looked up in DNS.
 const ImageHost = clusterimage.Host
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Lifecycle says when a companion of the main task runs.
+// Lifecycle says when a companion (an init step or a sidecar) runs, relative to the main task.
 type Lifecycle string
 
 // The lifecycles.

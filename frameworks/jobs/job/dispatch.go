@@ -13,7 +13,7 @@ const dispatchMark = "/dispatch-"
 // idAsHostname is a placeholder for a parameterized job's hostname. Each dispatch replaces it with the dispatch's ID.
 const idAsHostname = "{id}"
 
-// maxDispatchID is the maximum length of a dispatch's ID. maxParameterized, the limit for the job's name, leaves room to append the ID.
+// maxDispatchID limits the length of a dispatch's ID. maxParameterized limits the job's name, so that there's room to append the ID.
 const (
 	maxDispatchID    = 40
 	maxParameterized = 128 - len(dispatchMark) - maxDispatchID

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// A person's usage is a single number. One CPU counts the same as memPerCPU MB of memory. One GPU counts the same as cpusPerGPU CPUs.
+// These ratios turn a person's usage into a single number. One CPU counts as memPerCPU MB of memory, and one GPU as cpusPerGPU CPUs.
 const memPerCPU, cpusPerGPU = 8192, 16
 
-// lead is how far a person's usage may exceed a competitor's, as a factor, before the person's job must yield. Without this margin,
+// lead is the factor by which a person's usage may exceed a competitor's before the person's job must yield. Without this margin,
 // two large arrays would take turns after every instance. That would be slow, because each switch means looking at all offers again.
 const lead = 1.05
 
@@ -24,7 +24,7 @@ type FairQueue struct {
 type person struct {
 	// jobs has the person's waiting jobs, sorted by InOrder.
 	jobs []*Job
-	// usage is the total weight of the person's batch instances.
+	// usage is the total of the resources of the person's batch instances, converted to MB of memory.
 	usage int64
 	// served is when one of the person's batch instances last started or ended, in Unix nanoseconds.
 	served int64

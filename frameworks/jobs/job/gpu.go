@@ -10,7 +10,7 @@ import (
 
 // GPUPart is an instance's fraction of a GPU that the team's tasks share.
 type GPUPart struct {
-	// Holder is the ID of the task that holds the whole GPU. A holder has no stored record, and runs as long as any instance refers to it.
+	// Holder is the ID of the task that holds the whole GPU. That task isn't stored. It runs as long as any instance refers to it.
 	Holder string `json:"holder"`
 	// Fraction is the instance's share of the GPU, between 0 and 1.
 	Fraction float64 `json:"fraction"`
@@ -73,8 +73,8 @@ func NewHolderID(instance string) string {
 // IsHolder reports whether a task ID is that of a holder.
 func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".") }
 
-// HolderOf returns an Instance and a Version that describe the holder of a shared GPU. The part argument is the first
-// instance to use the GPU. The holder joins that instance's networks, because policies may forbid all others.
+// HolderOf returns an Instance and a Version that describe the holder of a shared GPU. The given instance is the first
+// to use the GPU. The holder joins that instance's networks, because policies may forbid all other networks.
 //
 // When a holder ends, the agent immediately kills the instances on its GPU. So the holder ignores SIGTERM, which gives
 // the instances their full kill_timeout when the agent is drained or the GPU is taken back. After the last instance

@@ -11,7 +11,7 @@ const (
 	HeadCAFile    = ".mezzo-head/ca.pem"
 )
 
-// Grantor is the person who last ran, restarted or rolled back a head. It records the person's identity as of that time.
+// Grantor identifies the person who last ran, restarted or rolled back a head. Its fields are a snapshot from that time.
 type Grantor struct {
 	Principal string            `json:"principal"`
 	Groups    []string          `json:"groups,omitempty"`
@@ -31,7 +31,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	if !s.IsHead() {
 		return
 	}
-	// Anyone who may dispatch a parameterized head would get the head's token, and could start its workers without a policy check.
+	// A head can't have parameters. Anyone who could dispatch it would get its token, and could start its workers without a policy check.
 	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}

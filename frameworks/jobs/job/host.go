@@ -7,7 +7,7 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// InstancesWithHostname returns a limited number of the instances that have the given generated host name. The name must be lowercase.
+// InstancesWithHostname returns the instances that have the given generated host name, up to a limit. The name must be lowercase.
 func (s *State) InstancesWithHostname(name string, most int) []*Instance {
 	return s.instancesUnder("name "+name+" ", most)
 }

@@ -32,7 +32,7 @@ func (t *Task) checkImageReady(p *problems) {
 // ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 
-// DropDefaults unsets image_user and image_health_check if they equal their defaults. Then spelling out a default causes no restart.
+// DropDefaults unsets image_user and image_health_check if they equal their defaults, so that spelling out a default restarts nothing.
 func (s *Spec) DropDefaults(imageDefaults bool) {
 	t := &s.Task
 	if t.ImageUser != nil && *t.ImageUser == imageDefaults {

@@ -16,7 +16,7 @@ type LocalVolume struct {
 	// Key is the record's key in State.Volumes. It stays the same when the volume is moved or restored.
 	Key  string `json:"key"`
 	Name string `json:"name"`
-	// ID is the volume's ID, which is also stored with the data. It's empty until the agent reports it. Agents of 0.2.0 never report it.
+	// ID is the volume's ID, which is also stored with the data. It's empty until the agent reports it, which version 0.2.0 never does.
 	ID    string      `json:"id,omitempty"`
 	At    Home        `json:"at"`
 	State VolumeState `json:"state"`
@@ -24,10 +24,10 @@ type LocalVolume struct {
 	Listed bool `json:"listed,omitempty"`
 	// Written is set if one of the team's jobs has written to the volume. Otherwise, the data belongs to someone else.
 	Written bool `json:"written,omitempty"`
-	// Drained is set for an anonymous volume if its agent was drained or deactivated when last seen. Such an agent is expected to return.
+	// Drained is set on an anonymous volume if its agent was last seen drained or deactivated, and so is expected to return.
 	Drained bool `json:"drained,omitempty"`
-	// Unexpected is set if the jobs already used a volume of this name on another machine when the scheduler found this
-	// copy. That can happen after the scheduler's store is restored. A user must decide which copy is the right one.
+	// Unexpected is set if the scheduler found this copy while the jobs were using a volume of the same name on another
+	// machine. That can happen after the scheduler's store is restored. A user must decide which copy is the right one.
 	Unexpected bool `json:"unexpected,omitempty"`
 	// Size is in bytes. It's 0 if it isn't known, or if nothing limits the volume.
 	Size uint64 `json:"size,omitempty"`
@@ -66,8 +66,8 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the name of the note that marks a team's state as restored from a backup. The note's value is
-// JustRestored until the agents have listed their volumes. Then it's the deadline for surveying agents that connect late.
+// RestoredNote is the name of the note that marks a team's state as restored from a backup. The note's value is JustRestored
+// until the agents have listed their volumes. After that, the value is the time at which to stop asking agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
 // Doubt returns the warning for an Unexpected volume, which may be newer than the copy that the jobs use.

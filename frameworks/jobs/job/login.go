@@ -16,7 +16,7 @@ type Login struct {
 	IdentityToken string `json:"identitytoken,omitempty"`
 }
 
-// LoginSecret returns the name of the secret with the team's Login for a registry. Docker Hub is docker.io.
+// LoginSecret returns the name of the secret that holds the team's Login for a registry. For Docker Hub, pass "docker.io".
 func LoginSecret(registry string) string { return loginPrefix + registry }
 
 // CheckLogin returns an error if a secret is named like a login but doesn't hold a Login. It allows an empty value, which means deletion.

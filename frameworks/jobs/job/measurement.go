@@ -31,11 +31,11 @@ type Day struct {
 	Monitored bool `json:"monitored"`
 	// Problem says why Prometheus hasn't answered.
 	Problem string `json:"problem,omitempty"`
-	// End is the time of the last point, in Unix time. Step is the seconds between two points.
+	// End is the Unix time of the last point. Step is the interval between points, in seconds.
 	End  int64 `json:"end,omitempty"`
 	Step int   `json:"step,omitempty"`
-	// Series has the keys cpus, mem (in bytes) and gpus, as well as cpus_requested, mem_requested and gpus_requested.
-	// The keys failures and kills_REASON count instances. Times without data have no point.
+	// Series has the keys cpus, mem (in bytes) and gpus, as well as cpus_requested, mem_requested and gpus_requested. It also
+	// has failures and kills_REASON, which are numbers of instances. A series omits the times for which there is no data.
 	Series map[string][]Point `json:"series,omitempty"`
 }
 

@@ -58,7 +58,7 @@ func withoutMiddle(line string) string {
 	return strings.ToValidUTF8(first+gap+last, "")
 }
 
-// MaxMessage limits a message, in bytes of JSON, because a job stores the messages of its ended instances and runs.
+// MaxMessage limits a message's size in bytes, as JSON. It's needed because a job stores the messages of its ended instances and runs.
 const MaxMessage = 500
 
 // Shorten returns a message as one short line. The result is a copy, so it doesn't keep the full message in memory.

@@ -56,8 +56,9 @@ const (
 	hostnameNeedsNetworks = "hostname needs networks; on the agent's network, a task has the agent's host name"
 )
 
-// ChooseNetwork resolves the special network names in a normalized spec, applies the default network, and is idempotent. The stored job is
-// nil for a new job. Normalize can't do this work, because clients also call Normalize, and they don't know the site or the stored job.
+// ChooseNetwork resolves the special network names in a normalized spec and applies the default network. It's
+// idempotent. Pass a nil stored job if the job is new. This work can't be part of Normalize, because clients call
+// Normalize too, and they don't know the site or the stored job.
 func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	t, before := &s.Task, &Spec{}
 	if stored != nil && !stored.Purge {
@@ -72,7 +73,7 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	if t.Hostname != "" && t.Image == "" && len(t.Networks) == 0 {
 		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
 	}
-	// A new leader may not have listed the agents yet, so HasCluster isn't enough. Also check whether the stored job is on the network.
+	// HasCluster isn't enough, because a new leader may not have listed the agents yet. So also check if the stored job uses "cluster".
 	isMezzos := site.HasCluster || site.Default == clusternet.Name || site.TeamDefault == clusternet.Name || before.Task.OnCluster()
 	t.ClusterNetwork = t.needsCluster() || isMezzos && slices.Contains(t.Networks, clusternet.Name)
 	if t.ClusterNetwork && len(t.Networks) > 1 {
@@ -81,9 +82,9 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	return s.chooseInnerPorts()
 }
 
-// chooseHostNetwork moves the name "host" from Networks to the HostNetwork flag, unless "host" is a CNI network. As a
-// result, a task with Networks always has its own network. The function skips Marathon's apps, which use a network mode
-// instead. The second argument is the job's stored spec.
+// chooseHostNetwork moves the name "host" from Networks to the HostNetwork flag, unless "host" is a CNI network. This
+// way, a task with Networks always has its own network. Marathon apps are skipped, because they use a network mode
+// instead. The "before" argument is the job's stored spec.
 func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
 	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
@@ -115,8 +116,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with this spec would get by default, or "". Once ChooseNetwork has
-// run, the result is "" unless ChooseNetwork left an existing job on its agents' network.
+// DefaultNetwork returns the network that a new job with this spec would get by default, or "". If it still returns a name
+// after ChooseNetwork has run, then ChooseNetwork skipped the default to keep an existing job on its agents' network.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {

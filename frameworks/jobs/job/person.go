@@ -19,7 +19,7 @@ var (
 	notPlain      = regexp.MustCompile(`[^a-z0-9]+`)
 )
 
-// Owner returns who has started the job. It's empty in a cluster without authentication.
+// Owner returns the person who started the job, or "" in a cluster without authentication.
 func (j *Job) Owner() string { return cmp.Or(j.Current().Owner, j.Author()) }
 
 // WorkspaceName returns the name of a person's workspace, and of its home volume. The name is reserved for that person.
@@ -28,9 +28,9 @@ func WorkspaceName(principal string) string { return workspaceMark + WorkspaceKe
 // IsWorkspace reports whether the job is the workspace of Spec.Person. The scheduler stops idle workspaces.
 func (s *Spec) IsWorkspace() bool { return s.Name == WorkspaceName(s.Person) }
 
-// WorkspaceKey returns the key that identifies a person in job and volume names. If the principal is valid in a name,
-// it's used as is. Otherwise, the key is a simplified form, then "--" and a hash. A valid principal never contains
-// "--", so the two kinds of keys can't collide.
+// WorkspaceKey returns the key that identifies a person in job and volume names. A short, plain principal is used as
+// is. Any other principal is simplified and followed by "--" and a hash. The two kinds of keys can't collide, because a
+// plain principal never contains "--".
 func WorkspaceKey(principal string) string {
 	if principal == "" {
 		return "anonymous"

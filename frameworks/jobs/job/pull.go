@@ -13,14 +13,14 @@ type Pull struct {
 	Agent string `json:"agent"`
 }
 
-// PullMark follows the job's name in the ID of a Pull. The ID begins like an instance's, or the task would get no identity
-// token for a secret store. No instance's ID has a capital letter.
+// PullMark follows the job's name in a Pull's ID. The ID must begin like an instance ID, so that the task gets an identity
+// token for a secret store. The two kinds of IDs can't be confused, because instance IDs have no capital letters.
 const PullMark = ".Pull-"
 
 // IsPull reports whether a task ID is that of a Pull.
 func IsPull(task string) bool { return strings.Contains(task, PullMark) }
 
-// WithImages returns those of an instance's tasks that have an image.
+// WithImages returns t and the tasks of its containers, but leaves out any task that has no image.
 func (t *Task) WithImages() (tasks []*Task) {
 	if t.Image != "" {
 		tasks = append(tasks, t)
@@ -33,11 +33,11 @@ func (t *Task) WithImages() (tasks []*Task) {
 	return tasks
 }
 
-// PullDisk is the disk in MB that a pull takes if it can get neither CPUs nor memory.
+// PullDisk is how much disk space, in MB, a Pull asks for if neither CPUs nor memory are available.
 const PullDisk = 1
 
-// PullerOf describes a Pull for t, which is one of v's tasks, as a version without resources. It has the same user, labels
-// and networks as t, so that the policies allow it. Only agents of release 0.2.0 run its command.
+// PullerOf returns a version that only pulls t's image and has no resources. t is one of v's tasks. The version keeps
+// t's user, labels and networks, so that the policies allow it. Only agents of release 0.2.0 run its no-op command.
 func PullerOf(v *Version, t *Task) *Version {
 	whole := &v.Spec.Task
 	task := Task{

@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	// GangPort is the name of the rendezvous port of a gang on the agents' network.
+	// GangPort is the name of the port that a gang's instances use to find each other when they run on the agents' network.
 	GangPort    = "gang"
 	gangRetries = 3
 	maxPriority = 1000
-	// maxVariable is Linux's size limit for an environment variable. TF_CONFIG lists all of a gang's instances, so this
-	// also limits the gang's size. Each entry takes up to peerSize bytes plus the length of the job's name.
+	// maxVariable is Linux's size limit for an environment variable. It also limits a gang's size, because the TF_CONFIG
+	// variable lists all of the gang's instances. Each entry takes up to peerSize bytes plus the length of the job's name.
 	maxVariable, peerSize = 128 << 10, 64
 )
 

@@ -37,7 +37,7 @@ func (t *Task) PersistentSize() (size float64) {
 	return size
 }
 
-// CheckPersistent returns an error if next changes the job's persistent volumes.
+// CheckPersistent returns an error if the new spec would change the job's persistent volumes.
 func (j *Job) CheckPersistent(next *Spec) error {
 	byPath := func(s *Spec) []Persistent {
 		return slices.SortedFunc(slices.Values(s.Task.Persistent), func(a, b Persistent) int { return strings.Compare(a.Path, b.Path) })
@@ -48,10 +48,10 @@ func (j *Job) CheckPersistent(next *Spec) error {
 	return nil
 }
 
-// Residences returns where a job's reservations are, by instance index. Pass "" to get the reservations that are being released.
+// Residences returns the locations of a job's reservations, by instance index. An empty job name selects the reservations being released.
 func (s *State) Residences(job string) []Home { return s.Homes[job+" "] }
 
-// OnlyRoles returns Roles if the job can't use unreserved resources, and otherwise nil.
+// OnlyRoles returns Roles if the job is limited to reserved resources. It returns nil if the job can use unreserved resources.
 func (s *Spec) OnlyRoles() []string {
 	if slices.Contains(s.Roles, resource.DefaultRole) {
 		return nil

@@ -21,7 +21,7 @@ func (r *Restart) checkPolicy(p *problems, t Type) {
 // Predecessors returns the job names listed in After and AfterStart. A name can appear twice.
 func (s *Spec) Predecessors() []string { return slices.Concat(s.After, s.AfterStart) }
 
-// CountOutcomes returns how many indexes of the current version have permanently ended in the given phase.
+// CountOutcomes counts the current version's indexes whose final outcome is the given phase.
 func (j *Job) CountOutcomes(phase Phase) (n int) {
 	for slot, outcome := range j.Outcomes {
 		if outcome == phase && slot.Of(j.Current().Revision) {

@@ -241,7 +241,7 @@ func (j *Job) WantedRoutes() []Route {
 	return routes
 }
 
-// RoutedSince returns the time since which the job has had a route with r's host and path. It looks back only through stored versions.
+// RoutedSince returns when the job began to have a route with r's host and path. It only searches the versions that are still stored.
 func (j *Job) RoutedSince(r Route) (since time.Time) {
 	for _, v := range slices.Backward(j.Versions) {
 		if slices.ContainsFunc(v.Spec.Routes, r.Same) {

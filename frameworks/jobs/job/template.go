@@ -21,12 +21,12 @@ type Rendering struct {
 	// Generation counts the changes to Files. Changed is the time of the latest change.
 	Generation int       `json:"generation,omitempty"`
 	Changed    time.Time `json:"changed,omitzero"`
-	// Round is the generation at which the scheduler last began a round of replacing instances. Instances launched
-	// before that generation are replaced if they need the new files. Rounds counts the recent rounds.
+	// Round is the value that Generation had when the scheduler last began a round of instance replacements. The round
+	// replaces older instances that need the new files. Rounds counts the recent rounds.
 	Round  int `json:"round,omitempty"`
 	Rounds int `json:"rounds,omitempty"`
-	// Loop is set when the scheduler has stopped replacing instances, because each round triggers another through a cycle
-	// of jobs. It names the job in the cycle whose template reads this job's endpoints. That can be this job itself.
+	// Loop is set if the scheduler has stopped replacing instances because jobs keep restarting each other in a cycle. It
+	// names the job in the cycle whose template reads this job's endpoints. A job that reads its own endpoints names itself.
 	Loop string `json:"loop,omitempty"`
 	// Undelivered says why an instance couldn't receive its files. The next successful delivery clears it.
 	Undelivered string `json:"undelivered,omitempty"`
@@ -50,7 +50,7 @@ type Templated struct {
 	// Launched is the Rendering's generation at the instance's launch. Delivered is the latest generation that the instance received.
 	Launched  int `json:"launched"`
 	Delivered int `json:"delivered"`
-	// Undelivered is set while the instance can't receive a later generation.
+	// Undelivered is set while newer files can't be delivered to the instance.
 	Undelivered bool `json:"undelivered,omitempty"`
 	// Container is the ID of the instance's container, once the instance is running.
 	Container string `json:"container,omitempty"`
@@ -79,7 +79,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns one version of each revision whose templates must be rendered because it has instances or may start some.
+// Templating returns one version of each revision whose templates need rendering. These revisions have instances, or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil
@@ -140,7 +140,7 @@ func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// Behind finds the serving instances whose files are outdated. It maps each one's host to the last generation that it received.
+// Behind returns the hosts of the serving instances that have outdated files. Each value is the last generation that the instance got.
 func (j *Job) Behind(instances []*Instance) map[string]int {
 	hosts := map[string]int{}
 	for _, i := range instances {

@@ -20,8 +20,8 @@ type Upload struct {
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
-	// Sync makes `mezzo job run` also send later changes to an upload that fills a volume. Sending changes replaces the
-	// instances. The volume gets the new files only if no task has changed anything in it.
+	// Sync makes `mezzo job run` also send later changes, if the upload fills a volume. The instances are replaced when
+	// changes are sent. The volume gets the new files only if no task has changed anything in the volume.
 	Sync bool `json:"sync,omitempty" hcl:"sync,optional"`
 	// Owner is the UID:GID of the files uploaded to a volume. It applies only if the task runs as root; otherwise, the
 	// task's user owns them.

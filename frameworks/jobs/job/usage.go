@@ -31,14 +31,14 @@ type Budget struct {
 	Until time.Time `json:"until"`
 }
 
-// UsageRecord is one person's resource usage in one job, from Start to End. It counts the resources that the instances held.
+// UsageRecord is one person's resource usage in one job, from Start to End. Usage means the resources that the instances held.
 type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 	Team  string    `json:"team"`
 	// Job is the job's name. A dispatch counts under its parameterized job. If a period has too many jobs, the rest count under "".
 	Job string `json:"job"`
-	// Person is the principal that submitted the instances' version. It's empty if that was an anonymous client.
+	// Person is the principal that submitted the job version that the instances ran. It's empty for an anonymous client.
 	Person string `json:"person"`
 	// Hours has resource-hours by resource name. Memory and disk are in MB-hours.
 	Hours map[string]float64 `json:"hours"`
@@ -58,10 +58,10 @@ func (c Consumer) Compare(other Consumer) int {
 // Overflow implements ledger.Key.
 func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 
-// usageMeter accumulates the resource usage of a team's instances. State.Apply updates it, so an instance's end and
-// its usage are stored together, and a failover can neither lose the usage nor count it twice.
+// usageMeter accumulates the resource usage of a team's instances. State.Apply updates the meter, so an instance's usage
+// is stored in the same write that ends the instance. That way, a failover can't lose the usage or count it twice.
 type usageMeter struct {
-	// until is zero before metering starts. The ledger has all usage up to that time, plus the usage of instances that ended later.
+	// until is the time up to which the ledger is complete, or zero before metering starts. The ledger also has instances that ended later.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
 }
@@ -130,7 +130,7 @@ func (s *State) meterAfter(c Change) usageMeter {
 	return usageMeter{s.meter.until, s.meter.ledger.Add(c.Time, ended...)}
 }
 
-// instance returns an instance that hasn't ended, or nil.
+// instance looks up an instance by ID. It returns nil if the instance is unknown or has ended.
 func (s *State) instance(job, id string) *Instance {
 	list, _ := s.instances.Get([]byte(job))
 	if at, found := slices.BinarySearchFunc(list, id, func(i *Instance, id string) int { return strings.Compare(i.ID, id) }); found {

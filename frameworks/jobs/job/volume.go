@@ -26,9 +26,9 @@ type Volume struct {
 	Options map[string]string `json:"options,omitempty" hcl:"options,optional"`
 	// ReadOnly mounts the volume read-only.
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
-	// Size sets the driver's "size" option. For a local volume, it needs a unit, as in "20GiB", and raising it grows the volume.
+	// Size sets the driver's "size" option. A local volume's size needs a unit, as in "20GiB". Raise the size to grow a local volume.
 	Size string `json:"size,omitempty" hcl:"size,optional"`
-	// Shared lets several instances write to the volume at once, if all of them set it. That corrupts the files of most databases.
+	// Shared lets several instances write to the volume at once, if they all set it. Most databases get corrupted by concurrent writers.
 	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
 	// Anonymous gives each instance of a service its own local volume, like an unnamed volume in Docker. `mezzo job stop
 	// --purge` deletes the volume. If the volume's machine is lost, the instance starts elsewhere with an empty volume.
@@ -103,11 +103,11 @@ func (v Volume) check(p *problems) {
 	}
 }
 
-// Sharing says who may write to a job's volumes even though they aren't declared shared. Before store format 4, any
-// instance could write to such a volume, and older jobs may still depend on that. But even in those jobs, an instance
-// never shares a volume with the instance that it replaces.
+// Sharing says who may write to a job's volumes that aren't declared shared. It exists because any instance could write
+// to such volumes before store format 4, and older jobs may still depend on that. Even in those jobs, an instance never
+// shares a volume with the instance that it replaces.
 type Sharing struct {
-	// Peers lets the job's instances share volumes with each other. The Jobs flag lets them share with other jobs that also set it.
+	// Peers lets the job's instances share volumes with each other. Jobs lets them share with other jobs that also have Jobs set.
 	Peers bool `json:"peers,omitempty"`
 	Jobs  bool `json:"jobs,omitempty"`
 }
@@ -120,7 +120,7 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing that the job's next version inherits. It skips versions that have no Sharing and a count of 0.
+// Shares returns the Sharing that the job's next version inherits. A version without Sharing is skipped if it was scaled to 0.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -159,8 +159,8 @@ type Mode string
 // ReadableMode is the default mode for a task's files, so that an entrypoint can still read them after it drops root.
 const ReadableMode Mode = "0444"
 
-// FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs from store format 3 keep 0400, because
-// programs refuse a private key that others can read. Such a job gets ReadableMode only if it opts in to the image's user.
+// FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs created in store format 3 keep 0400, because
+// programs reject private keys that others can read. If such a job opts in to running as the image's user, it gets ReadableMode.
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode

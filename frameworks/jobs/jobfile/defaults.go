@@ -10,7 +10,7 @@ import (
 )
 
 // withoutDefaults returns a copy of a normalized job without the settings that Complete would fill in. Many defaults
-// depend on other settings, so it finds them by trial: it clears one field at a time.
+// depend on other settings, so the function finds the defaults by clearing one field at a time and checking the result.
 func withoutDefaults(s *job.Spec) *job.Spec {
 	r := reduction{spec: clone(s), want: encode(completed(s))}
 	r.reduceFields(nil)
@@ -23,8 +23,8 @@ type reduction struct {
 	want []byte
 }
 
-// fieldPath locates a field in a job, as a sequence of struct field indexes. In a list, the path selects the field in
-// all items, so that the work isn't quadratic in the list's length.
+// fieldPath locates a field in a job, as a sequence of struct field indexes. A path that passes through a list selects
+// the field in every item at once, so that the work isn't quadratic in the list's length.
 type fieldPath []int
 
 // in returns the fields of s that the path selects. The empty path selects s itself.

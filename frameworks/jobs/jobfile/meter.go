@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxSteps lets a template print a few lines for each of 2,000 endpoints. A step takes about a microsecond.
+	// maxSteps is a template's work limit. It's enough to print a few lines for each of 2,000 endpoints. A step takes about a microsecond.
 	maxSteps = 500_000
 	// bytesPerStep is how many bytes of text cost one step, and stepsPerNumber is the cost of printing a number.
 	bytesPerStep   = 16
@@ -21,9 +21,9 @@ const (
 	maxValueDepth = 6
 )
 
-// meter limits the time and memory that a template uses. The limits for job files aren't enough, because templates have
-// loops. Each expression is charged for the size of its result, since HCL's work on a value is roughly proportional to
-// that size. When the steps run out, the meter panics: HCL can't be canceled, and keeps evaluating after an error.
+// meter limits the time and memory that a template uses. Templates have loops, so the limits for job files aren't
+// enough. Each expression costs steps in proportion to the size of its result, which roughly tracks HCL's work. When
+// the steps run out, the meter panics, because HCL can't be canceled and keeps evaluating after an error.
 type meter struct{ left int }
 
 func (m *meter) spend(steps int) {

@@ -32,7 +32,7 @@ func (f *File) decodeJobs(body hcl.Body, scope *hcl.EvalContext) ([]job.Spec, hc
 	return specs, problems
 }
 
-// decodeJob decodes a job block. A task block's label is optional, which an HCL schema can't express, so tasks are decoded separately.
+// decodeJob decodes a job block. It decodes the task blocks separately, because an HCL schema can't express their optional label.
 func (f *File) decodeJob(block *hcl.Block, scope *hcl.EvalContext, s *job.Spec) hcl.Diagnostics {
 	rest := *block.Body.(*hclsyntax.Body) //nolint:forcetypeassert // parse makes no others
 	all := rest.Blocks
@@ -103,7 +103,7 @@ func (f *File) decodeTask(b *hclsyntax.Block, scope *hcl.EvalContext) (c job.Con
 	return c, problems
 }
 
-// enabledBlocks returns a copy of a body without the blocks that have `enabled = false`. It strips the attribute from the remaining blocks.
+// enabledBlocks returns a copy of a body without the blocks that have `enabled = false`. It also removes "enabled" from the other blocks.
 func enabledBlocks(body *hclsyntax.Body, scope *hcl.EvalContext) (_ *hclsyntax.Body, problems hcl.Diagnostics) {
 	result := *body
 	result.Blocks = nil

@@ -177,7 +177,7 @@ var (
 	templateFunctions = map[string]function.Function{"length": newFunction(length, "list"), "join": newFunction(join, "separator", "list")}
 )
 
-// newFunction returns a function that accepts any argument types, because converting a long tuple to a list takes quadratic time.
+// newFunction returns an HCL function with untyped parameters. A list parameter would make HCL convert tuples, which takes quadratic time.
 func newFunction(call func([]cty.Value) (cty.Value, error), names ...string) function.Function {
 	spec := &function.Spec{Type: function.StaticReturnType(cty.DynamicPseudoType), Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) { return call(args) }}
 	for _, name := range names {

@@ -38,8 +38,8 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if that is the team's default. It skips those that
-// name a network or already run outside "cluster". It leaves the network mode alone, so that an app's ports keep their meaning.
+// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if that's the team's default. An app or pod is
+// skipped if it names a network or already runs outside "cluster". The network mode doesn't change, so ports keep their meaning.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return
@@ -58,7 +58,7 @@ func (c *call) applyDefaultNetwork(ch *change) {
 	}
 }
 
-// target is a port in an app's definition. A host port becomes a task port and is found by name. Any other port needs its number.
+// target identifies one of an app's ports. A host port is identified by the name of its task port, and any other port by its number.
 type target struct {
 	name   string
 	number int
@@ -115,7 +115,7 @@ func variable(port string) string {
 	return "PORT_" + strings.ToUpper(strings.ReplaceAll(port, "-", "_"))
 }
 
-// addPort adds a host port to the task. If the app declared the port as, say, 8080, then PORT_8080 also holds the actual port number.
+// addPort adds a host port to the task. If the app declared the port as 8080, for example, the variable PORT_8080 gets the real number.
 func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	index := strconv.Itoa(len(t.targets))
 	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)

@@ -23,7 +23,7 @@ func podRoutes() []route {
 	}
 }
 
-// scope says whether a request excludes the team's apps or its pods. Groups, deployments and the queue include both.
+// scope says whether a request covers the team's apps, its pods, or both. Requests for groups, deployments and the queue cover both.
 type scope struct{ noApps, noPods bool }
 
 func scopeOf(path string) scope {
@@ -148,7 +148,7 @@ func (a action) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]string{"action": a.Action, "app": a.App})
 }
 
-// affected returns the IDs of a deployment's pods, or of its apps.
+// affected returns the IDs of a deployment's pods if the flag is set, and otherwise the IDs of its apps.
 func (d *deployment) affected(pods bool) []string {
 	return each(slices.DeleteFunc(slices.Clone(d.actions), func(a action) bool { return a.isForPod() != pods }), func(a action) string { return a.App })
 }

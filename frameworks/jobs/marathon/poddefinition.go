@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// pod is a pod as users describe it. Fields of type `any` have the same format as in an app, so podSpec leaves them to the app checks.
+// pod is a pod as users describe it. Fields of type `any` have the same format as in an app, so the code for apps validates them.
 type pod struct {
 	ID          string            `json:"id"`
 	Version     string            `json:"version,omitempty"`

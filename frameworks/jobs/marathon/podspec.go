@@ -99,7 +99,7 @@ var podPaths = strings.NewReplacer(
 	"/container/", "", "/env/", "environment/", "/healthChecks", "healthCheck", "/fetch", "artifacts",
 )
 
-// asApp adds the pod's networks and endpoints to an app, and translates it to a job. The at argument prefixes field paths in messages.
+// asApp adds the pod's networks and endpoints to an app, and translates the app to a job. Field paths in messages get the given prefix.
 func (t *podTranslation) asApp(at string, app object) (s job.Spec) {
 	path := func(field any) string { return at + strings.TrimPrefix(podPaths.Replace(fmt.Sprint(field)), "/") }
 	app["id"], app["networks"], app["requirePorts"] = t.problems.ID, t.Networks, t.joins(hostMode)
@@ -190,7 +190,7 @@ func (t *podTranslation) container(at string, c *podContainer) job.Container {
 	return out
 }
 
-// mounts translates a container's mounts. It adds ephemeral and persistent ones to out.Mounts, and returns the others as app volumes.
+// mounts translates a container's mounts. Ephemeral and persistent volumes go into out.Mounts. The rest are returned as app volumes.
 func (t *podTranslation) mounts(at string, c *podContainer, out *job.Container) (volumes []volume) {
 	for _, m := range c.VolumeMounts {
 		n := slices.IndexFunc(t.Volumes, func(v podVolume) bool { return v.Name == m.Name })

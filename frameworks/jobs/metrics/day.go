@@ -15,7 +15,7 @@ import (
 // dayStep is the time between data points in a job.Day. It must match the 5m in the queries below.
 const dayStep = 5 * time.Minute
 
-// METRIC stands for one job's series. These queries aggregate away the "instance" label, because it changes with the leader.
+// In these queries, METRIC is a placeholder for one job's series. They drop the "instance" label, because it changes with the leader.
 const (
 	average = `max(avg_over_time(METRIC[5m]))`
 	peak    = `max(max_over_time(METRIC[5m]))`

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// jobKey holds the labels of a job's series. All dispatches of a job share one key, with the job's name and the type "dispatch".
+// jobKey holds the labels of a job's series. All dispatches of a parameterized job share a key: that job's name and the type "dispatch".
 type jobKey struct {
 	name string
 	kind job.Type
@@ -17,7 +17,7 @@ type jobKey struct {
 
 func keyOf(j *job.Job) jobKey { return jobKey{cmp.Or(j.Spec().DispatchOf, j.Name), typeOf(j.Spec())} }
 
-// sender sends one of a job's series. The given labels are added after the labels that all of the job's series share.
+// sender sends one of a job's series. The given labels follow the job's common labels.
 type sender func(g Gauge, value float64, labels ...string)
 
 // collectJobs sends the series of the jobs that aren't stopped.
@@ -63,7 +63,7 @@ func countInstances(s *job.State, group []*job.Job) (should, serving float64) {
 	return should, serving
 }
 
-// idleTime returns how long a rollout has gone without progress. Failed rollouts count, because they keep trying if they can't roll back.
+// idleTime returns how long a rollout has made no progress. It includes failed rollouts, which keep trying if they can't roll back.
 func idleTime(d job.Deployment, now time.Time) time.Duration {
 	if d.Phase != job.Pending && d.Phase != job.Running && d.Phase != job.Failed {
 		return 0

@@ -39,7 +39,7 @@ type Team struct {
 type Scrape struct {
 	Now  time.Time
 	Raft store.Status
-	// Teams are reported only by the leader. If followers reported them too, sums would count each job several times, some with stale data.
+	// Teams are reported only by the leader. Otherwise, a sum would count each job once per scheduler, and include followers' stale data.
 	Teams []Team
 	// Certificates holds the stored certificates. A scrape reports only those for the routes in Teams.
 	Certificates certificate.Stored

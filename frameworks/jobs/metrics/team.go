@@ -59,7 +59,7 @@ func collectTeam(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	}
 }
 
-// emptySince returns the time when a job with no instances started waiting for an instance.
+// emptySince returns when a job that has no instances began to wait for one.
 func emptySince(j *job.Job) time.Time {
 	since := j.Current().Time
 	if j.Spec().Type == job.Batch {

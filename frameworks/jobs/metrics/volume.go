@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// collectBackups sends the series of each volume that has a backup block. It skips the volumes of jobs that the reader
-// may not see, because t.State hides those jobs but still lists their volumes.
+// collectBackups sends the series of each volume that has a backup block. t.State hides the jobs that the reader may
+// not see, but still lists their volumes, so this function must skip those volumes.
 func collectBackups(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	sent := map[[2]string]bool{} // a series that comes twice would fail the whole scrape
 	for _, v := range t.State.SortedVolumes() {

@@ -29,7 +29,7 @@ const (
 //go:embed task.sh
 var script string
 
-// Job returns the normalized job that runs a team's backup or restore. The taken argument is the point in time that a backup captures.
+// Job returns the normalized job that runs a team's backup or restore. For a backup, the given time is when the data was captured.
 func Job(team string, run transfer.Run, repository job.Repository, taken time.Time) (job.Spec, error) {
 	series, c := run.Series, run.Copies[0]
 	owner := &series.Owner.Task

@@ -39,7 +39,7 @@ func (o *operation) backUp(ctx context.Context) error {
 	return err
 }
 
-// restore restores a backup into a new volume, and then switches the jobs over to it. Until then, they keep running on the old volume.
+// restore restores a backup into a new volume while the jobs keep running on the old one. Then it switches them to the new volume.
 func (o *operation) restore(ctx context.Context) error {
 	c := o.Copies[0]
 	agent := o.agent(c.At.Agent)
@@ -61,7 +61,7 @@ func (o *operation) restore(ctx context.Context) error {
 	return o.replace(ctx, volumes[c.Scratch].ID)
 }
 
-// runRestic starts the operation's restic job and waits for it to end. The job mounts the volume with the given ID, or a new one for "".
+// runRestic runs the operation's restic job to its end. The job mounts the volume with the given ID, or a new volume if the ID is empty.
 func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, error) {
 	t := o.session.team
 	repository, err := job.RepositoryIn(t.State().Secrets, o.Series.Secret)

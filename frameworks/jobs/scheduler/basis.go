@@ -42,8 +42,8 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 
 type headKey struct{}
 
-// FromHead marks ctx as a request from the named head job. When a Team call with that context reaches the core, the
-// head must still dispatch all the given workers. Otherwise, the call fails and changes nothing.
+// FromHead marks ctx as a request from the named head job. A Team call with this context fails and changes nothing if
+// the head has since ended, or no longer dispatches all the given worker jobs.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// defaultUser is the user that a task runs as when no user is set by its job, team or image, or by the policies.
+// defaultUser is the user for a task when its job, its team, its image and the policies don't name a user.
 const defaultUser = "nobody"
 
 // errChosen ends a session because the team's role or user has changed since its framework was created.

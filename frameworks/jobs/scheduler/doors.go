@@ -30,7 +30,7 @@ type Doors struct {
 	outdated <-chan struct{}
 
 	claimsMu sync.Mutex
-	// claims holds the routes of requests that aren't stored yet. It lives here because a team's core can't see other teams' routes.
+	// claims holds the routes of requests that aren't stored yet. They're kept here because a team's core can't see other teams' routes.
 	claims map[*claim][]frontdoor.Route
 
 	holds holdCache
@@ -125,7 +125,7 @@ func (s *session) watchDoors(ctx context.Context) error {
 	}
 }
 
-// unrouted returns the IDs of the draining instances that no front door routes to anymore. It omits those already marked as Unrouted.
+// unrouted returns the IDs of draining instances that the front doors have stopped routing to, but that aren't marked Unrouted yet.
 func (t *Team) unrouted() (ids []string) {
 	var waiting []*job.Instance
 	state := t.State()

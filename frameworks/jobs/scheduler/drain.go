@@ -42,8 +42,8 @@ func (s *session) announce(o *mesos.InverseOffer) {
 	s.core.Fleet.Announce(id, agent, start, end)
 }
 
-// sendLabels sends the framework's labels if they have changed. The labels report drain progress, and whether the team wants to borrow.
-// While the team is pulling, the same update asks for offers of nothing but disk, too.
+// sendLabels sends the framework's labels if they have changed. The labels report drain progress, and whether the team
+// wants to borrow. If the team is pulling images, the update also asks the master for offers that contain only disk.
 func (s *session) sendLabels(borrowing, pulling bool) {
 	reports := map[string]evacuate.Report{}
 	for agent, r := range s.core.Rollouts.DrainReports() {
@@ -72,7 +72,7 @@ func (s *session) sendLabels(borrowing, pulling bool) {
 	}
 }
 
-// offersForPulls returns the smallest offers that a pull can use. Disk alone is all that a team at its quota limit can get.
+// offersForPulls returns a filter that also accepts disk-only offers, because a team at its quota limit can't get anything else.
 func offersForPulls() *mesos.OfferFilters {
 	least := &mesos.OfferFilters_MinAllocatableResources{}
 	for name, amount := range map[string]float64{"cpus": job.MinExecutorCPUs, "mem": job.MinExecutorMem, "disk": job.PullDisk} {
@@ -88,7 +88,7 @@ func (l frameworkLabels) message() *mesos.Labels {
 
 var firstUser = regexp.MustCompile(`'FrameworkInfo.user' .* from '(.+)' to '`)
 
-// reportRejected reports whether a rejected call came from sendLabels. If the master objected to the user, it schedules a retry.
+// reportRejected reports whether a rejected call came from sendLabels. It schedules a retry if the framework's user was the cause.
 func (s *session) reportRejected(call *calls.Call, err error) bool {
 	if reports, _ := evacuate.Reports(call.GetUpdateFramework().GetFrameworkInfo()); reports == nil {
 		return false

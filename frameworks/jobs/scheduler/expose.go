@@ -65,8 +65,8 @@ func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	return all
 }
 
-// ownNetworkLabels returns the labels that a job sets on a network. It drops reserved labels, because a version stored
-// by an earlier release can have some that no policy has approved.
+// ownNetworkLabels returns the labels that a job sets on a network. It drops reserved labels, because a job stored by
+// an earlier release may have reserved labels that no policy approved.
 func (t task) ownNetworkLabels(network string) map[string]string {
 	labels := maps.Clone(t.NetworkLabels[network])
 	maps.DeleteFunc(labels, func(key, _ string) bool { return job.IsReservedNetworkLabel(key) })

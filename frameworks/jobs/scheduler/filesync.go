@@ -28,8 +28,8 @@ const (
 	// maxSyncWorkers is how many agents receive files at once. Each agent receives one instance's files at a time.
 	maxSyncWorkers  = 32
 	deliveryTimeout = 30 * time.Second
-	// A delivery counts as failed after maxRefusals refusals, or once it has kept failing for retryDeadline. If the agent
-	// is down, its instances become unreachable before that deadline, and get their files when the agent is back.
+	// A delivery counts as failed after maxRefusals refusals, or after failing for retryDeadline. If the agent is down,
+	// its instances are marked unreachable before the deadline, and they get their files when the agent returns.
 	maxRefusals     = 3
 	retryDeadline   = 5 * time.Minute
 	maxRetryBackoff = 15 * time.Second
@@ -51,7 +51,7 @@ type delivery struct {
 	generation int
 	files      []job.RenderedFile
 	signals    []string
-	// failures and refusals count attempts since the last success. The failing field is the time when the failures began.
+	// failures and refusals count attempts since the last success. The time fields say when the failures began and when to retry.
 	failures, refusals int
 	failing, next      time.Time
 }
@@ -139,8 +139,8 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 	}
 }
 
-// recordAttempt records the result of a delivery attempt. If final is true, the caller must report the result to the
-// core. A failed delivery is still retried after that report.
+// recordAttempt records the result of a delivery attempt. If it returns true, the caller must report the result to the
+// core. A failed delivery is still retried after it has been reported.
 func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0

@@ -53,7 +53,7 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		"PET_LOCAL_ADDR": own,
 		"TF_CONFIG":      string(config),
 	}
-	// An instance with several GPUs needs several processes. Leave LOCAL_RANK unset in that case, or Lightning won't start them.
+	// An instance with several GPUs needs several processes, and Lightning only starts them if LOCAL_RANK is unset.
 	if t.GPUs <= 1 {
 		env["LOCAL_RANK"] = "0"
 		env["LOCAL_WORLD_SIZE"] = "1"

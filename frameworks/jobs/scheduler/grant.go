@@ -14,7 +14,7 @@ type Grants struct {
 	Heads map[string]*job.Grantor
 }
 
-// ClaimGrants has a ClaimGrant for each job that makes claims, by name.
+// ClaimGrants maps job names to their ClaimGrant. It has only the jobs that make claims.
 type ClaimGrants map[string]ClaimGrant
 
 // ClaimGrant has the arguments for job.Claims.Renewed.
@@ -22,7 +22,7 @@ type ClaimGrant struct{ Made, Exempt []string }
 
 type grantsKey struct{}
 
-// WithGrants adds g to ctx. If Team.SubmitNormalized or Team.Rollback succeeds with the new context, it also stores g.
+// WithGrants adds grants to ctx. If a Team.SubmitNormalized or Team.Rollback call with the new context succeeds, it stores the grants.
 func WithGrants(ctx context.Context, g Grants) context.Context {
 	return context.WithValue(ctx, grantsKey{}, g)
 }

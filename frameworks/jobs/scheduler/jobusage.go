@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// mostMeasured limits the instances in a job.Measurement, because each can cost a request to an agent.
+	// mostMeasured limits the number of instances in a job.Measurement, because each instance can cost a request to an agent.
 	mostMeasured = 50
 	measureTime  = 5 * time.Second
 )
@@ -40,8 +40,8 @@ func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Meas
 	return result
 }
 
-// PullProgress says how far the pull of a job's image has come, or returns "". It asks about one task only. An agent sends no status
-// updates during a pull, but it writes the progress to the task's stderr.
+// PullProgress describes the progress of a job's image pull, or returns "". It checks only one task. It reads the
+// progress from the task's stderr, because an agent sends no status updates during a pull.
 func PullProgress(ctx context.Context, t *Team, state *job.State, j *job.Job) string {
 	task, agent := j.Pulling.ID, j.Pulling.Agent
 	for i := range state.InstancesFrom(j.Name, 0) {

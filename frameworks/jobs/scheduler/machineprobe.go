@@ -22,8 +22,8 @@ func (p *prober) noteAgents(agents []*fleet.Agent) {
 	}
 }
 
-// addMachineProbe adds a probe of the agent's own port. This is the fallback for an instance that has clients on the
-// "cluster" network but no forwarded port to probe. The known argument is the instance's existing probe, or nil.
+// addMachineProbe adds a probe of the agent's own port. It's the fallback for an instance that has clients on the
+// "cluster" network, but has no forwarded port to probe. Pass the instance's existing probe, or nil if it has none.
 func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
 	switch {

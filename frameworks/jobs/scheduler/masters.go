@@ -46,7 +46,7 @@ func listMasters(ctx context.Context, masters *leader.Client) []string {
 	return []string{response.Request.URL.Host}
 }
 
-// masterList has the addresses of the masters, once a template has asked for them.
+// masterList holds the masters' addresses. They're only fetched once a template has asked for them.
 type masterList struct {
 	wanted    atomic.Bool
 	addresses atomic.Pointer[[]string]

@@ -18,8 +18,8 @@ func (t *Team) startMeter(commit store.Commit) {
 	}
 }
 
-// meter periodically adds the usage of running instances to the ledger. It skips this at startup and while there is no
-// master, because an instance that appears to be running at those times may have ended long ago.
+// meter periodically adds the usage of running instances to the ledger. It doesn't do so at startup or while there is
+// no master, because instances that appear to be running at those times may have ended long ago.
 func (s *session) meter(ctx context.Context) error {
 	for {
 		select {

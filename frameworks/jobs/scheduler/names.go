@@ -17,8 +17,8 @@ import (
 type Names struct {
 	// Servers returns the schedulers' DNS addresses, as seen from the given agent address. The field is nil if there are no DNS servers.
 	Servers func(agent string) []netip.AddrPort
-	// Public is set if other teams may resolve this team's job names. Tasks on their agent's network can query each
-	// other's resolvers, so they get a resolver only if Public is set.
+	// Public is set if other teams may resolve this team's job names. A task on its agent's network gets a resolver
+	// only if Public is set, because any other task on that network could query the resolver.
 	Public bool
 }
 
@@ -40,7 +40,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	if dropResolverVariable(info) {
 		return info
 	}
-	// A resolver on the agent's network would keep other tasks from listening on 0.0.0.0:53, so skip it if the agent offers port 53.
+	// If the agent offers port 53, don't add a resolver on its network. The resolver would stop tasks from listening on 0.0.0.0:53.
 	if !t.ResolvesNames(task) || len(task.Networks) == 0 && l.HasPort53 {
 		return info
 	}
@@ -60,8 +60,8 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	return info
 }
 
-// dropResolverVariable removes jobproto.ResolverVariable, because the agent would trust a value that the job has set.
-// It reports whether the variable was set.
+// dropResolverVariable removes jobproto.ResolverVariable from a task, and reports whether it was set. The agent trusts
+// this variable, so a job must not be able to choose its value.
 func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
 	isResolver := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")

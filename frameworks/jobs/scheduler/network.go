@@ -80,7 +80,7 @@ func namesOnCluster(state *job.State, specs []job.Spec) map[string]bool {
 	return names
 }
 
-// outsideHint returns a warning if a job outside the "cluster" network seems to connect to a job inside, which would refuse the connection.
+// outsideHint warns if a job outside the "cluster" network seems to connect to a job on that network. The connection would be refused.
 func outsideHint(s *job.Spec, inside map[string]bool, domain string) string {
 	task := &s.Task
 	if task.OnCluster() {

@@ -26,7 +26,7 @@ const (
 	unmountTime = 30 * time.Second
 )
 
-// operation carries out a transfer.Run. All record changes go through the core, which rejects them once the run has ended.
+// operation carries out a transfer.Run. It changes stored records only through the core, which rejects changes once the run has ended.
 type operation struct {
 	transfer.Run
 
@@ -177,7 +177,7 @@ func (o *operation) checkMovable(ctx context.Context) error {
 	return nil
 }
 
-// copyOver copies a volume to the target machine and returns the copy's ID. It verifies the checksum that the target computes from disk.
+// copyOver copies a volume to the target machine and returns the copy's ID. It fails if the checksum of the copy on disk doesn't match.
 func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _ error) {
 	archive, err := o.agent(c.From).export(ctx, c.Volume.Name, c.Volume.ID, true)
 	for began := time.Now(); leader.IsStatus(err, http.StatusConflict) && time.Since(began) < unmountTime && backoff.Sleep(ctx, operationPoll) == nil; {

@@ -76,8 +76,8 @@ func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all ma
 	return all
 }
 
-// take returns the resources that a launch uses, the operations that must precede the launch, and the rest of the offer. An instance
-// with persistent volumes runs in its own reservation, which the operations resize to fit. The reservation never includes ports.
+// take returns the resources that a launch uses, the operations that must run first, and the rest of the offer. An instance with
+// persistent volumes runs in its own reservation, so the operations resize that reservation to fit. Ports are never reserved.
 func (t *Team) take(offered resource.Resources, l placement.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
 	id, pool := l.Instance.Reservation, t.inPool(offered, l.Pool)
 	if id == "" {

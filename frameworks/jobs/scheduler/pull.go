@@ -13,8 +13,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withPullCredentials gives a task the pull token for a cluster image, or else the team's login for the image's
-// registry. The credentials aren't part of the job's version, so changing a login restarts nothing.
+// withPullCredentials gives a task the credentials to pull its image: a token for a cluster image, or the team's registry
+// login for any other image. The credentials aren't part of the job's version, so changing a login restarts nothing.
 func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := task{Task: &l.Version.Spec.Task}
 	var config []byte
@@ -31,7 +31,7 @@ func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mes
 	return info
 }
 
-// clusterAccess returns an encoded clusterimage.Access for an agent. Its token is always for team t, even if the image names another team.
+// clusterAccess returns an encoded clusterimage.Access for an agent. The token is always for team t, even for another team's image.
 func clusterAccess(t *Team, imageName, agent string) []byte {
 	image, err := job.ParseClusterImage(imageName)
 	if err != nil || t.Uploads == nil {

@@ -17,8 +17,8 @@ import (
 const (
 	// templateRound is how often the renderer checks templates and their endpoints for changes.
 	templateRound = 200 * time.Millisecond
-	// Changed endpoints are rendered once they have been stable for settleTime, but the wait never exceeds maxSettleTime. That
-	// limit is below the default for update.drain, so that a load balancer drops an instance before the instance is killed.
+	// Templates are rendered once their endpoints have been stable for settleTime, or after maxSettleTime at the latest.
+	// maxSettleTime is less than the default update.drain, so that a load balancer drops an instance before it's killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
 	// renderRest limits a renderer's CPU use: after each pass, it sleeps at least this many times as long as the pass took.
@@ -181,8 +181,8 @@ func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	return string(hash.Sum(nil))
 }
 
-// evaluate renders a version's templates. The stored argument is the previous rendering, or nil. If ctx ends, the result
-// is incomplete. That's harmless, because the caller stores it through ask, which stores nothing once ctx has ended.
+// evaluate renders a version's templates, given the previous rendering or nil. If ctx ends, the result is incomplete.
+// That's harmless, because the caller saves the result with the ask function, which does nothing once ctx has ended.
 func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
 	if door := v.Spec.Task.FrontDoor; door != nil {
 		return r.doorFiles(door)

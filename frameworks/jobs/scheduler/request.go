@@ -22,7 +22,7 @@ import (
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// The master accepts a REQUEST call of at most 1,000 entries and 64 KiB. A larger gang requests only part of its resources.
+// The master limits a REQUEST call to 1,000 entries and 64 KiB. If a gang needs more, only part of its resources are requested.
 const maxRequestEntries, maxRequestSize = 1000, 63 << 10
 
 // request is the framework's latest REQUEST call.

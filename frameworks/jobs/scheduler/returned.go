@@ -14,15 +14,15 @@ import (
 // The minimum interval between searches for unknown tasks is searchPause, plus searchPausePerAgent for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// reconnectTracker decides when to reconcile all tasks again, to search for unknown ones. After the store is restored from a backup,
-// an agent may be running instances that the backup lacks. If that agent connects late, the first reconciliation misses them.
+// reconnectTracker decides when to search for unknown tasks by reconciling all tasks again. If the store was restored from a
+// backup, an agent may run instances that the store doesn't know. The first reconciliation misses them if the agent connects late.
 type reconnectTracker struct {
-	// seen has the IDs of the agents that an earlier agent list showed as reregistered. It's nil before the first list.
+	// seen has the IDs of the agents that are known to have reregistered. It's nil until the first agent list arrives.
 	seen map[string]bool
-	// unsearched counts the agents that have reconnected since the last search. The next field is the earliest time to search again.
+	// unsearched counts the agents that have reconnected since the last search. The time field says when another search may start.
 	unsearched int
 	next       time.Time
-	// closed has the IDs of the agents that were closed in the last list.
+	// closed has the IDs of the agents that were marked Closed in the last agent list. A closed agent takes no new tasks.
 	closed map[string]bool
 }
 
@@ -62,8 +62,8 @@ func (r *reconnectTracker) searchDue(agents []*fleet.Agent, now time.Time) bool 
 	return true
 }
 
-// askAbout reconciles tasks whose agent has reconnected. It has to ask, because a new master doesn't know which tasks a
-// rebooted machine has lost, and so sends no updates for them. The next periodic reconciliation can be half a minute away.
+// askAbout reconciles the tasks of agents that have reconnected. A new master sends no updates for tasks that were lost in a reboot,
+// because it doesn't know about them. Without this call, the scheduler could wait half a minute for the periodic reconciliation.
 func (s *session) askAbout(tasks []step.Task) {
 	const perCall = 1000
 	for some := range slices.Chunk(tasks, perCall) {
@@ -79,7 +79,7 @@ func (s *session) askAbout(tasks []step.Task) {
 // restored from a backup, the agent may already be running a replacement that the backup lacks. The delay lets the core
 // learn about that replacement, so that the core doesn't start a second one. The zero value is ready to use.
 type goneFilter struct {
-	// searched holds the IDs of agents covered by a full reconciliation. The held set has the IDs of tasks whose status is delayed.
+	// searched has the IDs of agents whose tasks have all been reconciled. The held set has the IDs of tasks whose status is delayed.
 	searched, held map[string]bool
 }
 

@@ -60,7 +60,7 @@ func (t *Team) otherRoles(more []job.Spec) []string {
 	return slices.Sorted(maps.Keys(roles))
 }
 
-// obstacle says why the master wouldn't let the team use a role, or returns "". The reserve flag also checks the right to reserve.
+// obstacle says why the master wouldn't let the team use a role, or returns "". If reserve is true, it checks reservations too.
 func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
 	if err := resource.ValidateRole(role); err != nil {
 		return err.Error(), nil //nolint:nilerr // that is the answer
@@ -79,8 +79,8 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 	return allowed.CannotReserve, nil
 }
 
-// CheckRoles checks that the policies allow the team the roles and reservations that the given normalized jobs need. It
-// skips stored jobs whose roles are unchanged, so that those jobs can still be scaled down.
+// CheckRoles returns an error if the given normalized jobs need a role or a reservation that the policies deny the
+// team. It skips stored jobs whose roles are unchanged, so that those jobs can still be scaled down.
 func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
 	for _, s := range specs {

@@ -66,7 +66,7 @@ func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.Task
 	return info
 }
 
-// ownURLs returns the URLs at which an agent can reach this scheduler's API. If the API's URL has no specific host, it has to guess.
+// ownURLs returns the URLs at which an agent can reach this scheduler's API. If the API listens on all addresses, the URLs are guesses.
 func (t *Team) ownURLs(agent string) (all []string) {
 	api, err := url.Parse(t.Store.API())
 	if err != nil || api.Hostname() != "" && !net.ParseIP(api.Hostname()).IsUnspecified() {

@@ -53,7 +53,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 	}
 }
 
-// agentsToMeasure returns the agents that run autoscaling jobs, and whether any job autoscales. The all flag includes other jobs' agents.
+// agentsToMeasure returns the agents that run an autoscaling job (or any job, if all is true), and whether any job autoscales.
 func agentsToMeasure(state *job.State, all bool) (agents map[string]bool, scaling bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {

@@ -90,7 +90,7 @@ func (vs Volumes) stream(ctx context.Context, run transfer.Run, work func(contex
 	return ended, nil
 }
 
-// tendVolumes starts the agent visits and volume operations in a step's output, each in its own goroutine.
+// tendVolumes starts the volume work that a step of the core asked for. Each agent visit and each operation gets its own goroutine.
 func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 	for _, v := range out.Visits {
 		s.background.Go(func() {

@@ -34,14 +34,14 @@ const (
 	agentSilent
 )
 
-// witness asks the master whether an agent is alive. If a newly elected scheduler has never reached an instance, it can't tell
-// a firewall from a dead machine. The master can, because agents connect to the master. A witness is safe for concurrent use.
+// witness asks the master whether an agent is alive. When a new leader has never reached an instance, the cause could be a firewall
+// or a dead machine. The master can tell which, because agents connect to the master. A witness is safe for concurrent use.
 type witness struct {
 	questions singleflight.Group
 	asking    atomic.Int32
 	// settled is the deadline for missing agents to reconnect to the master. It's nil until the first agent list arrives.
 	settled atomic.Pointer[time.Time]
-	// mostMissing is used only by noteAgents.
+	// mostMissing needs no lock, because only noteAgents uses it.
 	mostMissing bool
 }
 
@@ -109,8 +109,8 @@ func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
 
-// judgeUnreached reports whether a failed connection is harmless, for an instance that this leader has never reached.
-// It's harmless if, for example, a firewall is in the way or the instance doesn't listen by design. After a harmless
+// judgeUnreached handles a failed connection to an instance that this leader has never reached. It reports whether the
+// failure is harmless, as when a firewall is in the way or the instance doesn't listen by design. After a harmless
 // failure, the prober stops asking the master, so that a later restart of the agent doesn't count against the instance.
 func (p *prober) judgeUnreached(b *probe) (harmless bool) {
 	switch {

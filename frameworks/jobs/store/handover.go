@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// HandOver asks another voter to become the leader, and returns that voter's address. It considers only voters that pass the fit
-// function. It returns "" if no voter qualifies, or if this scheduler isn't the leader. The chosen voter can still lose the election.
+// HandOver asks another voter to become the leader, and returns that voter's address. The callback says which voters qualify.
+// The result is "" if none does, or if this scheduler isn't the leader. The chosen voter can still lose the election.
 func (s *Store) HandOver(ctx context.Context, fit func(group.About) bool) (address string) {
 	if s.transport == nil || s.raft.State() != raft.Leader {
 		return ""

@@ -82,7 +82,7 @@ func (k Keys) find(id string) (key, error) {
 	return key{}, errors.New("it's encrypted with a key that isn't in encryption_key_file; put that key back, in any line")
 }
 
-// chunks seals or opens the chunks of one message, in order.
+// chunks encrypts or decrypts the chunks of one message, in order.
 type chunks struct {
 	cipher.AEAD
 
@@ -152,7 +152,7 @@ type decrypter struct {
 	left int64
 }
 
-// decrypter returns a reader for r's plaintext, and the plaintext's size. Pass r's length as the size. Unencrypted data passes through.
+// decrypter takes r and its length, and returns a reader for the plaintext and the plaintext's size. Unencrypted data passes through.
 func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 	buffered := bufio.NewReaderSize(r, headerSize)
 	header, _ := buffered.Peek(headerSize) // the next read has the same error

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// lastMemberWait is how long the last listed scheduler waits for the removed one to answer. After that, it fails with ErrLastMember.
+// lastMemberWait is how long the last listed scheduler waits for a removed peer to answer, before it fails with ErrLastMember.
 const lastMemberWait = 5 * time.Second
 
 // ErrLastMember means that the group's only other member was removed from the List and doesn't answer. Raft can't
@@ -107,7 +107,7 @@ func (s *Store) withMembers(addresses []string) []string {
 	return all
 }
 
-// canSpare reports whether a member can be removed. A majority of the other voters must answer, including at least one listed voter.
+// canSpare reports whether a member can be removed. A majority of the other voters must answer, including at least one on the list.
 func (s *Store) canSpare(id raft.ServerID, peers []peer, list List) bool {
 	var voters, answering, staying int
 	for _, m := range s.servers() {

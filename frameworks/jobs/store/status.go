@@ -4,7 +4,7 @@ import "github.com/hashicorp/raft"
 
 // Status is a scheduler's local view of its Raft group.
 type Status struct {
-	// HasLeader is set if there is a leader and this scheduler has caught up. Leads also requires that this scheduler is the leader.
+	// HasLeader is set if there is a leader and this scheduler has caught up. Leads is set if, in addition, this scheduler is the leader.
 	HasLeader, Leads bool
 	// Applied is the index of the last entry of the log that has been applied.
 	Term, Applied uint64

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file has what uploads need from the store. The uploads themselves are stored outside the log.
+// This file has the store's helpers for uploads. The uploads themselves are stored outside the Raft log.
 
 // Majority returns the quorum size: a majority of the voting schedulers.
 func (s *Store) Majority() int {

@@ -27,7 +27,7 @@ func (l *lister) update(jobs []*api.Status) error {
 	return nil
 }
 
-// sendEnds reports the tasks in l.open that have ended. An unreachable instance counts as ended once another instance has its index.
+// sendEnds reports the tasks in l.open that have ended. An unreachable instance counts as ended once it has been replaced.
 func (l *lister) sendEnds(jobs []*api.Status) error {
 	active := map[string]bool{}
 	for _, s := range jobs {
@@ -86,7 +86,7 @@ func (l *lister) goesOn(jobs []*api.Status) bool {
 	return slices.ContainsFunc(jobs, func(s *api.Status) bool { return len(l.next(s)) > 0 || !isOver(s) && !l.indexIsDone(s) })
 }
 
-// indexIsDone reports whether the batch job index that the lister follows is finished for good. Other indexes may still be running.
+// indexIsDone reports whether the lister follows one index of a batch job, and that index has finished for good.
 func (l *lister) indexIsDone(s *api.Status) bool {
 	index := l.Index
 	if !l.All && l.last != nil {

@@ -87,7 +87,7 @@ func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	return nil
 }
 
-// current picks the newest running instance. It falls back to the newest active instance, then the newest of all, then nil.
+// current returns the newest instance, preferring running instances and then other active ones. It returns nil if there are none.
 func current(known []*job.Instance) (best *job.Instance) {
 	rank := func(i *job.Instance) int {
 		switch {

@@ -49,8 +49,8 @@ func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 	return archive.Close()
 }
 
-// gather fetches any upload that the teams use, unless this scheduler already has an intact copy. In the result, the keys
-// are part names in the backup and the values are local paths. A path is empty if every scheduler has lost the upload.
+// gather makes sure that this scheduler has an intact copy of each upload that the teams use. The result maps each
+// upload's name in the backup to its local path. The path is empty if every scheduler has lost the upload.
 func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[string]string, error) {
 	paths := map[string]string{}
 	for owner, state := range states {

@@ -30,7 +30,7 @@ import (
 )
 
 const (
-	// grace is how long an unused upload is kept after it was last sent or requested. shortGrace applies if the team is out of quota.
+	// grace is how long an unused upload is kept after it was last sent or requested. A team that is out of quota gets only shortGrace.
 	grace      = time.Hour
 	shortGrace = time.Minute
 	// minCharge is the least quota that an upload uses, however small it is. That way, the quota also limits the number of files.
@@ -229,7 +229,7 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	return err
 }
 
-// reserve reserves quota for an upload. If a stored job uses the upload, it may exceed the quota, because peers already accepted it.
+// reserve sets aside quota for an upload. An upload that a stored job uses may exceed the quota, because peers already accepted it.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()
@@ -303,8 +303,8 @@ func (f *Folder) Sweep(now time.Time) {
 	}
 }
 
-// deleteUnused deletes a team's unused uploads whose modification time is earlier than before. It returns the total
-// size of the remaining uploads. Pass the zero time to get that size without deleting anything.
+// deleteUnused deletes a team's unused uploads that were last modified before the given time. It returns the total size
+// of the remaining uploads. Pass the zero time to get that size without deleting anything.
 func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Time) (taken int64) {
 	entries, _ := os.ReadDir(f.dir(team)) // it's made with the first upload
 	for _, e := range entries {

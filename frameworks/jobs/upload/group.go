@@ -25,7 +25,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// The kinds of token holders. An agent's token can only read its upload. A scheduler's token can also ask a peer to copy the upload.
+// The kinds of token holders. An agent's token only allows reading one upload. A scheduler's token can also make a peer copy it.
 const (
 	agent     = "agent"
 	scheduler = "scheduler"
@@ -107,8 +107,8 @@ func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	return l
 }
 
-// URI returns the URI from which an agent fetches an upload. The own argument lists this scheduler's URLs, as the agent reaches them.
-// Agents cache downloads by URI, so the URI lists all schedulers in sorted order and doesn't depend on which one is the leader.
+// URI returns the URI from which an agent fetches an upload. Pass the URLs at which the agent can reach this scheduler. Agents
+// cache downloads by URI, so the URI must not depend on the leader. That's why it lists all schedulers in sorted order.
 func (g *Group) URI(team, digest string, own []string) string {
 	l := g.link(agent, team, digest)
 	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.Peers())))

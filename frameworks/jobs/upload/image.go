@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	// imagesSuffix can't collide with a team's name, because team names have no dots.
+	// imagesSuffix is added to a team's name by ImagesOf. The result can't be another team's name, because team names have no dots.
 	imagesSuffix = ".images"
 	maxManifest  = 128 << 10
 	maxConfig    = 4 << 20
 	maxLayers    = 128
 )
 
-// ImagesOf returns the name under which a team's images are stored. Each manifest, config and layer is an upload. Pass this name to
-// the upload methods in place of the team's name. Images are then stored like other uploads, but with their own folder and quota.
+// ImagesOf returns the name under which a team's images are stored. Pass it to the upload methods in place of the team's
+// name. Each manifest, config and layer is then stored as an upload, but in a separate folder and with a separate quota.
 func ImagesOf(team string) string { return team + imagesSuffix }
 
 // UsedIn returns a function for Folder.Used that reads from s.
@@ -135,8 +135,8 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
-// withHistory extends a set of digests from withBlobs with the team's older images. It returns the extended set, and a
-// list of the digests that it added, newest image first.
+// withHistory takes a set of digests from withBlobs, and adds the digests of the team's older images. It returns the
+// new set, and a list of the added digests, newest image first.
 func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
 	if !isImages(team) || f.History == nil {
 		return used, nil, nil

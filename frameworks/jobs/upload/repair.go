@@ -31,7 +31,7 @@ type Progress struct {
 	failed atomic.Int64
 }
 
-// AddTo wraps about so that its result includes the repair progress.
+// AddTo wraps a function that returns a group.About, so that the result includes the repair progress.
 func (p *Progress) AddTo(about func() group.About) func() group.About {
 	return func() group.About {
 		a := about()
@@ -80,7 +80,7 @@ func (g *Group) allReferences(ctx context.Context) (all []reference) {
 	return all
 }
 
-// references lists the uploads and image blobs that a team uses. Manifests name the blobs, so it first fetches any missing manifests.
+// references lists the uploads and image blobs that a team uses. It first fetches any missing manifests, because they list the blobs.
 func (g *Group) references(ctx context.Context, team string, state *job.State) ([]reference, error) {
 	images, manifests := ImagesOf(team), state.UsedImages()
 	failures := g.obtainAll(ctx, g.lacking(referencesTo(images, manifests)))
@@ -103,8 +103,8 @@ func (g *Group) lacking(uploads []reference) []reference {
 	})
 }
 
-// obtainAll copies one upload at a time, and returns an error for each failed copy. It ignores an upload that no
-// scheduler has, because the job that uses the upload reports the loss when an instance starts.
+// obtainAll copies one upload at a time, and returns an error for each failed copy. An upload that every scheduler has
+// lost isn't an error, because the job reports the loss when it starts an instance.
 func (g *Group) obtainAll(ctx context.Context, uploads []reference) (failures []error) {
 	if len(uploads) > 0 {
 		g.survey(ctx) // a new scheduler may not know the others yet

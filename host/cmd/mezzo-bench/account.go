@@ -12,7 +12,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// The principals of the shipped policies: an administrator, and a team with its role.
+// The principals that the shipped policies know: an administrator and a team. teamRole is the team's role.
 const (
 	admin    = "operator"
 	team     = "web"

@@ -28,7 +28,7 @@ func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Du
 	return time.Since(began).Seconds(), err
 }
 
-// runTrue runs /bin/true so many times in a new batch job, and returns the seconds until all have succeeded.
+// runTrue runs a new batch job with the given number of /bin/true tasks, and returns how many seconds it takes for all to succeed.
 func (s jobScheduler) runTrue(ctx context.Context, spec job.Spec, count int) (float64, error) {
 	spec.Name, spec.Count = fmt.Sprint("true-", time.Now().UnixMilli()), &count
 	spec.Task.Args, spec.Task.CPUs, spec.Task.Mem = []string{"/bin/true"}, taskCPUs, taskMem

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// largeImage is the default size for a cold start and an update.
+// largeImage is the default image size in the cold start and update benchmarks.
 var largeImage = imageSize{mib: 2000, files: 70_000}
 
 func newCold(r *report, bin *string) *cobra.Command {

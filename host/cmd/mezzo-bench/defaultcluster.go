@@ -35,11 +35,11 @@ const (
 	member       = "dev"
 )
 
-// defaultCluster is one machine as `mezzo cluster init` sets it up, with one more team.
+// defaultCluster is a one-machine cluster with the defaults of `mezzo cluster init`, plus one extra team.
 type defaultCluster struct {
 	// tasks is how many tasks the agent has room for.
 	tasks int
-	// notes say what else the figures depend on.
+	// notes lists other conditions that affect the results. They're printed with the report.
 	notes []string
 
 	bin, dir string
@@ -48,14 +48,14 @@ type defaultCluster struct {
 	jobs     jobScheduler // signed in as the member
 }
 
-// resourcesFor are the resources of an agent that can run so many tasks at once.
+// resourcesFor returns the resources that an agent needs to run the given number of tasks at once.
 func resourcesFor(tasks int) string {
 	cpus, mem := max(64, math.Ceil(float64(tasks)*taskCPUs)), max(65536, tasks*taskMem)
 	return fmt.Sprintf("cpus:%g;mem:%d;disk:100000;ports:[31000-32000]", cpus, mem)
 }
 
-// run sets the cluster up in new namespaces, prints what measure returns, and removes the cluster. It re-executes the program, so
-// call it first.
+// run sets up the cluster in new namespaces, prints the callback's results, and removes the cluster. Call it before any
+// other work, because it re-executes the program.
 func (c *defaultCluster) run(ctx context.Context, r *report, bin string, measure func(context.Context) ([]figure, error)) (err error) {
 	if err := isolate(); err != nil {
 		return err
@@ -83,12 +83,11 @@ func (c *defaultCluster) run(ctx context.Context, r *report, bin string, measure
 	return r.print(append(configuration, c.notes...), figures)
 }
 
-// path returns the path of one of the machine's files.
 func (c *defaultCluster) path(names ...string) string {
 	return filepath.Join(c.dir, "machine", filepath.Join(names...))
 }
 
-// command returns a command line of mezzo. It sees none of the caller's logins or settings, and by default signs in as the administrator.
+// command returns a mezzo command that sees none of the caller's logins or settings. By default, it signs in as the administrator.
 func (c *defaultCluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "mezzo"), args...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(), "HOME=" + c.dir}
@@ -178,7 +177,7 @@ func retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// pid returns the process of a daemon: master, agent or jobs.
+// pid returns the process ID of a daemon: "master", "agent" or "jobs".
 func (c *defaultCluster) pid(daemon string) (int, error) {
 	text, err := os.ReadFile(c.path(daemon + ".pid"))
 	if err != nil {
@@ -187,7 +186,7 @@ func (c *defaultCluster) pid(daemon string) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(text)))
 }
 
-// memory returns the memory of a daemon alone, and together with its plugins and its tasks' helpers.
+// memory returns a daemon's own memory use, and the total including its plugins and its tasks' helper processes.
 func (c *defaultCluster) memory(daemon string) (own, all memory, err error) {
 	pid, err := c.pid(daemon)
 	if err != nil {

@@ -41,7 +41,7 @@ on a CNI bridge. 'docker run' uses Docker's bridge. The figures are medians. Req
 	return cmd
 }
 
-// withDocker returns a measurement during which Docker runs.
+// withDocker wraps a measurement so that Docker is running while the measurement runs.
 func (c *defaultCluster) withDocker(measure func(context.Context, *peer) ([]figure, error)) func(context.Context) ([]figure, error) {
 	return func(ctx context.Context) ([]figure, error) {
 		return c.withPeer("docker.io/usr/bin/docker", dockerScript, func(docker *peer) ([]figure, error) {

@@ -40,7 +40,7 @@ func isolate() error {
 	return err
 }
 
-// withPeer runs a peer while measure runs.
+// withPeer starts a peer, calls the callback, and stops the peer.
 func (c *defaultCluster) withPeer(program, script string, measure func(*peer) ([]figure, error)) ([]figure, error) {
 	p, err := c.startPeer(program, script)
 	if err != nil {
@@ -50,8 +50,8 @@ func (c *defaultCluster) withPeer(program, script string, measure func(*peer) ([
 	return figures, p.stop(err)
 }
 
-// startPeer runs the script that starts a peer's daemons, in a new PID namespace with an empty /run. program is the
-// path of the peer's client, relative to the folder that scripts/deps fills. The script's argument is how many tasks must fit.
+// startPeer runs the script that starts a peer's daemons, in a new PID namespace with an empty /run. The script's argument is the number
+// of tasks that must fit. The program argument is the path of the peer's client, relative to the download folder of scripts/deps.
 func (c *defaultCluster) startPeer(program, script string) (*peer, error) {
 	cache, err := os.UserCacheDir()
 	p := &peer{program: filepath.Join(cache, "mezzo-test", program), dir: filepath.Join(c.dir, "peer")}

@@ -17,7 +17,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A replay ends once the tasks have asked for finalDemand percent of the GPUs. While they've asked for less than
+// A replay ends once the tasks have asked for finalDemand percent of the GPUs. As long as the demand is below
 // lightDemand percent, even the largest task should fit.
 const finalDemand, lightDemand = 130, 80
 

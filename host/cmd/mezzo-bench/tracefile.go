@@ -11,7 +11,7 @@ import (
 
 const wholeGPU = 1000
 
-// traceSize is what a machine has, or what a task asks for.
+// traceSize is a machine's capacity or a task's request.
 type traceSize struct{ milliCPUs, memMiB, milliGPUs int }
 
 // readMachines reads every nth machine of a trace, starting with the first. The last argument is n.

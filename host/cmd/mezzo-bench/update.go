@@ -75,8 +75,8 @@ type webService struct {
 	version int
 }
 
-// update deploys the next version with an image. It returns the seconds for which a client got no answer, and those until the client
-// got the new version's answer.
+// update deploys the next version with the given image. It returns two durations in seconds: the longest time that a
+// client got no answer, and the time until the new version answered.
 func (s *webService) update(ctx context.Context, image string) (downtime, length float64, err error) {
 	s.version++
 	spec := job.Spec{Name: "web", Update: &job.Update{HealthyFor: "0s", Drain: "0s"}, Task: job.Task{

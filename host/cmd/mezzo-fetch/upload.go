@@ -39,12 +39,12 @@ func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Tran
 	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DialContext: dial}
 }
 
-// schedulers connects to the servers in an upload's URI. Those servers may not be schedulers, because a task can choose the URI.
+// schedulers connects to the servers in an upload's URI. A task can choose the URI, so the servers aren't necessarily schedulers.
 type schedulers struct {
 	// usual returns the default transport. It's built lazily, so tasks without uploads don't pay for loading the system's CAs.
 	usual func() *http.Transport
-	// proven is the fallback transport for a scheduler that the task's network can't reach, such as a scheduler on
-	// loopback. It uses the machine's network, so it trusts only certificates from the cluster's CA. It may be nil.
+	// proven is the fallback for a scheduler that the task's network can't reach, such as one on loopback. It may be nil.
+	// Because it connects from the machine's network, it only accepts servers that have a certificate from the cluster's CA.
 	proven *http.Transport
 }
 

@@ -47,7 +47,7 @@ func enterView(job *fetcher.Job) (fetcher.Access, error) {
 }
 
 // visibleFiles is a fetcher.Access that hides some folders from a task. It checks paths instead of mounting over the
-// folders, because the operator's download programs and the CA files may need those folders.
+// folders, because the operator's download programs may need them, and the CA files may be in them.
 type visibleFiles struct {
 	fetcher.Machine
 

@@ -139,8 +139,8 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 	return calls
 }
 
-// findSchedulers returns a call for each job scheduler. To find all of them, it asks known schedulers for their group's members. It
-// uses the addresses that the user named, and falls back to the masters' list of schedulers, and then to the masters' own hosts.
+// findSchedulers returns a call for each job scheduler. It finds them by asking known schedulers for their group's members. It starts
+// from the addresses that the user gave. Without those, it tries the masters' list of schedulers, and then the masters' own hosts.
 func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, named string, masters []*auditCall) (calls []*auditCall) {
 	ctx, cancel := context.WithTimeout(ctx, 2*listTimeout)
 	defer cancel()

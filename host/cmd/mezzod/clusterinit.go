@@ -64,7 +64,7 @@ func addSetUpFlags(cmd *cobra.Command, defaultPort string) *setUpFlags {
 	return s
 }
 
-// open checks the flags, and returns the machine to set up. The describe function formats the setup's result for text output.
+// open checks the flags, and returns the machine to set up. The callback formats the setup's result for text output.
 func (s *setUpFlags) open(cmd *cobra.Command, o *cli.Options, describe func(machine.Result) string) (*machine.Machine, error) {
 	if err := s.check(); err != nil {
 		return nil, cli.UsageError{Err: err}

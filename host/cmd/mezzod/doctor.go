@@ -71,7 +71,7 @@ func runTrial(ctx context.Context, o *cli.Options, file string) []doctor.Finding
 	return doctor.Trial{File: file, Login: c}.Run(ctx)
 }
 
-// reportFindings prints the findings, and fails if any is an error. With -o json, it prints the given map with the findings added.
+// reportFindings prints the findings, and fails if any is an error. With -o json, it adds them to the given map and prints the map.
 func reportFindings(cmd *cobra.Command, o *cli.Options, found []doctor.Finding, object map[string]any) (err error) {
 	failed := doctor.Failed(found)
 	if o.Output == "json" {

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// forAdministrators wraps a command and its subcommands. If a policy denies one, the error says that it's for administrators.
+// forAdministrators makes a command and its subcommands add "is for administrators" to the error when a policy denies them.
 func forAdministrators(c *cobra.Command) *cobra.Command {
 	for _, sub := range c.Commands() {
 		forAdministrators(sub)

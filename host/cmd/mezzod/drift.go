@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// comparison describes a value, such as the policy revision, in which all daemons of one kind should match a reference daemon.
+// comparison describes a value to compare, such as the policy revision. All daemons of one kind should match a reference daemon.
 type comparison struct {
 	kind     string
 	revision func(clusteradmin.DaemonSetup) string
@@ -61,7 +61,7 @@ func leaderOf(daemons []clusteradmin.DaemonStatus, kind string) clusteradmin.Dae
 	return clusteradmin.DaemonSetup{}
 }
 
-// compareAll returns one line for each comparison that finds a difference, no matter how many daemons differ.
+// compareAll compares the daemons with the reference. For each comparison that fails, it returns one line about the daemons that differ.
 func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.DaemonSetup, comparisons ...comparison) (lines []string) {
 	for _, c := range comparisons {
 		var names []string

@@ -24,8 +24,8 @@ import (
 // that drops packets would stall `mezzo status`.
 const guessTimeout = 4 * time.Second
 
-// readSchedulers returns the job schedulers that the user may see, along with problems and warnings about their health.
-// If neither the user nor the cluster lists any schedulers, then failing to reach one isn't a problem.
+// readSchedulers returns the job schedulers that the user may see, along with problems and warnings about their health. If neither
+// the user nor the cluster lists any schedulers, it guesses their addresses, and doesn't report a problem if none answers.
 func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradmin.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := namedSchedulers()

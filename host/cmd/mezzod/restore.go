@@ -107,7 +107,7 @@ func (f restoreFlags) currentDocuments(conf *config.Master) ([]document.Document
 	return copied.All(), nil
 }
 
-// addPrivate puts the private documents back into a backup's state. If the backup can't provide them, it uses the current documents.
+// addPrivate puts the private documents back into a backup's state. If the backup can't provide them, this machine's copies are used.
 func (f restoreFlags) addPrivate(out io.Writer, key *peer.Key, backup registry.Snapshot, current []document.Document) (err error) {
 	available, sealed := current, len(backup.Private.Sealed) > 0 && !f.withoutPrivate
 	if sealed {

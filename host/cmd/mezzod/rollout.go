@@ -186,8 +186,7 @@ func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) 
 	return upgraded, err
 }
 
-// watch returns an error if the batch doesn't stay healthy for r.healthyFor. It then checks once that the earlier
-// batches are still healthy.
+// watch checks that the batch stays healthy for r.healthyFor. Afterward, it checks the health of the earlier batches once.
 func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)

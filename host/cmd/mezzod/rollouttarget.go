@@ -18,7 +18,7 @@ import (
 const (
 	// changeTimeout is how long an agent may take to download and start a version.
 	changeTimeout = 10 * time.Minute
-	// failedCalls is how many calls of one plugin method must fail, while none succeeds, before the version counts as unhealthy.
+	// failedCalls is how many times one plugin method must fail, with no successful call, before the version counts as unhealthy.
 	failedCalls = 3
 )
 
@@ -26,7 +26,7 @@ const (
 type target struct {
 	rollout *rollout
 	agent   *daemonPlugins
-	// before is the plugin's status before the rollout. since is the baseline for health checks.
+	// before is the plugin's status before the rollout. The since field is the status that health checks use as their baseline.
 	before, since plugin.Status
 	// version is the version that the agent last reported. If the agent didn't answer a request to change its version,
 	// the perhaps field holds the requested version, which the agent may or may not be running.
@@ -118,8 +118,8 @@ func (t *target) wayBack() string {
 }
 
 // newTrouble describes any new problem with the plugin, or returns "" if there is none. It compares the current status
-// (now) with the baseline for health checks (since), and ignores a Problem that predates the rollout (before). The
-// counters may be lower than the baseline, because they reset when the agent restarts.
+// with a baseline, which is passed as since. A Problem that the plugin already had before the rollout is ignored. The
+// current counters may be lower than the baseline's, because they reset when the agent restarts.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
 	case now.State != plugin.Ready && now.Error != "":

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// statusPatience is how long `mezzo status` waits before it reports an agent as frozen. The master takes over a minute to notice.
+// statusPatience is how long `mezzo status` waits before it reports an agent as frozen. The master would need over a minute to notice.
 const statusPatience = 4 * time.Second
 
 type agentTrouble struct{ state, message string }

@@ -109,7 +109,7 @@ func askForOutages(ctx context.Context, schedulers group.Client, api string) (o 
 	return o
 }
 
-// staleDoors returns the hosts whose front door has outdated routes, and still has the same routes after routeTime.
+// staleDoors returns the hosts whose front door is stuck with outdated routes. It waits for routeTime to give the routes time to arrive.
 func staleDoors(ctx context.Context, schedulers group.Client, api, team string, j listedJob) (hosts []string) {
 	if len(j.OldRoutes) == 0 || backoff.Sleep(ctx, routeTime) != nil {
 		return nil

@@ -200,8 +200,8 @@ func (t *teamChange) checkRemovals(ctx context.Context, readers *teamReaders, pl
 	return errors.Join(refusals...)
 }
 
-// apply carries out a plan, and returns the new revision of the teams, or "" if only quotas change. The quotas come first, because the
-// master may refuse them.
+// apply carries out a plan. It returns the new revision of the teams, or "" if only quotas change. It sets the quotas
+// before it writes the teams, because the master may refuse the quotas.
 func (c *teamCluster) apply(ctx context.Context, plan *teamfile.Plan, force bool) (revision string, _ error) {
 	if err := c.setQuotas(ctx, plan.Quotas, force); err != nil || !plan.ChangesTeams() {
 		return "", err

@@ -25,7 +25,7 @@ const teamSpreadTime = 10 * time.Second
 
 // teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these programs read them.
 type teamReaders struct {
-	// recovering is set with --recover. The readers don't accept the recovery token, so the other fields are then empty.
+	// recovering is true with --recover. The other fields are then empty, because the readers don't accept the recovery token.
 	recovering bool
 	// authorizer is the leading master's authorizer, or nil if the master doesn't report one.
 	authorizer *plugin.Status
@@ -109,7 +109,7 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 }
 
 // awaitAuthorizer waits until the leader's authorizer has loaded the changed teams. The authorizer controls access to
-// jobs, so until then a former member can still use the team's jobs, and a new viewer can't.
+// jobs. Until it has the change, a removed member can still use the team's jobs, and a newly added viewer can't see them.
 func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	if r.authorizer == nil || !r.authorizer.Policies.SharedTeams || r.authorizer.Policies.Loaded.IsZero() {
 		return

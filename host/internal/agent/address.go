@@ -9,9 +9,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// chooseAddress decides which address the agent advertises on a new connection. Tasks are advertised at the same address,
-// so a loopback address would send their clients to the wrong machine. If loopback is configured, the agent advertises
-// the connection's local address instead. The agent's API stays on loopback, and clients reach it through the master.
+// chooseAddress picks the address that the agent advertises on a new connection to the master. The agent's tasks are advertised at
+// that address too, so loopback would send their clients to the wrong machine. If the configured address is loopback, the agent
+// therefore advertises the connection's local address. Its API still listens on loopback, and clients reach it through the master.
 func (a *Agent) chooseAddress(e MasterConnected) {
 	a.link.advertised = a.cfg.Address
 	host, port, _ := net.SplitHostPort(a.cfg.Address) // the daemon has validated it

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// DiskUsed reports how full the disk of the sandboxes is. It comes regularly.
+// DiskUsed is a periodic event that reports how full the disk that holds the sandboxes is.
 type DiskUsed struct {
-	// Share is from 0 to 1.
+	// Share is the fraction of the disk that's in use, from 0 to 1.
 	Share float64
 }
 
 func (DiskUsed) event() {}
 
-// diskUsed removes sandboxes early. The fuller the disk, the shorter they're kept, and not at all once only the headroom is free.
+// diskUsed shortens the time that sandboxes are kept as the disk fills up. The time reaches zero when only GCDiskHeadroom is free.
 func (a *Agent) diskUsed(share float64) {
 	a.view.maxAge = time.Duration(float64(a.cfg.GCDelay) * max(0, 1-a.cfg.GCDiskHeadroom-share))
 	for _, principal := range sortedKeys(a.sandboxes) {
@@ -25,8 +25,8 @@ func (a *Agent) diskUsed(share float64) {
 	}
 }
 
-// freeUnacknowledged removes the sandboxes of executors that have ended, but whose updates still wait for their framework. That can take
-// any time, and a full disk can't wait.
+// freeUnacknowledged removes the sandboxes of ended executors whose status updates haven't been acknowledged yet. It's
+// called when the disk is full, because a framework may take arbitrarily long to acknowledge an update.
 func (a *Agent) freeUnacknowledged() {
 	ids := slices.Sorted(maps.Keys(a.containers))
 	a.budget.Do(func() bool {

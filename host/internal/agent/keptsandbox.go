@@ -13,7 +13,7 @@ import (
 // ownerHash lets readers find an executor's sandboxes without reading all records. Two executors can have the same hash.
 func ownerHash(framework, id string) uint32 { return crc32.ChecksumIEEE([]byte(framework + "/" + id)) }
 
-// kept reads the records of an executor's ended containers from disk, newest first. It skips those whose ids aren't wanted.
+// kept reads the records of an executor's ended containers from disk, newest first. The wanted function filters them by container ID.
 func (s *State) kept(framework, executor string, wanted func(id string) bool) iter.Seq[record.Container] {
 	owner := ownerHash(framework, executor)
 	return func(yield func(record.Container) bool) {

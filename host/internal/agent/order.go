@@ -5,7 +5,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// predecessor returns the task that a launch must wait for, or nil. If the executor has no such task, it returns a dummy failed task.
+// predecessor returns the task that a launch must wait for, or nil. If the executor lacks that task, the result is a dummy failed task.
 func (x *arrival) predecessor() *task {
 	id := labels(x.infos[0].GetLabels())[jobproto.AfterLabel]
 	if id == "" || labels(x.info.GetLabels())[jobproto.OrderedLabel] != "true" {

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 )
 
-// sandbox is the directory of an ended container. A principal can have thousands, and they don't count toward its memory, so keep this small.
-// Readers get the rest from the container's record, which is on disk.
+// sandbox is the directory of an ended container. Keep the struct small, because a principal can have thousands, and
+// they don't count toward its memory quota. All other details are in the container's record on disk.
 type sandbox struct {
 	key    string                // of the record
 	parent unique.Handle[string] // the start of the directory, which a framework's sandboxes share
@@ -65,8 +65,8 @@ func (a *Agent) expireSandboxes(principal string, maxAge time.Duration) {
 	})
 }
 
-// countUndeleted changes how many sandboxes a principal has, and charges it for those beyond MaxSandboxes. A task can make the removal of a
-// sandbox take any time, and others then pile up behind it.
+// countUndeleted adjusts a principal's number of sandboxes, and charges its memory quota for any beyond MaxSandboxes.
+// The charge is needed because a task can delay its sandbox's removal indefinitely, and later removals then pile up.
 func (a *Agent) countUndeleted(principal string, more int) {
 	a.counts.removals += int64(more)
 	before := a.excessSandboxes(principal)
@@ -80,7 +80,7 @@ func (a *Agent) excessSandboxes(principal string) int {
 	return max(a.undeleted[principal]-a.cfg.MaxSandboxes, 0)
 }
 
-// removeOldest starts to remove the first sandbox in a principal's queue. From then on, it doesn't count against MaxSandboxes.
+// removeOldest starts to remove the first sandbox in a principal's queue. That sandbox then no longer counts against MaxSandboxes.
 func (a *Agent) removeOldest(principal string) {
 	queue := a.sandboxes[principal]
 	a.sandboxes[principal] = queue[1:]
@@ -102,7 +102,7 @@ func (a *Agent) tryRemoval(directory string) {
 // removalRetry is the wait before the agent tries again to remove a sandbox.
 const removalRetry = 10 * time.Minute
 
-// sandboxRemoved forgets a sandbox that was removed. If that failed, it schedules another attempt.
+// sandboxRemoved handles the result of a removal. It forgets the sandbox on success, and schedules another attempt on failure.
 func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 	if e.Err != "" {
 		a.counts.removalsFailed++
@@ -119,8 +119,8 @@ func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 	}
 }
 
-// folderName returns the name of the folder for an id. Windows refuses names such as CON and a:b, so there they get a similar one.
-// Two ids may get the same: the sandboxes in the folder are named after their containers.
+// folderName returns the folder name for an ID. On Windows, it alters invalid names such as CON and a:b. Two IDs may
+// then share a folder, but that's harmless, because the sandboxes inside are named after their containers.
 func folderName(id string) string {
 	if runtime.GOOS != "windows" {
 		return id

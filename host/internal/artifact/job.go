@@ -24,12 +24,12 @@ type Registry struct {
 	DockerConfig string
 }
 
-// Job is the input of `mezzo-fetch plugin`, which reads it as JSON from standard input. That program exits when its
-// input closes, and writes errors to standard error.
+// Job is a request to `mezzo-fetch plugin`, which reads the request as JSON from standard input. mezzo-fetch exits when
+// standard input closes, and writes errors to standard error.
 type Job struct {
 	Repository, Version string
 	Registry            Registry
-	// Read names the file of this version that mezzo-fetch writes to standard output.
+	// Read is the name of the file to download. mezzo-fetch writes the file to standard output.
 	Read string
 	// Push is the folder whose files are uploaded as the version. It's ignored if Read is set.
 	Push string
@@ -41,7 +41,6 @@ const (
 	ExitExists   = 4
 )
 
-// run executes the job in a mezzo-fetch process, and passes the process's output to the callback.
 func (j Job) run(ctx context.Context, receive func(io.Reader) error) error {
 	self, err := os.Executable()
 	if err != nil {

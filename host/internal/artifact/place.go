@@ -57,7 +57,6 @@ func (p Place) about(version string, err error) error {
 	return fmt.Errorf("%s:%.140s: %w", p.Address, version, err)
 }
 
-// read writes a file of a version to w.
 func (p Place) read(ctx context.Context, version, name string, w io.Writer, limit int64) error {
 	if err := CheckVersion(version); err != nil {
 		return err

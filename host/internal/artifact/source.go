@@ -14,7 +14,7 @@ import (
 	"slices"
 )
 
-// Source is where a plugin block gets its plugin, along with the name, keys and version that the operator expects.
+// Source says where to get the plugin for a plugin block, and which name, signing keys and version the operator expects.
 type Source struct {
 	Place
 	// Kind and Name are the labels of the block.
@@ -31,8 +31,8 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns a version's verified statement. For a pinned version, it tries s.Caches first, because upgrading
-// Mezzo rewrites the lock file, and that must work while the registry is down.
+// Statement returns a version's verified statement. Upgrading Mezzo rewrites the lock file, and that must work while
+// the registry is down. So for a pinned version, Statement looks in s.Caches first.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
 	if version == s.Version && s.Pins != nil {
 		for _, dir := range s.Caches {
@@ -87,7 +87,7 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	if err != nil {
 		return files, nil, err
 	}
-	// Several blocks can share a plugin, so the plugin's name may match the last element of the source instead of the block's name.
+	// The plugin's name may match either the block's name or the last element of the source, because several blocks can share a plugin.
 	last := path.Base(filepath.ToSlash(s.Address))
 	if !slices.Contains(st.Kinds, s.Kind) || !slices.Contains([]string{s.Kind + "-" + s.Name, s.Kind + "-" + last, last}, s.Kind+"-"+st.Name) {
 		return files, nil, fmt.Errorf("it's another plugin: %q, of the kinds %q; the block's name or the last part of its source must be that name", st.Name, st.Kinds)

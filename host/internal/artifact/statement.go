@@ -44,7 +44,7 @@ type Statement struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
-// These patterns don't limit the length, because a repetition such as {1,128} compiles to a kilobyte per allowed character.
+// These patterns don't limit the length, because a repetition such as {1,128} takes a kilobyte of memory per repeat when compiled.
 var (
 	versionPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.+-]*$`)
 	platformPattern = regexp.MustCompile(`^(any|[a-z0-9]+/[a-z0-9]+)$`)

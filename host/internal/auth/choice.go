@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// mostUsers limits how many candidate users Choices tries, because each one needs a policy decision on the whole task.
+// mostUsers limits how many candidate users Choices tries, because checking a user takes a policy decision on the whole task.
 const mostUsers = 32
 
 // Choices returns the roles and users that a principal may use for a task and its framework. If the requested role or
@@ -35,8 +35,8 @@ func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, us
 	return roles, users, q.err
 }
 
-// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. The check isn't
-// for any particular agent.
+// CannotReserve returns the reason why a framework isn't allowed to reserve disk space for its first role. It returns
+// "" if the framework is allowed to. The check isn't for any particular agent.
 func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework) (string, error) {
 	disk := resource.Resource{Name: "disk", Reservations: []resource.Reservation{
 		{Type: resource.Dynamic, Role: f.Roles[0], Principal: f.Principal, HasPrincipal: f.Principal != ""},

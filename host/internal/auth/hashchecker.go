@@ -19,7 +19,7 @@ type hashChecker struct {
 	quick   sync.Map // user name to learned
 }
 
-// learned caches a quick hash of a correct secret. The sum identifies the slow hash that the secret matched.
+// learned caches a quick hash of a correct secret. Its sum field identifies the stored slow hash that the secret matched.
 type learned struct {
 	sum   string
 	quick user.Hash
@@ -31,8 +31,8 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 		return quick.Matches(secret), nil
 	}
 	admit.From(ctx).Pause()
-	// For fairness, pass through three queues: one per address and user name, one per address, and a global one. A
-	// client then waits for at most one check per other address, plus one per other user name at its own address.
+	// For fairness, wait in three queues: first by address and user name, then by address, and then in a global queue. That
+	// way, a client waits for at most one check from each other address, and one from each other user name at its own address.
 	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
 		done, err := c.lines.Take(ctx, line, 1)
 		if err != nil {

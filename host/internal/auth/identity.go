@@ -2,7 +2,7 @@ package auth
 
 import "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 
-// TaskTokenUse is the token_use claim of tasks' identity tokens. Such a token is never a login, even if a daemon trusts its signing key.
+// TaskTokenUse is the token_use claim in tasks' identity tokens. Daemons never accept these as logins, even if they trust the signing key.
 const TaskTokenUse = "mezzo-task"
 
 // Identity is the policy object for a token that a task asks for. Team and Job are empty unless the task belongs to a job.

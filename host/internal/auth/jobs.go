@@ -18,7 +18,7 @@ type Ruling struct {
 	// Filter says which objects are allowed. It's nil if the caller passed specific objects, or if the caller must ask
 	// about each object separately.
 	Filter *authorizer.Predicate
-	// Jobs says to what extent the deciding policies govern jobs.
+	// Jobs says how much control the policies have over the job scheduler's actions.
 	Jobs authorizer.JobRules
 }
 
@@ -30,7 +30,7 @@ func Described(kind authorizer.Kind, fields map[string]any) Object {
 // Fields returns an object's fields in the form that the authorizer receives.
 func Fields(o Object) map[string]any { return fieldMap(o) }
 
-// revisionLag is how long Rule waits to be notified of a new policy revision. Decisions can arrive before that notification.
+// revisionLag is how long Rule waits to learn of a new policy revision, because a decision can arrive before its revision is announced.
 const revisionLag = 100 * time.Millisecond
 
 // Rule authorizes an action that older authorizers may not support. If there are no objects, it returns a filter
@@ -91,9 +91,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns why a principal is banned from all reads or all changes, or "" if it isn't. It's a workaround for
-// authorizer-opa 0.1.0, which rejects unknown actions. It asks about two unrelated actions that this version does know.
-// If both are denied for the same reason, that reason must be about the principal rather than the action.
+// ban returns the reason why a principal is banned from all reads or all changes, or "" if there's no ban. authorizer-opa
+// 0.1.0 rejects actions that it doesn't know, so as a workaround, ban asks about two unrelated actions that 0.1.0 does
+// know. If both are denied for the same reason, that reason must be about the principal rather than the action.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask

@@ -8,9 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// The host caches authorization decisions for launches, but not for other changes, because only launches come by the
-// thousand. Caching requires the authorizer to be up, and to list the fields that each decision depends on. An
-// authorizer that logs its decisions lists no fields, so it sees every launch.
+// The host caches authorization decisions for launches, because there can be thousands of them. Other changes are too
+// rare to cache. The cache works only while the authorizer is up, and only if the authorizer lists the fields that each
+// decision depends on. An authorizer that logs its decisions needs to see every launch, so it lists no fields.
 
 // launchKey is a cache key: a hash of a launch's principal and of the fields that the decision depends on.
 type launchKey [sha256.Size]byte

@@ -13,7 +13,7 @@ import (
 // because a policy that doesn't know about the label would allow the task.
 var labelActions = map[string]authorizer.Action{"mezzo.expose": authorizer.ExposePort, "mezzo.front_door": authorizer.RunFrontDoor}
 
-// withLabelActions amends a run_task verdict. It denies a task if the caller lacks an action that its network labels require.
+// withLabelActions amends a run_task verdict. It denies a task if the caller isn't allowed to use one of the task's network labels.
 func (c *Control) withLabelActions(ctx context.Context, who Principal, v Verdict, tasks []Object) (Verdict, error) {
 	places, asked := map[authorizer.Action][]int{}, map[authorizer.Action][]Object{}
 	for n, task := range tasks {

@@ -18,12 +18,12 @@ type Principal = server.Principal
 // Anonymous is the principal of requests that aren't authenticated.
 var Anonymous = Principal{}
 
-// GuestName is the principal for clients that allow_anonymous admits without credentials. Unlike Anonymous, it counts
-// as authenticated. Otherwise, older policies would let guests do everything. Nobody can sign in under this name.
+// GuestName is the principal for clients that allow_anonymous admits without credentials. Nobody can sign in under this
+// name. Unlike Anonymous, a guest counts as authenticated, because older policies let unauthenticated clients do everything.
 const GuestName = "mezzo:anonymous"
 
-// Limits on a principal's size, in bytes. A principal is copied into every authorizer request, and into a header of each request
-// proxied to an agent. Still, there must be room for Microsoft Entra ID's 200 groups, which take 7,800 bytes without a prefix.
+// Limits on a principal's size, in bytes. They're needed because a principal is copied into every authorizer request, and into a header
+// of each request proxied to an agent. They leave room for Microsoft Entra ID's 200 groups, which take 7,800 bytes without a prefix.
 const (
 	maxName      = 255
 	maxPrincipal = 16 << 10

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// LoginRevisions computes an authenticator's Logins and Secrets for replica.Revisions. Without an HMAC key, Secrets is empty.
+// LoginRevisions computes the Logins and Secrets fields of replica.Revisions. If the HMAC key is empty, so is the secrets result.
 func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 	var allLogins, allSecrets []string
 	chain, _ := a.(Chain)

@@ -97,14 +97,14 @@ func (s *Shared) user(name string) (user.User, bool) {
 	return u, found
 }
 
-// isDerived reports whether the given secret is one that a job scheduler derives from its key for this login name.
+// isDerived reports whether the given secret matches a secret that the job schedulers derive from their keys for this login name.
 func (s *Shared) isDerived(name, given string) bool {
 	return s.isSchedulers(name) && slices.ContainsFunc(s.schedulerKeys(), func(key string) bool {
 		return hmac.Equal([]byte(team.Secret([]byte(key), name)), []byte(given))
 	})
 }
 
-// isSchedulers reports whether a login belongs to the job schedulers, which derive its secret from their key.
+// isSchedulers reports whether a login name belongs to the job schedulers. The secret of such a login is derived from their key.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams
 	_, isTeam := teams.Teams[name]

@@ -17,8 +17,8 @@ func (t *Task) With(trust containerizer.Trust) *Task {
 	return &other
 }
 
-// Allowed returns the trust levels at which a task may run. The caller passes the levels that it asked about, and one
-// decision for each of them. If no level is allowed, the reason result says why.
+// Allowed returns the trust levels at which a task may run. The caller passes the levels that it asked the authorizer
+// about, and one decision for each level. If no level is allowed, Allowed also returns the reason.
 func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.Decision) (allowed runas.Trusts, reason string) {
 	allowed = asked
 	for trust := range asked.All {

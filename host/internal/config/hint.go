@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// hintAtConfig extends the errors about unknown names in a plugin block with a hint that settings belong in the config block.
+// hintAtConfig adds a hint to each error about an unknown name in a plugin block: plugin settings belong in the nested config block.
 func hintAtConfig(block *hcl.Block, diags hcl.Diagnostics) hcl.Diagnostics {
 	body := block.Body.(*hclsyntax.Body)
 	hint := func(at hcl.Range, example string) {
@@ -32,7 +32,7 @@ func hintAtConfig(block *hcl.Block, diags hcl.Diagnostics) hcl.Diagnostics {
 	return diags
 }
 
-// resourceWarnings returns a warning for each custom resource whose name looks like a mistake for a known resource, such as cpus.
+// resourceWarnings returns a warning for each custom resource that was probably meant to be a known resource, such as cpus.
 func resourceWarnings(resources string, at hcl.Range) (warnings []string) {
 	names := resourceNames(resources)
 	for _, name := range names {
@@ -70,7 +70,7 @@ func resourceNames(resources string) (names []string) {
 
 var synonyms = map[string]string{"core": "cpus", "cores": "cpus", "vcpu": "cpus", "vcpus": "cpus", "memory": "mem", "ram": "mem", "mem_mb": "mem", "memory_mb": "mem"}
 
-// nearMiss returns the known resource that name is probably a mistake for, or "". Names such as tpus and disk2 aren't mistakes.
+// nearMiss returns the known resource that the user probably meant, or "" if there's none. Names such as tpus and disk2 don't count.
 func nearMiss(name string, all []string) string {
 	lower := strings.ToLower(name)
 	if known := synonyms[lower]; known != "" && !slices.Contains(all, known) {

@@ -47,7 +47,8 @@ func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool)
 
 func sameFile(a, b *hclsyntax.Block) bool { return a.TypeRange.Filename == b.TypeRange.Filename }
 
-// merge combines each file's first block into one block. It returns that block, followed by the unmerged ones. It doesn't modify group.
+// merge combines the group's first block from each file into one new block. It returns the new block, followed by any
+// blocks that were repeated within a file. It doesn't modify the group.
 func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 	merged, body := *group[0], *group[0].Body
 	merged.Body, body.Attributes = &body, maps.Clone(body.Attributes)
@@ -74,7 +75,7 @@ func overrideAll(body *hclsyntax.Body) {
 	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // package hclfile merges locals
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
 	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
-		// If one file repeats a scheme's authentication block, it's unclear which one a later file overrides, so it replaces them all.
+		// If a file has several blocks for one scheme, it's unclear which block to override. So the last file's blocks replace them all.
 		return group[0].Type == "authentication" && len(merge(group)) > 1
 	})...)
 	for _, b := range body.Blocks {
@@ -84,7 +85,7 @@ func overrideAll(body *hclsyntax.Body) {
 	}
 }
 
-// overridden returns a plugin's config block with override applied at every depth.
+// overridden applies the override function to a plugin's config block and all its nested blocks, and returns the result.
 func overridden(body hcl.Body, schema *pluginv1.Block) *hclsyntax.Body {
 	written, ok := body.(*hclsyntax.Body)
 	if !ok {

@@ -24,13 +24,13 @@ type Settings struct {
 	Plugins []Plugin
 	Log     Log
 	Tracing *Tracing // nil without the block
-	// Warnings should be logged at every start. For example, one warns that `insecure` leaves a listener unprotected.
+	// Warnings are messages to log at every start, such as a warning that `insecure` leaves a listener unprotected.
 	Warnings []string
 
 	// body holds the blocks of all files, with overrides applied. scope holds the variables and locals.
 	body  *hclsyntax.Body
 	scope *hclfile.Scope
-	// lock is empty without a lock file. lockFile is its path, and lockCommand the command that writes it.
+	// lock is empty if there's no lock file. lockFile is that file's path, and lockCommand is the command that writes the file.
 	lock                  Lock
 	lockFile, lockCommand string
 }
@@ -121,9 +121,9 @@ type Master struct {
 	// To rotate keys, add a new first line and restart the masters. Agents move to the new key within a day. Removing a
 	// key revokes the certificates and the `mezzo tls token` tokens that depend on it.
 	JoinKeyFile string
-	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew their certificates
-	// at each start and at least once a day. If its certificate expires, an agent needs a valid token again, but an enrolled
-	// agent can still renew for 90 more days. This setting is also the lifetime of a master's certificate with `renew`.
+	// JoinCertificateLifetime is how long a certificate is valid for an agent that joined with a token. Agents renew their
+	// certificates at each start and at least once a day. If a certificate expires, an enrolled agent can still renew it for
+	// 90 days, but any other agent needs a valid token. This setting also applies to a master's certificate if `renew` is set.
 	JoinCertificateLifetime time.Duration
 	// RevokedJoinTokens are the IDs of tokens that agents can no longer join with. Agents that have already joined aren't affected.
 	RevokedJoinTokens []string
@@ -135,8 +135,8 @@ type Master struct {
 	// masters. By default, it's the URL of the master that created the first signing key. That URL is stored with the
 	// keys, so it stays the same after a failover.
 	IdentityIssuer string
-	// IdentityTokenLifetime is how long an identity token is valid. Agents renew a token within the first third of that time, so tasks
-	// can do without a master for the other two thirds.
+	// IdentityTokenLifetime is how long an identity token is valid. Agents renew a token within the first third of its
+	// lifetime, so a task's token stays valid through a master outage that lasts up to two thirds of the lifetime.
 	IdentityTokenLifetime time.Duration
 	// IdentityKeyLifetime is how long a key signs identity tokens. The next key is published this long before it starts to sign.
 	IdentityKeyLifetime time.Duration
@@ -148,9 +148,10 @@ type Master struct {
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
 	MaxAgentPingTimeouts int
-	// AgentReregisterTimeout is how long the master waits for missing agents during an outage. It's an outage if over half of the
-	// agents haven't reconnected to a new leader, or if over half (and at least three) are missing. At other times, missed pings
-	// make an agent unreachable. If you set this timeout, even to its default, it applies to disconnected agents at all times.
+	// AgentReregisterTimeout is how long the master waits for missing agents during an outage. An outage means that
+	// over half of the agents haven't reconnected to a new leader, or that over half (and at least three) are missing.
+	// At other times, an agent becomes unreachable when it misses too many pings. If you set this timeout explicitly,
+	// even to its default value, the master always waits this long for a disconnected agent.
 	AgentReregisterTimeout time.Duration
 	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
 	ExplicitReregisterTimeout bool
@@ -164,8 +165,8 @@ type Master struct {
 	MaxCompletedTasksPerFramework int
 	// MaxUnreachableTasksPerFramework is how many of a framework's tasks on unreachable agents to remember.
 	MaxUnreachableTasksPerFramework int
-	// MaxAgentsPerCertificate is how many agents can share a certificate or, without TLS, connect from one host. A higher number also
-	// lets these agents use more of the master's memory. With a value of 20 or less, one principal can have about 7,000 tasks on them.
+	// MaxAgentsPerCertificate is how many agents can share a certificate. Without TLS, it's how many can connect from one host. A higher
+	// number also lets these agents use more of the master's memory. At 20 or less, one principal can have about 7,000 tasks on them.
 	MaxAgentsPerCertificate int
 	// MaxHTTPConnections is the limit on open connections to the API, and can be up to 3/4 of `ulimit -n`. By default,
 	// it's 3/8 of `ulimit -n`, and at most 10,000. Of the remaining open files, the master reserves 512 for itself, and
@@ -182,8 +183,8 @@ type Master struct {
 	// machine's memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB holds about
 	// 250,000 tasks. This setting also determines the limits on roles, reservations and scattered ports. See docs/reference/limits.md.
 	MaxPrincipalMemory int64
-	// MaxAgentShare is how much of a resource one principal can take on each agent, as a percentage of what other
-	// principals leave free, as in { ports = 50 }. 100 means no limit.
+	// MaxAgentShare limits how much of a resource one principal can take on each agent, as in { ports = 50 }. The
+	// number is a percentage of the amount that other principals haven't taken. 100 means no limit.
 	MaxAgentShare map[string]int
 	// RootSubmissions lets frameworks and tasks run as root. Root is the default for those that don't specify a user.
 	RootSubmissions bool
@@ -194,8 +195,8 @@ type Agent struct {
 	// Listen is the host:port of the HTTP API.
 	Listen string
 	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if `listen` has a
-	// wildcard address, as in 0.0.0.0:5051. If the agent has a loopback address here but the master is on another address, the
-	// agent instead advertises the local address of its connection to the master, so that other machines can reach its tasks.
+	// wildcard address, as in 0.0.0.0:5051. Other machines can't reach tasks at a loopback address. So if this is a loopback
+	// address and the master's isn't, the agent instead advertises the local address of its connection to the master.
 	Advertise string
 	// Masters are the host:port addresses of the masters' HTTP APIs. By default, the agent uses the master in the same configuration.
 	Masters []string
@@ -248,15 +249,15 @@ type Agent struct {
 	KillGracePeriod time.Duration
 	// ExecutorShutdownGracePeriod is how much time a task gets to exit when its framework or the agent shuts down.
 	ExecutorShutdownGracePeriod time.Duration
-	// ExecutorRegistrationTimeout is how long a custom executor may run without a subscription.
+	// ExecutorRegistrationTimeout is how long a custom executor may run without being subscribed to the agent.
 	ExecutorRegistrationTimeout time.Duration
-	// AuthenticateHTTPExecutors makes executors send their token on the agent's port, if the agent or its master has authentication.
-	// When the agent connects, it learns whether the master has authentication, and it remembers the answer across restarts.
+	// AuthenticateHTTPExecutors requires a token from executors that use the agent's port, if the agent or its master has
+	// authentication. The agent finds out about the master's authentication when it connects, and remembers the answer across restarts.
 	AuthenticateHTTPExecutors bool
 	// HTTPExecutorDomainSockets also serves the executor API on Unix sockets in runtime_dir, one for each principal. It's off on Windows.
 	HTTPExecutorDomainSockets bool
-	// ExecutorReregistrationTimeout is the longest that executors should wait between attempts to reach the agent. After a restart, the
-	// agent waits for them this long or for executor_registration_timeout, whichever is longer.
+	// ExecutorReregistrationTimeout is the longest that executors should wait between attempts to reach the agent. A
+	// restarted agent waits for its executors for this timeout or for executor_registration_timeout, whichever is longer.
 	ExecutorReregistrationTimeout time.Duration
 	// ExecutorHeartbeatInterval is the time between HEARTBEAT events to custom executors. Lower it if a firewall drops idle connections.
 	ExecutorHeartbeatInterval time.Duration
@@ -295,21 +296,20 @@ type Agent struct {
 	FetcherMaxSize int64
 	// FetcherMaxFiles is how many files a task's URIs can add to its sandbox.
 	FetcherMaxFiles int
-	// FetcherSpareMemory is the memory for a second attempt to fetch and unpack a task's URIs, if the memory that the
-	// task requests wasn't enough. The agent uses at most 256 MiB. 0 means no second attempt.
+	// FetcherSpareMemory is the memory limit for a second attempt to fetch and unpack a task's URIs. The agent tries again if
+	// the memory that the task requests wasn't enough. The second attempt gets at most 256 MiB. 0 means no second attempt.
 	FetcherSpareMemory int64
 	// FetcherCacheSize is the size of the cache for downloads with `cache = true`. Tasks with the same principal and
 	// user share cached files. 0 turns the cache off.
 	FetcherCacheSize int64
-	// FetcherPrograms are programs that fetch URIs with other schemes than file, http, https, ftp and ftps, as in { s3 =
-	// "/usr/local/bin/fetch-s3" }. A program runs as the task's user, gets the URI as its argument, and writes the content to its
-	// standard output.
+	// FetcherPrograms are programs that fetch URIs with schemes other than file, http, https, ftp and ftps, as in { s3 =
+	// "/usr/local/bin/fetch-s3" }. A program runs as the task's user, gets the URI as its argument, and writes the content to stdout.
 	FetcherPrograms map[string]string
 	Images          Images
 	// GCDelay is the longest time to keep a sandbox after its task ends. "0s" deletes it at once.
 	GCDelay time.Duration
-	// MaxSandboxes is how many sandboxes of ended tasks to keep for each principal. Beyond that, the oldest are deleted before gc_delay
-	// is over.
+	// MaxSandboxes is how many sandboxes of ended tasks to keep for each principal. If there are more, the agent
+	// deletes the oldest without waiting for gc_delay.
 	MaxSandboxes int
 	// MaxPrincipalMemory is how much of the agent's memory one principal's tasks and containers can use. By default, it's
 	// 1/256 of the machine's memory or of the agent's cgroup limit, and at least 48 MiB. 48 MiB holds 1,700 to 1,900
@@ -338,9 +338,9 @@ type Agent struct {
 	//
 	// It's nil if not set.
 	EffectiveCapabilities []string
-	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. No container gets others.
-	// If the list has CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By
-	// default, only a task that's allowed to be root on the machine can request more than Docker's default capabilities.
+	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. No container gets a capability
+	// outside this list. If the list has CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the
+	// machine. By default, only a task that's allowed to be root on the machine can request more than Docker's default capabilities.
 	//
 	// It's nil if not set.
 	BoundingCapabilities []string
@@ -380,8 +380,7 @@ type Agent struct {
 	// AllowedDevices are devices that every container can use besides the safe defaults, as in ["/dev/fuse"]. A folder, such as
 	// "/dev/infiniband", stands for the devices that it has when the agent starts.
 	AllowedDevices []string
-	// HostPathVolumeForceCreation lists folders in which the agent creates the host_path of a volume if it's missing, with root as the
-	// owner.
+	// HostPathVolumeForceCreation lists folders in which the agent creates a volume's missing host_path. Root owns the new path.
 	HostPathVolumeForceCreation []string
 }
 
@@ -399,8 +398,8 @@ type TLS struct {
 	// Renew lets a master issue and renew its own certificate, using the CA that `mezzo cluster init` put in the
 	// registry. The master must be able to write cert_file, key_file and ca_file, and creates them if they're missing.
 	Renew bool
-	// Hosts are more names and addresses for a certificate with `renew`, such as a load balancer's. The certificate also has the master's
-	// advertised address, and keeps the names that it had before. To drop a name, delete `cert_file`.
+	// Hosts are extra names and addresses, such as a load balancer's, for the certificate that `renew` issues. That certificate also
+	// has the master's advertised address, and keeps its earlier names. To drop a name, delete the file that `cert_file` points to.
 	Hosts []string
 
 	joined bool

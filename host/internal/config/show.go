@@ -57,8 +57,8 @@ func (e Effective) Origin() string {
 	return text
 }
 
-// Effective lists all settings. pluginDir is the default of plugin_dir, and schemas maps each LockKey to a plugin's
-// schema. If a plugin has no schema, all values in its config block are hidden, because any of them could be a secret.
+// Effective lists all settings. The pluginDir argument is the default for plugin_dir, and the schemas map is keyed by
+// LockKey. If a plugin has no schema, all values in its config block are hidden, because any of them could be a secret.
 // The error describes the first invalid config block.
 func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Block) ([]Effective, error) {
 	l := &listing{scope: s.scope}
@@ -121,8 +121,7 @@ func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
 	l.all = append(l.all, e.Masked())
 }
 
-// Masked returns the setting with its value converted to JSON types. It hides passwords in URLs, and values from
-// sensitive variables.
+// Masked returns the setting with its value converted to JSON types. It hides passwords in URLs, and values from sensitive variables.
 func (e Effective) Masked() Effective {
 	text, _ := json.Marshal(e.Value) // settings are plain data
 	e.Value = nil

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// askingMasters implements an agent's `authentication "master"` block. Before each request, it adds any masters that
-// the agent has discovered since it started.
+// askingMasters implements an agent's `authentication "master"` block. Before each request, it updates its list of
+// masters with any that the agent has discovered since startup.
 type askingMasters struct {
 	auth.AskMaster
 

@@ -19,8 +19,8 @@ import (
 // enrollmentPoll is how often the leader looks for agents that have been revoked, and for changes among the masters.
 const enrollmentPoll = 500 * time.Millisecond
 
-// openEnrollment gives the shared documents to the join authority and the certificate renewer. Call it before the
-// listeners read the certificate.
+// openEnrollment gives the shared documents to the join authority. If `renew` is set, it also renews the master's
+// certificate when that's due. Call it before the listeners read the certificate.
 func (m *masterDaemon) openEnrollment() error {
 	if m.joined != nil {
 		m.joined.Follow(m.documents)
@@ -84,8 +84,8 @@ func (m *masterDaemon) dropRevoked() {
 	}
 }
 
-// publishMasters writes the masters' addresses to a shared document for the agents. It does nothing in a cluster that
-// doesn't enroll machines, because older releases can't open a registry that has documents.
+// publishMasters writes the masters' addresses to a shared document for the agents. Older releases can't open a registry that
+// has documents, so publishMasters does nothing unless the cluster already uses enrollment, which needs documents anyway.
 func (m *masterDaemon) publishMasters(ctx context.Context) {
 	if m.State() == nil || m.documents.Get(join.CAKey).Version+m.documents.Get(join.TokensKey).Version == 0 {
 		return

@@ -15,10 +15,10 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// An address on the cluster network gives access to a team's containers, so an agent may only have addresses for tasks launched on
-// it. Only the leader knows those tasks, so this file passes that information to the network plugin. See docs/design/network.md.
+// An address on the cluster network gives access to a team's containers, so an agent may only have addresses for its own tasks. Only
+// the leader knows each agent's tasks, so the code in this file reports them to the network plugin. See docs/design/network.md.
 const (
-	// clusterNetwork is the name of the network, and of its plugins.
+	// clusterNetwork is the name of the cluster network, and also the name of the plugins that implement it.
 	clusterNetwork = "cluster"
 	frontDoorLabel = "mezzo.front_door"
 	// A group is one principal's containers or front doors. Its name is one of these prefixes, followed by the principal.
@@ -46,15 +46,16 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 // checkGroups periodically updates each agent's launched/AGENT-ID document until the epoch ends, even if the agent writes nothing.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// Check again soon after a change. An agent running an older release may have started a container in an address
-		// block just as it lost that block.
+		// After a change, check again soon. An agent with an older release may have started a container in an address
+		// block at the moment when the block was taken away.
 		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
 			e.vouchForAll(0)
 		}
 	}
 }
 
-// vouchForAll calls vouch for all agents, and reports whether a document changed. It skips unreachable agents, whose tasks may return.
+// vouchForAll updates the agents' launched/AGENT-ID documents, and reports whether any needed a change. It skips
+// unreachable agents, because their tasks may return.
 func (e *epoch) vouchForAll(miss int) bool {
 	s := e.loop.State()
 	found := groupsOnNetwork(s, "")
@@ -75,8 +76,8 @@ func (e *epoch) vouchForAll(miss int) bool {
 	return len(changes) > 0
 }
 
-// vouch returns the change that records an agent's current groups in launched/AGENT-ID, or nil if that document is up
-// to date. For each recorded group that's no longer on the agent, it adds miss (0 or 1) to the group's miss count.
+// vouch returns a change that records an agent's current groups in launched/AGENT-ID, or nil if that document is up to
+// date. If a recorded group is no longer on the agent, its miss count goes up by the miss argument, which is 0 or 1.
 func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.Change {
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)

@@ -45,8 +45,9 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 
 const sweepInterval = 2 * time.Second
 
-// sweepEntries deletes the entries of agents that have left the registry, until the epoch ends. Unreachable agents keep theirs. It
-// has to poll, because a leader can die between removing an agent and deleting its entry, and an agent's last write can arrive late.
+// sweepEntries deletes the shared-document entries of agents that have left the registry, until the epoch ends.
+// Unreachable agents keep their entries. Polling is needed because a leader can die between removing an agent and
+// deleting the entry, and because an agent's last write can arrive late.
 func (e *epoch) sweepEntries() {
 	members := func() (func(string) bool, error) {
 		state, err := e.daemon.store.State()

@@ -22,8 +22,8 @@ func (m *masterDaemon) decorator() scheduler.Decorator {
 	return m.hooks.DecorateTask
 }
 
-// announceLoss tells the hooks, in the background, when a committed change has removed an agent from the cluster. Call
-// it before posting the commit to the state machine, which then forgets the agent.
+// announceLoss notifies the hooks in the background if a committed change has removed an agent from the cluster. Call
+// it before posting the commit to the state machine, because the state machine forgets the agent at that point.
 func (e *epoch) announceLoss(op registry.Op) {
 	var r hook.AgentLostRequest
 	switch op := op.(type) {

@@ -83,8 +83,7 @@ func (c allocatorClient) TakeBack(ctx context.Context, generation uint64, batch 
 	return c.epoch.loop.Enqueue(ctx, master.Notices{Generation: generation, Batch: batch})
 }
 
-// linkHandler passes the agents' messages to the state machine. If the queue is full, it waits, which slows down the
-// agents.
+// linkHandler passes the agents' messages to the state machine. It blocks while the queue is full, which slows down the agents.
 type linkHandler struct{ epoch *epoch }
 
 func (h linkHandler) enqueue(e master.Event) {

@@ -25,7 +25,7 @@ func usesLinux(launcher string) bool {
 // loadsRuntime reports whether an agent with this launcher setting loads a runtime plugin.
 func loadsRuntime(launcher string) bool { return usesLinux(launcher) || runtime.GOOS == "windows" }
 
-// runtimeProgram returns the path of the runtime plugin. It looks in the given folder, where mezzod is installed, and then in plugin_dir.
+// runtimeProgram returns the path of the runtime plugin. It looks first in the given folder, which holds mezzod, and then in plugin_dir.
 func runtimeProgram(folder string, conf *config.Agent) string {
 	const name = "isolator-" + runtime.GOOS
 	if _, err := os.Stat(config.Program(folder, name)); err != nil && conf.PluginDir != "" {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// shortMessage is the size in bytes up to which a message is read before the gate admits it. A longer message isn't
-	// read until it's admitted, so its bytes wait in the kernel and in the agent.
+	// shortMessage is the size in bytes of the largest message that the master reads without waiting for the admission
+	// gate. A longer message isn't read until the gate admits it, so its bytes wait in the kernel and in the agent.
 	shortMessage = 8 << 10
 	// slowMessage is how long an admitted message may take to arrive before the gate lets other messages go ahead.
 	slowMessage = time.Second
@@ -36,8 +36,8 @@ func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticke
 	return data, ticket, nil
 }
 
-// watchSlow lets other messages go ahead of one that arrives slowly. If the slow message times out, or the gate needs
-// the message's memory, watchSlow closes the connection. There's no other way to free that memory.
+// watchSlow lets other messages go ahead of a message that arrives slowly. If the slow message times out or the gate
+// needs its memory, watchSlow closes the connection, because there's no other way to free that memory.
 func watchSlow(ticket *admit.Ticket, r *receiver, arrived <-chan struct{}) {
 	ticket.Pause()
 	select {

@@ -113,8 +113,8 @@ func checkCount(source *replica.Replica, changes []document.Change) error {
 
 const deleteAtOnce = 100
 
-// DeleteEntries deletes the entries of agents that aren't in the cluster. The members callback returns a membership
-// test. DeleteEntries reads the entries before it calls members, so that an agent that has just joined keeps its entry.
+// DeleteEntries deletes the entries of agents that aren't in the cluster. The members callback returns a function that reports whether
+// an agent is in it. DeleteEntries reads the entries before it calls members, so an agent that has just joined keeps its entry.
 func DeleteEntries(ctx context.Context, documents *replica.Replica, members func() (func(agent string) bool, error)) error {
 	prefix := document.AgentEntry("")
 	entries, _, _ := documents.Since(0, func(key document.Key) bool {

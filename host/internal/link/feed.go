@@ -22,7 +22,7 @@ type feed struct {
 	mu sync.Mutex
 	// agent is the ID under which the master has accepted the agent. While it's empty, the agent gets nothing.
 	agent string
-	// at is the agent's position once all pending pieces have arrived. It's zero if there's no subscription.
+	// at is the position that the agent will reach once it has all pending pieces. It's zero if there's no subscription.
 	at     position
 	pieces []*linkv1.ToAgent
 	// revisions is the agent's last report, or nil.

@@ -15,8 +15,8 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible is a copy of the documents that agents may read. The two marks are separate: copied is the mark of source
-	// when visible was last refreshed, and latest is the mark of visible itself.
+	// visible is a copy of the documents that agents may read. Each replica numbers its own states, so there are two
+	// marks. p.copied is the mark that p.source had at the last refresh, and p.latest is the current mark of p.visible.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
@@ -43,8 +43,8 @@ func (at position) match() func(document.Key) bool {
 func anyDocument(document.Key) bool { return true }
 func noDocument(document.Key) bool  { return false }
 
-// Publish makes the server send source's documents to subscribed agents, and pass the agents' writes on to source,
-// until Stop is called. Call Publish before Serve.
+// Publish makes the server send the given replica's documents to subscribed agents, until Stop is called. The agents'
+// writes go to the same replica. Call Publish before Serve.
 func (s *Server) Publish(source *replica.Replica) {
 	visible, _ := replica.Open("") // it reads no files
 	s.documents = &publisher{source: source, visible: visible, revisions: map[document.Key]string{}}

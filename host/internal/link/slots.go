@@ -2,7 +2,7 @@ package link
 
 import "context"
 
-// slots matches answers to requests, and limits the requests in flight. Each request takes a slot, and its answer has the slot's number.
+// slots matches answers to requests, and limits the requests in flight. Each request takes a slot, whose number comes back in the answer.
 type slots[A any] struct {
 	free    chan uint32
 	answers []chan A
@@ -17,8 +17,8 @@ func newSlots[A any](n uint32) *slots[A] {
 	return s
 }
 
-// ask waits for a free slot, calls send, and returns the answer. If the channel is closed before the answer arrives,
-// ask returns the fallback answer passed as lost. It fails only if ctx ends.
+// ask waits for a free slot, calls send, and returns the answer. If the "over" channel is closed before the answer
+// arrives, ask returns the "lost" argument as the answer. It fails only if ctx ends.
 func (s *slots[A]) ask(ctx context.Context, over <-chan struct{}, lost A, send func(slot uint32)) (A, error) {
 	result := make(chan A, 1)
 	select {

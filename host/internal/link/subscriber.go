@@ -15,12 +15,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// maxKnown is how many documents a subscription can list within linkv1.MaxMessage. An agent with more documents
-// downloads them all again.
+// maxKnown is how many documents an agent can list in a subscription request without exceeding linkv1.MaxMessage. An
+// agent that has more documents downloads them all again.
 const maxKnown = 30_000
 
-// Subscriber keeps an agent's copy of the documents up to date, sends its writes to the master, and reports its revisions. If the
-// master doesn't support documents, it leaves the copy alone. Its methods are safe for concurrent use.
+// Subscriber keeps an agent's copy of the documents up to date, sends the agent's writes to the master, and reports the agent's
+// revisions. If the master doesn't support documents, the copy stays unchanged. The methods are safe for concurrent use.
 type Subscriber struct {
 	documents *replica.Replica
 	log       *slog.Logger
@@ -34,8 +34,8 @@ type Subscriber struct {
 	revisions *linkv1.Revisions
 	// conn is the connection on which the agent is registered, if that master supports documents. Otherwise, it's nil.
 	conn *connection
-	// These are subscription numbers. wanted is the latest subscription, sent is the last one sent to the master, and
-	// answered is the last one that the master has begun to answer.
+	// Subscriptions are numbered. s.wanted is the number of the latest subscription, and s.sent is the last number sent
+	// to the master. s.answered is the last number that the master has begun to answer.
 	wanted, sent, answered uint64
 	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update

@@ -50,8 +50,7 @@ type TokenHandler interface {
 	Token(ctx context.Context, agent string, r TokenRequest) (Token, error)
 }
 
-// Token asks the leader for an identity token, and waits for the answer or the end of ctx. It returns replica.ErrNoLeader at once if
-// there's no connection.
+// Token asks the leader for an identity token, and waits for the answer. It returns replica.ErrNoLeader at once if there's no connection.
 func (c *Client) Token(ctx context.Context, r TokenRequest) (Token, error) {
 	s := c.current()
 	request := &linkv1.TokenRequest{FrameworkId: r.Framework, TaskId: r.Task, ExecutorId: r.Executor, Audience: r.Audience}

@@ -72,8 +72,8 @@ func (x *acceptance) fitsOrdinary(r resource.Resources) bool {
 	return x.borrowedLeft.IsEmpty() || x.left.Minus(x.borrowedLeft).Covers(r)
 }
 
-// borrowIfNeeded marks validated tasks and their executor, which may be nil, as borrowing if they need borrowed resources. It fails
-// if they aren't allowed to borrow. The total must cover all the tasks' resources, plus the executor's if the executor is new.
+// borrowIfNeeded marks validated tasks and their executor as borrowing if they need borrowed resources. It fails if they aren't allowed
+// to borrow. The executor may be nil. The total argument is the sum of the tasks' resources, plus the executor's if the executor is new.
 func (x *acceptance) borrowIfNeeded(l *launching, e *mesos.ExecutorInfo, total resource.Resources, tasks ...*mesos.TaskInfo) error {
 	id := e.GetExecutorId().GetValue()
 	var running *Executor

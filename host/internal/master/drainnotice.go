@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
-// AnnounceDrain is an operator's request to deactivate an agent, and to give frameworks notice to leave it before a drain. It replaces
-// any earlier notice. Nothing is killed at the deadline. The notice lasts until it's withdrawn, or the agent is drained or reactivated.
+// AnnounceDrain is an operator's request to deactivate an agent and warn frameworks to leave it before a drain. The new notice replaces
+// any earlier notice, and lasts until it's withdrawn or the agent is drained or reactivated. Nothing is killed at the deadline.
 type AnnounceDrain struct {
 	Agent   string
 	Timeout time.Duration

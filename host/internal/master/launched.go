@@ -18,8 +18,8 @@ func (a *Agent) Reconciled() bool { return a.ready }
 // Joining reports whether the master may not know all of the agent's tasks yet.
 func (a *Agent) Joining() bool { return a.joining }
 
-// Entitles reports whether the task gives its agent rights, such as getting identity tokens. The task must be live and launched by
-// a master; see proof.go. A killed task stops counting at t.killDue, because an agent could falsely claim that it's still running.
+// Entitles reports whether the task gives its agent rights, such as getting identity tokens. The task must be live, and a master must
+// have launched it; see proof.go. An agent could falsely claim that a killed task is still running, so the rights end at t.killDue.
 func (t *Task) Entitles(now time.Time) bool {
 	return isLive(t.State) && isLive(t.UpdateState) && (t.proven || !t.reported) && (t.killDue == 0 || now.Unix() <= t.killDue)
 }
@@ -28,14 +28,14 @@ func isLive(s mesos.TaskState) bool {
 	return !Terminal(s) && s != mesos.TaskState_TASK_UNREACHABLE && s != mesos.TaskState_TASK_UNKNOWN
 }
 
-// Entitles reports whether the executor alone gives its agent rights. Only custom executors do, because others end with their tasks.
+// Entitles reports whether the executor gives its agent rights even without tasks. Only custom executors do. Others end with their tasks.
 func (e *Executor) Entitles() bool {
 	const commandField = 7 // only a custom executor has a command
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil
 }
 
-// isLaunched reports whether a master launched the executor. The account shows this, because an executor that's known
-// only from an agent's report is charged to the agent's account.
+// isLaunched reports whether a master launched the executor. It can tell from the account that the executor is charged
+// to: an executor that's known only from an agent's report is charged to that agent.
 func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAgent }
 
 // graceOf returns the longer of two grace periods: the task's own, and the one in the given kill policy, which may be nil.
@@ -46,8 +46,8 @@ func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	return time.Duration(max(0, own.GetGracePeriod().GetNanoseconds(), other.GetGracePeriod().GetNanoseconds()))
 }
 
-// Launched looks up a task that gives an agent rights; see Entitles. If task is empty, it looks up the executor instead, and describes
-// it as a task without an ID. It returns the description's size and a function that decodes it. decode is nil if nothing is found.
+// Launched looks up a task that gives its agent rights; see Entitles. If the task ID is empty, it looks up the executor instead, and
+// wraps it in a TaskInfo without an ID. It returns the encoded size and a function that decodes the TaskInfo, or nil if nothing is found.
 func (s *State) Launched(agent, framework, task, executor string, now time.Time) (size int, decode func() *mesos.TaskInfo) {
 	if task != "" {
 		t := s.Task(framework, task)

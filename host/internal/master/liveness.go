@@ -87,8 +87,8 @@ func (m *Master) timeToReregister(id string) time.Duration {
 }
 
 // pingTimeLeft returns how long an agent that has just disconnected may stay silent. The agent gets MaxMissedPings
-// intervals from the last ping that it answered, or from now if it has missed none. Pings are counted instead of time,
-// so a pause of the master doesn't count against the agent.
+// intervals from the last ping that it answered, or from now if it has missed none. The master counts pings rather than
+// elapsed time, so that the agent isn't blamed for a pause in the master.
 func (m *Master) pingTimeLeft(id string) time.Duration {
 	p := m.pings[id]
 	if p == nil || p.missed == 0 {

@@ -114,7 +114,6 @@ func (m *Master) adoptBorrowingTask(t *Task) {
 	m.lend(t.Agent, t.Framework, t.loanName(), since, loanShare{tasks: 1, resources: t.Resources})
 }
 
-// adoptBorrowingExecutor is like adoptBorrowingTask, for an executor.
 func (m *Master) adoptBorrowingExecutor(e *Executor) {
 	const labelsField = 14
 	if e.borrows = hasMark(e.Encoded, labelsField); e.borrows {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxRejectionPart limits a Rejection's message and its task description, because no account is charged for their memory.
+	// maxRejectionPart limits the size of a Rejection's message and task description, because nobody is charged for that memory.
 	maxRejectionPart = 1024
 	// maxQuotedName limits the length of the IDs and user names that explanations quote.
 	maxQuotedName = 100
@@ -62,7 +62,7 @@ func (m *Master) recordRejection(framework string, t *mesos.TaskInfo, message st
 	f.Rejection = r
 }
 
-// recordAskedUser notes whether a framework has resubscribed with a different user. As in Mesos, that isn't an error.
+// recordAskedUser sets f.UserNotice if a framework resubscribes with a different user. As in Mesos, that isn't an error.
 func (m *Master) recordAskedUser(f *Framework, asked string) {
 	f.UserNotice = ""
 	if asked == f.User {

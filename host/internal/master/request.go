@@ -53,7 +53,7 @@ func (m *Master) ignoreRequest(f *Framework, why error) {
 	m.complain(slog.LevelWarn, f.Principal, "resource request ignored", slog.String("framework", f.ID), slog.String("reason", truncate(why.Error())))
 }
 
-// addPiece forwards one entry of a REQUEST call to the allocator. It also counts the entry in the map, where equal entries share a piece.
+// addPiece forwards one entry of a REQUEST call to the allocator, and adds it to the map. Equal entries are counted in a single piece.
 func (m *Master) addPiece(f *Framework, entry *mesos.Request, pieces map[pieceKey]allocator.Piece) error {
 	parts := conversion.Parts(entry.GetResources())
 	m.weighParts(parts)

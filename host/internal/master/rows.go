@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// rows is a collection of objects, sorted by key. Replacing an object is the most common change, so the tree maps keys to slot
-// numbers instead of objects. After a snapshot, a replacement then only copies three small blocks instead of a path through the tree.
+// rows is a collection of objects, sorted by key. Replacing an object is the most common change, and must be cheap. So the tree maps keys
+// to slot numbers rather than to objects. After a snapshot, a replacement then copies only three small blocks, and none of the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]
 }
 
-// fanout makes a block 128 bytes long.
+// fanout is the number of items in a block. It's chosen so that a block takes 128 bytes.
 const fanout = 15
 
 // block is a node of a radix tree. Only the generation that made it may modify it.
@@ -40,7 +40,6 @@ func (r *rows[T]) below(prefix string) iter.Seq[*T] {
 	}
 }
 
-// next is like tree.next.
 func (r *rows[T]) next(prefix, after string) (key string, v *T, ok bool) {
 	key, slot, ok := r.keys.next(prefix, after)
 	if ok {

@@ -45,7 +45,7 @@ func (ev Notices) handle(m *Master) {
 	})
 }
 
-// askBack asks a framework to return borrowed resources by a deadline. If the notice has no loans, it withdraws the earlier notice instead.
+// askBack asks a framework to return borrowed resources by a deadline. A notice without loans withdraws the earlier notice instead.
 func (m *Master) askBack(n *notice) {
 	if len(n.loans) == 0 {
 		m.withdrawNotice(n.key())
@@ -100,7 +100,7 @@ func (m *Master) takeBackTimer(key string) {
 		}
 	})
 	m.eachBorrower(n, func(t *Task) {
-		// Spare the task if the kills that are already in progress will free the notice's resources. Wait at most DrainGrace for those kills.
+		// Spare the task if the kills in progress will free as much as the notice asks for. Wait at most DrainGrace for those kills.
 		spared := t.kill == nil && !n.resources.IsEmpty() && ending.Covers(n.resources) && m.now.Mono-n.due < m.cfg.DrainGrace
 		if !spared && t.kill.GetKilledBy() != lender {
 			m.killIfOverdue(t)
@@ -160,8 +160,8 @@ func (m *Master) shutDownBorrower(l *loan) {
 	}
 }
 
-// explainTakeBack sets the reason in the final status of a task whose borrowed resources were taken back. It also
-// checks the agent's status message, because that's the only evidence if an earlier leader killed the task.
+// explainTakeBack sets the reason in the final status of a task whose borrowed resources were taken back. If an earlier leader
+// killed the task, this master has no record of that, so explainTakeBack also looks for the cause in the agent's status message.
 func explainTakeBack(t *Task, s *mesos.TaskStatus) {
 	const killed = "Killed by " + lender
 	if t.borrowing == notBorrowing || !Terminal(s.GetState()) || s.GetState() == mesos.TaskState_TASK_FINISHED {

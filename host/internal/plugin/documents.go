@@ -68,7 +68,7 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents filters out the documents that are only for masters. An agent only has those if it shares its replica with a master.
+// forAgents filters out the documents that are only for masters. An agent's replica holds them only if a master shares that replica.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {

@@ -27,11 +27,12 @@ func (k *keptProgram) release() {
 	}
 }
 
-// outdated reports whether starting s would use a different program or configuration than g. The configuration can differ
-// because it can depend on files. Set refused if the host has already rejected the program or configuration on disk.
+// outdated reports whether starting the given spec would use a different program or configuration than the last good
+// ones. Even an unchanged spec can give a different configuration, because the configuration can depend on files.
 //
-// A missing program counts as outdated only if refused is true. That lets operators disable a plugin by removing its
-// program and killing its process, without the host falling back to the last good program.
+// Pass true for refused if the host has already rejected the program or configuration on disk. Only then does a missing
+// program count as outdated. That way, an operator can disable a plugin by removing its program and killing its
+// process, and the host won't fall back to the last good program.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -45,8 +46,8 @@ func (g *lastGood) outdated(s Spec, refused bool) bool {
 	return err != nil
 }
 
-// start starts a plugin process. If the program or configuration on disk has changed and doesn't work, it falls back to the last
-// good ones. The lifecycle must be in state Starting. After an error, the caller must call ended, unless the host is stopping.
+// start starts a plugin process. If the program or configuration on disk has changed and doesn't work, start falls back to the last
+// good ones. The lifecycle must be in state Starting. After an error, the caller must call p.ended, unless the host is stopping.
 func (p *Plugin) start(ctx context.Context) error {
 	p.mu.Lock()
 	spec, good, refused := p.spec, p.good, p.refused != nil

@@ -51,7 +51,7 @@ const (
 type lifeAction struct {
 	// Start tells the caller to start the process.
 	Start bool
-	// Wait is how long the caller should wait before it sends eventWaited. Zero means don't send it, even if one is pending.
+	// Wait is how long the caller should wait before it sends eventWaited. Zero means don't send the event, and cancel any earlier wait.
 	Wait time.Duration
 	// Alarm means that the plugin has just become Failed.
 	Alarm bool
@@ -131,5 +131,5 @@ func (m *lifecycle) ended(now time.Time) lifeAction {
 	return action
 }
 
-// firstFailed is how many failures in a row make a plugin Failed. That's when the back-off, leastBackoff<<9, reaches mostBackoff.
+// firstFailed is how many failures in a row make a plugin Failed. That's when the back-off, which doubles each time, hits mostBackoff.
 const firstFailed = 10

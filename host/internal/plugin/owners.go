@@ -11,7 +11,7 @@ import (
 const documentService = "mezzo.document.v1.DocumentService"
 
 // DocumentOwners returns the sorted owners of the documents that the plugins read. The channel is closed when that list may have
-// changed. In the list, document.Host stands only for document.Teams, because plugins read none of the host's other documents.
+// changed. In the list, document.Host means just the document.Teams document, because plugins read no other host documents.
 func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 	changed = h.options.sharing.next()
 	for _, p := range h.all() {

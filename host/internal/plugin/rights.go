@@ -21,7 +21,7 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
-// SendEntriesTo makes the agent's plugins write to w. Use it if the agent shares Options.Documents with a master.
+// SendEntriesTo sends the document writes of the agent's plugins to w. Use it if the agent shares Options.Documents with a master.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
 // sharing holds a daemon's rights to the shared documents, and notifies waiters when the rights or the set of readers change.
@@ -47,7 +47,7 @@ func (s *sharing) change(edit func(*document.Rights)) {
 	s.changed = make(chan struct{})
 }
 
-// announce signals that a plugin has a new process, by closing the channel that s.next returned.
+// announce wakes the goroutines that wait on the channel from s.next, to tell them that a plugin has a new process.
 func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
 
 // rightsOf returns the rights of a kind of plugin. If a master and an agent share the host, their plugins have different rights.

@@ -11,8 +11,8 @@ import (
 // Cache returns the folder in dataDir (Options.DataDir) that caches the programs downloaded from plugins' sources.
 func Cache(dataDir string) string { return filepath.Join(dataDir, ".programs") }
 
-// fetch returns s with Binary and SHA256 set to the verified program for s.Version. It downloads the program unless it's
-// cached. If s already has a Binary, fetch returns s unchanged. Callers don't have to fetch before starting a plugin.
+// fetch returns s with Binary and SHA256 set to the verified program for s.Version. It downloads the program unless it's cached.
+// If s already has a Binary, fetch returns s unchanged. Starting a plugin calls fetch, so calling it beforehand is optional.
 func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	switch {
 	case s.Source == nil || s.Binary != "":

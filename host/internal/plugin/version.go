@@ -18,8 +18,8 @@ type Reason string
 const (
 	// Rollout records the current version as the previous one.
 	Rollout Reason = "rollout"
-	// Rollback is like Rollout, but also records the abandoned version. With that record, a repeated rollback finishes
-	// on the remaining agents instead of going back another version.
+	// Rollback is like Rollout, but also records the abandoned version. That way, repeating an unfinished rollback
+	// completes it on the remaining agents, instead of going back yet another version.
 	Rollback Reason = "rollback"
 	// Undo takes back the last change as if it had never happened.
 	Undo Reason = "undo"
@@ -30,7 +30,7 @@ type Choice struct {
 	Version string `json:"version"`
 	// Time is zero for the configured version.
 	Time time.Time `json:"time,omitzero"`
-	// RolledBackFrom is the version that a rollback replaced with this one.
+	// RolledBackFrom is the version that was running before, if a rollback chose this version.
 	RolledBackFrom string `json:"rolled_back_from,omitempty"`
 }
 

@@ -1,5 +1,5 @@
-// Package policydiff implements `mezzo policy diff`, which shows what new policies would change. It has an authorizer replay decision
-// logs and the launches of running tasks, and groups the differences. It doesn't evaluate policies itself, and must not import OPA.
+// Package policydiff implements `mezzo policy diff`, which shows what new policies would change. It asks an authorizer to replay decision
+// logs and the launches of running tasks, and then groups the differences. It doesn't evaluate policies itself, and must not import OPA.
 package policydiff
 
 import (
@@ -81,7 +81,7 @@ type Diff struct {
 	paths    []string
 	report   Report
 	err      error
-	// entries are queued for the next call to the authorizer. The waiting field holds the callbacks that get their results.
+	// entries are queued for the next call to the authorizer. The callbacks in d.waiting get the results for these entries.
 	entries [][]byte
 	size    int
 	waiting []func([]authorizer.Difference)
@@ -110,7 +110,7 @@ func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entr
 	}
 }
 
-// flush sends the queued entries to the authorizer, and only then waits for the previous call, so that the authorizer stays busy.
+// flush sends the queued entries to the authorizer. It starts this call before waiting for the previous one, to keep the authorizer busy.
 func (d *Diff) flush(ctx context.Context) {
 	request, waiting := authorizer.ReplayRequest{Paths: d.paths, Entries: d.entries}, d.waiting
 	if d.entries, d.size, d.waiting = nil, 0, nil; d.err != nil {
@@ -194,9 +194,9 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides whether a task could launch, and that difference's index. The ways argument
-// groups the indexes by trust level. A launch needs only one level to pass, so verdict takes the worst difference at each
-// level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
+// verdict returns the difference that decides whether a task could launch, and that difference's index. Each element of the ways argument
+// lists the indexes of the differences for one trust level. A launch needs only one level to pass, so verdict takes the worst difference
+// at each level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {

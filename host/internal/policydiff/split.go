@@ -13,7 +13,7 @@ const maxEntry = 4 << 20
 
 // splitter finds a log's entries: JSON objects, on their own or in arrays. Unlike a JSON decoder, it continues after a broken entry.
 type splitter struct {
-	// found is called with each entry, which may be invalid JSON. For a broken line, it gets a problem instead of an entry.
+	// found is called with each entry, which may be invalid JSON. For a broken line, the entry is nil and problem says what's wrong.
 	found func(line int, entry []byte, problem string)
 
 	line, start  int // the current line, and the line where entry began

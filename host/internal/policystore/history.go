@@ -17,7 +17,7 @@ import (
 // Kept is the maximum number of pushes in the history.
 const Kept = 20
 
-// Authorizer is an authorizer's name in the configuration. The name is also the owner in the keys of the authorizer's documents.
+// Authorizer is an authorizer's name in the configuration. The authorizer's shared documents have this name as their Owner.
 type Authorizer string
 
 // Key returns the key of the document that holds the active policies.
@@ -60,8 +60,8 @@ type State struct {
 	versions map[document.Key]uint64
 }
 
-// Changes returns the document changes for a push: they activate the given files, add p to the history, and drop the oldest pushes.
-// It fills in p's number and revision. Writing the changes fails with a conflict if somebody has pushed since s was loaded.
+// Changes returns the document changes that activate the given files, add p to the history, and drop the oldest pushes. It
+// fills in p's number and revision. Writing the changes fails with a conflict if somebody has pushed since s was loaded.
 func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
 	data, err := files.Encode()
 	if err != nil {

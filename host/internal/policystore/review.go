@@ -42,8 +42,8 @@ func Compare(before, after policyset.Set) []FileChange {
 // listsInYAML matches the top-level keys admins, admin_groups and teams, unless their value is [] or {}.
 var listsInYAML = regexp.MustCompile(`(?m)^(admins|admin_groups|teams):[ \t]*(\r?$|[^\[{ \t]|\[\s*[^\]\s]|\{\s*[^}\s])`)
 
-// Grants returns a warning for each data file that names administrators or teams. `mezzo team` can't show or remove
-// such entries, and they may be examples from the shipped data.json that were left in by mistake.
+// Grants returns a warning for each data file that names administrators or teams. Such entries deserve a warning because
+// `mezzo team` can't show or remove them, and because they may be examples left over from the shipped data.json.
 func Grants(files policyset.Set) (warnings []string) {
 	const advice = "These have rights that `mezzo team` doesn't show. Unless you mean that, remove them and declare them in teams.hcl."
 	for _, name := range files.Names() {

@@ -62,7 +62,8 @@ func write(_ context.Context, folder string) error {
 	return os.WriteFile(filepath.Join(folder, "probe"), []byte("written\n"), 0o600)
 }
 
-// resolve appends a dot to the name. Otherwise, the machine's search domains would send the query out of the cluster.
+// resolve looks up the name in the given environment variable. It appends a dot, because otherwise the machine's search
+// domains would send the query out of the cluster.
 func resolve(ctx context.Context, variable string) error {
 	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", os.Getenv(variable)+".")
 	return err
@@ -76,9 +77,9 @@ func connect(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// reachPeer pings the peer, and then checks that a TCP connection is accepted or refused. It needs both checks, because
-// some firewalls pass only pings, and others refuse connections just as the peer would. The peer's kernel sends both
-// replies, so it doesn't matter which release of Mezzo runs there.
+// reachPeer pings the peer, and then checks that a TCP connection is accepted or refused. A ping alone isn't enough,
+// because some firewalls pass only pings. A refusal alone isn't enough either, because it could come from a firewall.
+// The peer's kernel sends both replies, so it doesn't matter which release of Mezzo runs there.
 func reachPeer(ctx context.Context, address string) error {
 	if err := ping(ctx, address); err != nil {
 		return fmt.Errorf("ping %s: %w", address, err)

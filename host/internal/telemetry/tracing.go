@@ -39,7 +39,7 @@ func EndSpan(span trace.Span, err error) {
 	span.End()
 }
 
-// CarryTrace returns ctx with the trace of another context.
+// CarryTrace returns a copy of ctx that continues the second context's trace. If there's no such trace, it returns ctx.
 func CarryTrace(ctx, from context.Context) context.Context {
 	if !Traced(from) {
 		return ctx

@@ -14,7 +14,7 @@ const maxRows = 1000
 // Key says who has used something.
 type Key[K any] interface {
 	Compare(other K) int
-	// Overflow returns the key that replaces this one once a period is full. Tenants must not be able to create many overflow keys.
+	// Overflow returns the key to use instead if a period has no room for more rows. Tenants must not be able to create many such keys.
 	Overflow() K
 }
 
@@ -65,7 +65,7 @@ type draft[K Key[K]] struct {
 	copied map[int64]bool
 }
 
-// compact returns a draft in which old periods are joined.
+// compact returns a draft of the ledger in which old periods are merged into days or months.
 func (l Ledger[K]) compact(g grains) *draft[K] {
 	d := &draft[K]{make(Ledger[K], 0, len(l)+1), map[int64]bool{}}
 	for _, p := range l {
@@ -102,7 +102,7 @@ func (d *draft[K]) periodAt(t time.Time, g grains) *Period[K] {
 	return p
 }
 
-// add adds amounts times factor to a key's row, or to the row of its overflow key if the period is full.
+// add multiplies the amounts by factor, and adds them to the key's row. If there's no room for a new row, it uses the overflow key.
 func (p *Period[K]) add(key K, amounts map[string]float64, factor float64) {
 	at, found := p.find(key)
 	if !found && len(p.Rows) >= maxRows {
@@ -119,7 +119,6 @@ func (p *Period[K]) find(key K) (at int, found bool) {
 	return slices.BinarySearchFunc(p.Rows, key, func(r Row[K], key K) int { return r.Key.Compare(key) })
 }
 
-// plus returns hours + amounts*factor as a new map. It skips amounts of 0.
 func plus(hours, amounts map[string]float64, factor float64) map[string]float64 {
 	sum := make(map[string]float64, len(amounts))
 	maps.Copy(sum, hours)

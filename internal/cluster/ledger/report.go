@@ -10,7 +10,8 @@ type Query struct {
 	Now time.Time
 	// A zero Since means the start of the ledger. A zero Until means Now.
 	Since, Until time.Time
-	// Step merges shorter periods into periods of this length, aligned to its multiples in UTC. 0 merges all periods into one.
+	// Step is the length of the report's periods, which are aligned to multiples of Step in UTC. Longer periods aren't
+	// split. If Step is 0, all periods are merged into one.
 	Step time.Duration
 }
 

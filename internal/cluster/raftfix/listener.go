@@ -23,7 +23,8 @@ func NewListener(l net.Listener) *Listener {
 	return &Listener{Listener: l, accepted: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// Receive calls greet for each new connection, until Close. greet must not block, and must close the connection unless Deliver takes it.
+// Receive calls the callback for each new connection, until Close is called. The callback must not block, and must
+// close any connection that it doesn't successfully pass to Deliver.
 func (l *Listener) Receive(greet func(net.Conn)) {
 	for {
 		switch conn, err := l.Listener.Accept(); {

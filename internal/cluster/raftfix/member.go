@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Address returns a member's address in Raft's configuration, ID@HOST:PORT. It includes the ID so that Raft doesn't mistake
-// a new member at a reused address for the old member. The new member lacks the old member's votes and log entries.
+// Address returns a member's address in Raft's configuration, ID@HOST:PORT. A new member can reuse an old member's host and port,
+// but it lacks the old member's votes and log entries. So the address includes the ID, which keeps Raft from confusing the two.
 func Address(id, hostPort string) raft.ServerAddress {
 	return raft.ServerAddress(id + "@" + hostPort)
 }
@@ -57,8 +57,8 @@ func Await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// Compact shortens the log by taking a snapshot whenever the due channel fires, until ctx ends. Raft's own snapshots
-// aren't enough: Raft only counts entries, and its timer can take minutes.
+// Compact takes a snapshot to shorten the log whenever it receives from the channel, until ctx ends. Raft's automatic
+// snapshots aren't enough, because Raft counts entries rather than bytes, and can take minutes to check the count.
 func Compact(ctx context.Context, r *raft.Raft, due <-chan struct{}) {
 	for ctx.Err() == nil {
 		select {

@@ -85,7 +85,7 @@ func (c Client) Write(ctx context.Context, note string, changes ...document.Chan
 	return answer.Version, err
 }
 
-// Edit reads a JSON document, lets edit change the value, and writes it back. It retries after a conflicting write.
+// Edit reads a JSON document, passes its value to the callback to modify, and writes the result back. It retries after a conflicting write.
 func Edit[T any](ctx context.Context, c Client, key document.Key, audience document.Audience, note string, edit func(*T) error) error {
 	for {
 		d, err := c.Get(ctx, key)

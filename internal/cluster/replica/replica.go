@@ -29,8 +29,8 @@ var (
 // ErrNoLeader means that a change can't reach the leading master now. It may succeed later.
 var ErrNoLeader = errors.New("no connection to the leading master")
 
-// remembered is the minimum number of changes that a Replica remembers. A reader that is further behind gets all its
-// documents again.
+// remembered is the minimum number of changes that a Replica remembers. If a reader falls further behind than the
+// Replica remembers, Since returns all matching documents again.
 const remembered = 4096
 
 // Replica is a copy of the documents. It is safe for concurrent use.

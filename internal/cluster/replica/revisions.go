@@ -12,7 +12,7 @@ type Revisions struct {
 	Teams string `json:"teams,omitempty"`
 	// Logins covers the shared logins, and the names and groups in credentials files.
 	Logins string `json:"logins,omitempty"`
-	// Secrets is the revision of the secrets in a master's credentials files. It's computed with a key that only the
+	// Secrets is the revision of the secrets in a master's credentials files. Computing it requires a key that only the
 	// masters have, so nobody else can use the revision to guess the secrets.
 	Secrets string `json:"secrets,omitempty"`
 }

@@ -12,8 +12,8 @@ const Scheduler = "mezzo-jobs"
 // SchedulerClaim tells policies that the caller is a job scheduler that has signed in as a team. The claim's value is "true".
 const SchedulerClaim = "mezzo.scheduler"
 
-// Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key comes from the
-// cluster's key file; see listener.ReadSharedKeys. Schedulers use the file's first key, and masters accept all of its keys.
+// Secret derives a principal's secret, which a job scheduler uses to sign in as a team or as Scheduler. The key comes from the
+// cluster's key file (see listener.ReadSharedKeys). Schedulers use the file's first key, and masters accept any of its keys.
 func Secret(key []byte, principal string) string {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte("mezzo scheduler login v1\x00" + principal))

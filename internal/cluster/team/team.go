@@ -19,27 +19,27 @@ type Document struct {
 	Admins []string `json:"admins,omitempty"`
 	// AdminGroups are the groups whose members may do everything.
 	AdminGroups []string `json:"admin_groups,omitempty"`
-	// Monitors are the principals who may read the job scheduler's metrics of all teams.
+	// Monitors are the principals who may read the job scheduler's metrics for every team.
 	Monitors []string `json:"monitors,omitempty"`
 	// Teams is keyed by team name. A team's name is also the principal of the team's framework.
 	Teams map[string]Team `json:"teams,omitempty"`
-	// Removed lists the names of former teams, because a new team with the same name would get the old team's volumes.
+	// Removed lists the names of former teams. They're remembered because a new team that reuses a name would get the old volumes.
 	Removed []string `json:"removed_teams,omitempty"`
 }
 
-// Team says who belongs to a team, and what its tasks may do. configs/schemas/data.json describes the rights.
+// Team says who belongs to a team, and what its tasks may do. Those permissions are documented in configs/schemas/data.json.
 type Team struct {
-	// ID tells the team apart from an earlier team of the same name, so that it doesn't inherit the old jobs and secrets.
+	// ID distinguishes the team from an earlier team of the same name, so that the new team doesn't inherit old jobs and secrets.
 	ID string `json:"id,omitempty"`
 	// Members may use the team's jobs. They are principals, or groups as "group:NAME".
 	Members []string `json:"members,omitempty"`
 	// Owners are members who may also kill the team's tasks and delete its volumes.
 	Owners []string `json:"owners,omitempty"`
-	// Viewers are like Members, but may only see jobs and read logs.
+	// Viewers may only see jobs and read logs. The list has the same format as Members.
 	Viewers []string `json:"viewers,omitempty"`
 	// Deployers maps each principal or group to the names of the jobs that it may deploy. A name that ends with * is a prefix.
 	Deployers map[string][]string `json:"deployers,omitempty"`
-	// Balancers are like Members, but may only get endpoints.
+	// Balancers may only get endpoints. The list has the same format as Members.
 	Balancers []string `json:"balancers,omitempty"`
 	// DNS lets all teams look up the addresses of this team's jobs.
 	DNS bool `json:"dns,omitempty"`
@@ -47,9 +47,9 @@ type Team struct {
 	Role string `json:"role,omitempty"`
 	// User is the default user for the team's tasks.
 	User string `json:"user,omitempty"`
-	// PersonalUsers runs each job as the person who starts it, using the machine's user of the same name.
+	// PersonalUsers runs each job under the machine's user account that has the same name as the person who starts the job.
 	PersonalUsers bool `json:"personal_users,omitempty"`
-	// DefaultNetwork is the network for jobs that don't name one, with or without an image. It overrides the scheduler's default_network.
+	// DefaultNetwork is for jobs that don't name a network, even those without an image. It overrides the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
 	// WorkspaceIdle is how long a workspace may be idle before it's stopped, such as "90m". "0s" means forever.
 	WorkspaceIdle string `json:"workspace_idle,omitempty"`
@@ -61,7 +61,7 @@ type Team struct {
 	// Budget has the resource-hours that the team's jobs may use in a calendar month, by resource name.
 	Budget map[string]float64 `json:"budget,omitempty"`
 
-	// The fields below are the team's rights. A nil list stands for a missing key, which can mean something other than an empty list.
+	// The fields below are the team's rights. A nil list means the key is missing, which isn't always the same as an empty list.
 
 	Roles            []string `json:"roles,omitzero"`
 	Users            []string `json:"users,omitzero"`

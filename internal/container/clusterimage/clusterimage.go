@@ -30,7 +30,7 @@ func Parse(text string) (a Access) {
 	return a
 }
 
-// String encodes a for use in a task. The result includes the token.
+// String encodes the Access for use in a task. The result includes the token.
 func (a Access) String() string {
 	text, _ := json.Marshal(a) // it has only strings
 	return string(text)

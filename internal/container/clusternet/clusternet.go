@@ -18,7 +18,7 @@ const (
 	ExposeLabel = "mezzo.expose"
 	// RoutedLabel lists the container's TCP ports that front doors (see FrontDoorLabel) may connect to, such as "80,8080".
 	RoutedLabel = "mezzo.routed"
-	// FrontDoorLabel makes the container a front door. It maps the machine's TCP ports to the container's, as in "80:8080,443:8443".
+	// FrontDoorLabel makes the container a front door by forwarding the machine's TCP ports to it, as in "80:8080,443:8443".
 	FrontDoorLabel = "mezzo.front_door"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxItems limits the entries in a label, because every entry on an agent makes all launches there a little slower.
+// maxItems limits the number of entries in a label, because every entry on an agent makes all launches there a little slower.
 const maxItems = 1024
 
 // Labels is what a task's labels ask of the network.

@@ -16,8 +16,8 @@ var DefaultCapabilities = []string{
 }
 
 // DroppedLabel is a task label that lists capabilities to drop, such as "CAP_MKNOD CAP_NET_RAW". It's for the
-// capabilities that an agent grants on top of DefaultCapabilities. A task could drop them with a bounding set instead,
-// but policies would read that set as a request for every capability in it.
+// capabilities that an agent grants on top of DefaultCapabilities. A bounding set could drop them too, but policies
+// would assume that the task is requesting every capability left in the set.
 const DroppedLabel = "dropped_capabilities"
 
 // Capability returns a capability's full name. It accepts both NET_RAW and CAP_NET_RAW.

@@ -49,8 +49,8 @@ var networkModes = map[string]mesos.ContainerInfo_DockerInfo_Network{
 	"bridge": mesos.ContainerInfo_DockerInfo_BRIDGE, "default": mesos.ContainerInfo_DockerInfo_BRIDGE,
 }
 
-// network handles the values host, bridge, none, or a network's name. The value overrides a task's HOST mode, because
-// frameworks send HOST even if the user hasn't chosen it.
+// network applies the network parameter: host, bridge, none, or a network's name. Frameworks send HOST mode even if the
+// user hasn't chosen it, so the parameter overrides that mode.
 func (t *translation) network(value string) error {
 	if !plainName.MatchString(value) {
 		return errors.New("want host, bridge, none or the name of a network; to share a network between containers, use a task group")

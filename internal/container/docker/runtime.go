@@ -20,8 +20,8 @@ func (o *Options) runtime(value string) error {
 	return nil
 }
 
-// runtime sets RuntimeLabel. An agent without the runtime would ignore the label, but it must refuse the task. So the
-// task also keeps its Docker parameter.
+// runtime sets RuntimeLabel. The task also keeps its Docker parameter, so that an agent without the runtime refuses the
+// task. Such an agent would just ignore the label.
 func (t *translation) runtime(value string) {
 	var o Options
 	if o.runtime(value) == nil && o.Runtime != "" && !t.labels[RuntimeLabel] {

@@ -84,8 +84,8 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
-	// A decoded Note can take a megabyte of memory, so limit how many a tenant can have in memory at once. The check
-	// gives up its slot once its plan has been sent.
+	// A decoded Note can take a megabyte of memory, so limit how many Notes each tenant has loaded at once. This check
+	// stops counting toward the limit once its plan has been sent to mezzo-init.
 	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
 	if err != nil {
 		return result, err

@@ -24,8 +24,8 @@ import (
 // handleVersion is the version of a Record. Increase it if an older runtime would misread a new Record.
 const handleVersion = 1
 
-// Record is the data in a container's handle. Its field names match the checkpoints of older agents, which started
-// containers themselves, so such a checkpoint is also a valid handle.
+// Record is the data in a container's handle. Older agents started containers themselves and wrote checkpoints with the
+// same field names, so their checkpoints are valid handles too.
 type Record struct {
 	Boot  string `json:"boot"` // Pid and Start are valid only during this boot
 	Pid   int    `json:"pid,omitempty"`
@@ -50,11 +50,11 @@ type Heritage struct {
 	// Sandbox is the sandbox's path on the machine, and Inside is its path in the container.
 	Sandbox string `json:"sandbox,omitempty"`
 	Inside  string `json:"inside,omitempty"`
-	// Hosts says that the container shares a pid namespace with a mezzo-init, and that this mezzo-init can start guests.
+	// Hosts says that the container is in the pid namespace of a mezzo-init that can start guests.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
-	// Traces says that the container can use ptrace to take over its mezzo-init, and any process that enters the container.
+	// Traces says that the container could use ptrace to take over its mezzo-init or any process that enters the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
@@ -115,7 +115,6 @@ func (r *Runtime) newContainer(instance, id string) *Container {
 	return c
 }
 
-// restore decodes a handle, and looks for the container's first process in case it's still running.
 func (c *Container) restore(h isolator.Handle) (err error) {
 	if h.HandleVersion > handleVersion {
 		return fmt.Errorf("a newer release has started it (its handle has version %d)", h.HandleVersion)
@@ -192,7 +191,7 @@ func (c *Container) await(ctx context.Context) error {
 	return nil
 }
 
-// settle reports whether an earlier runtime released (started) the command. If there's no sign of that, it kills the container.
+// settle reports whether an earlier runtime let the command start. If there's no sign that it did, settle kills the container.
 func (c *Container) settle(ctx context.Context) bool {
 	if c.released(ctx) || c.First == nil {
 		return c.released(ctx)
@@ -203,8 +202,8 @@ func (c *Container) settle(ctx context.Context) bool {
 	return c.released(ctx)
 }
 
-// released reports whether the status file says that the command was released. If the file is gone, it relies on mezzo-init, which
-// exits almost at once if its runtime dies before the release. So if mezzo-init is still running when ctx ends, the result is true.
+// released reports whether the command was allowed to start, according to the status file. If the file is gone, released returns true
+// if mezzo-init is still running when ctx ends. That works because an unreleased mezzo-init exits almost at once when its runtime dies.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
@@ -225,8 +224,8 @@ func (c *Container) released(ctx context.Context) bool {
 
 func (c *Container) exit() isolator.ExitStatus {
 	s, _ := ReadStatus(c.Status)
-	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command died
-	// with mezzo-init, so don't kill that PID. On other systems the command keeps running, so kill the PID despite the risk.
+	// If mezzo-init exited while no runtime was running, the command's PID may have been reused. On Linux, the command died with
+	// mezzo-init, so there's nothing to kill. On other systems the command keeps running, so kill the PID despite the risk.
 	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that

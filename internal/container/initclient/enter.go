@@ -83,8 +83,8 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// Change the name so that removeOrphan can't find this mezzo-init. Killing it would leave its command running, and during a reload,
-	// the old runtime may still be serving the session. There's no need to kill it anyway, because a session ends when its runtime exits.
+	// Change the name so that removeOrphan won't kill this mezzo-init. Killing it would leave its command running, and
+	// during a reload, the old runtime may still be serving the session. A session ends by itself when its runtime exits.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
@@ -195,8 +195,8 @@ func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) 
 	return found, err
 }
 
-// Describe is like Inspect, and also reports whether the container has its own root filesystem. If an older agent wrote
-// the Note itself, there is no memo, so Describe returns the Note as the memo, with the secrets removed.
+// Describe is like Inspect, but also reports whether the container has its own root filesystem. A Note that an older
+// agent wrote has no memo. In that case, Describe returns the Note itself as the memo, minus its secrets.
 func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
 	c, err := r.Find(id)
 	if err != nil {

@@ -99,7 +99,7 @@ func (l *Launch) start(ctx context.Context) (err error) {
 		return err
 	}
 	if l.charged && l.Cgroup != "" {
-		// If tasks have exhausted the cgroup, starting a process there can stall the whole runtime. So the process joins the cgroup later.
+		// Starting a process in a cgroup that tasks have exhausted can stall the whole runtime, so let mezzo-init join the cgroup later.
 		l.Plan.JoinFiles, l.Cgroup = append(l.Plan.JoinFiles, l.Cgroup+"/cgroup.procs"), ""
 	}
 	message := initproto.AppendPlan(nil, l.Plan)
@@ -114,8 +114,8 @@ func (l *Launch) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// hold returns a shared connection to the agent's socket at path, or nil. As long as a container keeps the connection
-// open, tasks can't take the agent's ports while the agent is down.
+// hold returns a connection to the agent's socket at path, or nil. Containers share the connection. As long as one of
+// them keeps it open, tasks can't take the agent's ports while the agent is down.
 func (r *Runtime) hold(path string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,8 +164,8 @@ func (r *Runtime) OpenNull() (*os.File, error) {
 	return proc.OpenUnpolled(proc.PathOf(r.null), os.O_RDWR, 0)
 }
 
-// maxUnchargedPlan is the largest plan that mezzo-init may read before it's in its memory cgroup. mezzo-init keeps
-// about twice the plan's size in memory for as long as it runs, and isolator-cgroups expects at most 2 MB in all.
+// maxUnchargedPlan is the largest plan that mezzo-init may read before it joins its memory cgroup. isolator-cgroups
+// expects mezzo-init to allocate at most 2 MB before then, and a plan permanently takes about twice its size in memory.
 const maxUnchargedPlan = 256 << 10
 
 // chargeMemory moves a mezzo-init into its memory cgroup before it reads a large plan. The move takes milliseconds, so
@@ -257,7 +257,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	if _, err := c.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	// A guest's process is the command itself, so it may be slow to get CPU time. Record the release here instead of waiting for its reply.
+	// Don't wait for a guest's reply: its process is the command itself, which may be short of CPU time. Record the release here.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
 		_, _ = c.socket.Read(make([]byte, 1)) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices

@@ -18,7 +18,7 @@ const maxNoted = 256 << 10
 // Texts holds strings of arbitrary bytes, encoded as base64. Plain JSON strings would corrupt some bytes, and expand others sixfold.
 type Texts [][]byte
 
-// newTexts converts list to Texts, and subtracts its size from *room. It returns nil if *room goes negative.
+// newTexts converts the strings to Texts, and subtracts their size from *room. It returns nil if *room goes negative.
 func newTexts(list []string, room *int) (t Texts) {
 	const overhead = 8
 	for _, s := range list {
@@ -38,7 +38,6 @@ func (t Texts) Strings() (list []string) {
 	return list
 }
 
-// check returns an error if this release can't use the note.
 func (n *Note) check() error {
 	if n.Version > noteVersion {
 		return errors.New("a newer release of mezzo started it")
@@ -50,8 +49,8 @@ func (n *Note) check() error {
 
 var errTooLarge = errors.New("the container's environment and checks have more than 256 KiB: put large values into files")
 
-// Note describes how to start another command with the same settings as a container's own command. A Note contains secrets, so only
-// mezzo-init keeps it. Newer releases must be able to read it, so don't rename its fields, or those of the initproto types in it.
+// Note describes how to start another command with the same settings as a container's own command. It contains secrets, so only
+// mezzo-init keeps it. Newer releases must be able to read a Note, so don't rename any field, even in the initproto types it uses.
 type Note struct {
 	Version      int
 	TooLarge     bool // the rest is missing
@@ -114,7 +113,7 @@ func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 }
 
 // Encode adds env and checks to the note, and encodes it. If the result is too large, Encode returns an empty note
-// marked TooLarge. If there are checks, it returns an error instead, because they couldn't run from an empty note.
+// marked TooLarge. Checks can't run from an empty note, so if there are any checks, Encode returns an error instead.
 func (n Note) Encode(env []string, checks []isolator.Command) (_ string, err error) {
 	room := maxNoted - len(n.Dir) - len(n.Memo) - 64*len(n.Rlimits)
 	n.Version, n.Env = noteVersion, newTexts(env, &room)

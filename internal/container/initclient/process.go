@@ -48,9 +48,9 @@ func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
 	return p.Signal(ctx, syscall.Signal(s.Signal))
 }
 
-// Kill kills the container. In a pid namespace, killing mezzo-init would lose any output that it hasn't copied yet, so
-// Kill first asks mezzo-init to do the killing. Without a pid namespace, killing mezzo-init would leave stray processes
-// behind. So Kill kills the command's process group, and lets mezzo-init kill the rest.
+// Kill kills the container. Killing mezzo-init directly would lose output that it hasn't copied yet, so in a pid
+// namespace, Kill first asks mezzo-init to do the killing. Without a pid namespace, killing mezzo-init would leave
+// stray processes behind, so Kill kills the command's process group and lets mezzo-init kill the rest.
 func (p *initProcess) Kill() {
 	c, r := p.c, p.c.runtime
 	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended

@@ -55,7 +55,7 @@ type System interface {
 	Charge(c *Container) error
 	// Sweep keeps killing a container's remaining processes in the background, until the container's first process has ended.
 	Sweep(c *Container, first *proc.Process)
-	// MoveSocket swaps a new socket for one in the container's network namespace. If another launcher started the container, c is nil.
+	// MoveSocket replaces a newly created socket with one in the container's network namespace. c is nil for other launchers' containers.
 	MoveSocket(socket syscall.RawConn, c *Container, at isolator.NetworkProcess) error
 }
 
@@ -192,8 +192,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: handleVersion, Data: data}
 }
 
-// settlePatience is how long half-launched containers get to notice that their runtime is gone, before they're killed. A task
-// can make its own setup take minutes, and waiting delays the agent's startup, so all containers share one short deadline.
+// settlePatience is how long half-launched containers get to notice that their runtime is gone, before they're killed. All
+// containers share one short deadline, because waiting delays the agent's startup, and a task could make its own setup take minutes.
 const settlePatience = 500 * time.Millisecond
 
 // State reports how far each container's launch has progressed; see isolator.Stater.
@@ -240,7 +240,7 @@ func (r *Runtime) Signal(ctx context.Context, request isolator.SignalRequest) er
 	case signal != syscall.SIGKILL:
 		return Final(c.First.Signal(ctx, signal))
 	}
-	// Kill may set a timer to force the exit, so wait long enough for it to fire. If the runtime exits first, the agent repeats the call.
+	// Kill may set a timer that forces the exit, so wait for that timer. If the runtime exits before then, the agent calls Signal again.
 	c.Kill()
 	ctx, stop := context.WithTimeout(ctx, Patience+flushPatience)
 	defer stop()
@@ -303,8 +303,8 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final marks an error that has no code as FailedPrecondition, so that the agent reports it. Final also shortens that
-// error's message, which may quote long input from the task.
+// Final gives an error the code FailedPrecondition, so that the agent reports it. It also shortens the message, which
+// may quote long input from the task. An error that already has a code is returned unchanged.
 func Final(err error) error {
 	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {

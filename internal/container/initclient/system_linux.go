@@ -57,8 +57,8 @@ func copyToMemfd(program []byte) (int, error) {
 	return fd, nil
 }
 
-// WriteProgram writes program to fd, and removes the file's write permission. Seals alone aren't enough: they don't
-// stop anyone from opening the file for writing, and a program can't be run while it's open that way.
+// WriteProgram writes the program to fd, and removes the file's write permission. Memfd seals aren't enough, because a
+// sealed file can still be opened for writing, and Linux won't run a program while it's open for writing.
 func WriteProgram(fd int, program []byte) error {
 	for len(program) > 0 {
 		n, err := unix.Write(fd, program)

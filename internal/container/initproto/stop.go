@@ -3,8 +3,8 @@ package initproto
 // Requests that were added in version 5.
 const (
 	// Stop starts the grace period of the container or of a guest. The body is a Stopping. After a Stop, mezzo-init
-	// doesn't record the command's exit until all other processes have ended too. To cut that wait short, send SIGKILL,
-	// or Sweep for a guest. A second Stop does nothing.
+	// doesn't record the command's exit until all other processes have ended too. To cut that wait short, send SIGKILL
+	// (for a guest, send a Sweep request). A second Stop does nothing.
 	Stop = 8
 	// QuietProbe is Probe, but the command's output is discarded.
 	QuietProbe = 9

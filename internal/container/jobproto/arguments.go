@@ -1,6 +1,6 @@
 package jobproto
 
-// DockerArgumentsLabel set to "true" gives a MESOS container Docker's rules for commands: the arguments replace all of
-// CMD, and a program replaces ENTRYPOINT. A task with a pull secret uses this label instead of a DOCKER container,
-// because agents of release 0.2.0 ignore a DOCKER container's credentials.
+// DockerArgumentsLabel, if "true", makes a MESOS container follow Docker's rules: the task's arguments replace all of
+// CMD, and its program replaces ENTRYPOINT. Agents of release 0.2.0 ignore a DOCKER container's credentials, so a task
+// with a pull secret uses a MESOS container with this label instead.
 const DockerArgumentsLabel = "mezzo.docker_arguments"

@@ -47,8 +47,8 @@ func FormatResolver(domain, key string, servers []netip.AddrPort) string {
 	return strings.Join(fields, " ")
 }
 
-// TakeResolver removes ResolverVariable from env, and returns the parsed resolver, or nil. It ignores a value set by the
-// image, because that value isn't from a scheduler. The image may be nil. The last two arguments are copied into the resolver.
+// TakeResolver removes ResolverVariable from env, and returns the parsed resolver, or nil. It ignores a value that the
+// image set, because that value isn't from a scheduler. The image may be nil.
 func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
 	for _, v := range env {
 		text, found := strings.CutPrefix(v, ResolverVariable+"=")

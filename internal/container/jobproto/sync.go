@@ -4,7 +4,7 @@ import "slices"
 
 const (
 	// SyncLabel is the prefix of a task label. The rest of the key is a volume's container_path. If the value is
-	// "true", an upload may update the volume even though it's already filled.
+	// "true", the job's uploaded files may be copied into the volume even if it already has content.
 	SyncLabel = "file_sync:"
 	// SyncOption is the mount option that the agent uses to pass SyncLabel to the runtime.
 	SyncOption = "x-sync"

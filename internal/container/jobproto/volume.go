@@ -1,8 +1,8 @@
 package jobproto
 
 const (
-	// VolumeLabel is the prefix of a task label. The rest of the key is the name of a "local" volume. The value is the volume's ID,
-	// or VolumeExists. The agent never creates such a volume, so the launch fails if the volume is missing or has a different ID.
+	// VolumeLabel is the prefix of a task label. The rest of the key names a "local" volume, and the value is its ID or VolumeExists.
+	// The label stops the agent from creating the volume, so the launch fails if the volume is missing or has a different ID.
 	VolumeLabel = "mezzo.volume:"
 	// VolumeExists is the value of VolumeLabel for a volume that must exist, whatever its ID is.
 	VolumeExists = "exists"

@@ -1,5 +1,5 @@
-// Package sshmount puts mezzo-sshd into a container. A task asks for it with an environment variable. The runtime mounts the agent's
-// own copy, so the program always matches the agent's architecture, whatever the image or the client. The package imports only the SDK.
+// Package sshmount mounts mezzo-sshd into a container if the task asks for it with an environment variable. The program comes from
+// the agent's machine, not from the image or the client, so it always has the right architecture. The package imports only the SDK.
 package sshmount
 
 import (
@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// Variable asks for mezzo-sshd if it's "true". A label wouldn't work, because the agent sends no labels to its built-in runtime.
+	// Variable, if "true", asks for mezzo-sshd. A label wouldn't work, because the agent sends no labels to its built-in runtime.
 	Variable = "MEZZO_SSH_SERVER"
 	// File is the program's name in the task's sandbox.
 	File = ".mezzo-sshd"

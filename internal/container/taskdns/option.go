@@ -24,9 +24,9 @@ const (
 	Watch
 )
 
-// RemoteTTL marks a record in the reply to a query with Asker. The record's address belongs to a container on another
-// machine, on a network that may not span machines. So the resolver must check whether its own machine uses that address
-// for something else. The mark is a TTL, not an EDNS option, because a TTL takes no extra space and survives truncation.
+// RemoteTTL is a special TTL in replies to queries that have the Asker option. It marks the address of a container on another
+// machine, on a network that may not span machines. The resolver must check whether its own machine uses that address for
+// something else. The mark is a TTL, not an EDNS option, because a TTL takes no extra space and survives truncation.
 const RemoteTTL = 0
 
 // Add adds the option to a message, if the message uses EDNS.

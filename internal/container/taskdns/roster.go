@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// MaxMembers is how many members fit in a TCP reply. A larger job has no roster, so no instance can take over another's address.
+	// MaxMembers is how many members fit in a TCP reply. Larger jobs have no Roster, so their instances' addresses don't fail over.
 	MaxMembers = 4096
 	// Hold is how long a scheduler waits for a change before it answers a Watch query.
 	Hold = 4 * time.Second
@@ -24,7 +24,6 @@ const (
 // State says whether an instance's address should get new connections.
 type State uint8
 
-// The states.
 const (
 	// Unready instances keep their own addresses, since their peers and monitors still need them.
 	Unready State = iota
@@ -60,7 +59,7 @@ type Service struct {
 	Job  string `json:"job"`
 }
 
-// Roster lists instances of one job. A reply to Watch lists all of them, and a reply to Follow lists those in the answer.
+// Roster lists instances of one job. A reply to Watch has all instances. A reply to Follow has only those in its DNS answer.
 type Roster struct {
 	Service
 

@@ -1,5 +1,5 @@
-// Package backupfile reads and writes the file of `mezzo cluster backup`. The file is a gzipped tar archive, so gzip's checksum reveals
-// any damage. Each part arrives already encrypted by the masters or the job scheduler, so making or checking the file needs no key.
+// Package backupfile reads and writes the file that `mezzo cluster backup` creates: a gzipped tar archive whose checksum reveals
+// damage. The masters or the job scheduler encrypt each part beforehand, so no key is needed to create or verify the file.
 //
 // The package imports only the standard library, so the commands of the host and of the job scheduler can use it.
 package backupfile
@@ -24,7 +24,7 @@ const (
 	Registry = "registry"
 	// Jobs is a backup of the job scheduler's store.
 	Jobs = "jobs.json"
-	// Uploads is the prefix of an upload's part name, followed by TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
+	// Uploads is the prefix of each upload's part name: uploads/TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
 	Uploads = "uploads/"
 )
 

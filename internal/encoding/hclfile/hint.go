@@ -22,7 +22,7 @@ var shorter = map[string]struct{ summary, detail string }{
 
 var (
 	jsonStart = regexp.MustCompile(`^\x{feff}?\s*[{\[]`)
-	// amount matches the end of a text such as 30s, 1h30m, 1.5GiB, 64 MiB or 2/10m.
+	// amount matches a duration, size or rate at the end of a text, such as 30s, 1h30m, 1.5GiB, 64 MiB or 2/10m.
 	amount = regexp.MustCompile(`(\d[\d./]*) ?((?i:[nuµm]?s|m|h|d|w|secs|mins|hrs|days|weeks|[kmgtp]i?b?|b)(?:[\d.]+[a-zµ]+)*)$`)
 )
 

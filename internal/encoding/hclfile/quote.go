@@ -23,8 +23,8 @@ func QuoteTokens(text string) hclwrite.Tokens {
 	if !LooksEscaped(text) {
 		return tokens
 	}
-	// hclwrite has doubled the last $ or % before each brace. Undo that, and write both signs as Unicode escapes, which
-	// HCL takes literally.
+	// hclwrite has doubled the last $ or % before each brace. Undo that, and write every $ and % as a Unicode escape,
+	// which HCL takes literally.
 	byNumber := strings.NewReplacer("$${", `\u0024{`, "%%{", `\u0025{`, "$", `\u0024`, "%", `\u0025`)
 	tokens[1].Bytes = []byte(byNumber.Replace(string(tokens[1].Bytes)))
 	return tokens

@@ -26,7 +26,7 @@ type Options struct {
 type Scope struct {
 	// Context evaluates expressions that use the variables and locals.
 	Context *hcl.EvalContext
-	// Warnings reports values in variable files that match no variable.
+	// Warnings has a message for each name that a variable file sets but no variable block declares.
 	Warnings []string
 
 	options   Options
@@ -116,7 +116,7 @@ func (s *Scope) local(name string, waiting []string) {
 	}
 }
 
-// references returns each NAME that expr uses as root.NAME, such as var.NAME. If expr uses root by itself, it returns all keys of the map.
+// references returns each NAME that expr uses as root.NAME (var.NAME, for example). A bare root counts as using every name in the map.
 func references[V any](expr hcl.Expression, root string, all map[string]V) (names []string) {
 	for _, t := range expr.Variables() {
 		switch name := member(t); {

@@ -1,5 +1,5 @@
-// Package jobtask defines how mezzo-jobs tells mezzo which tasks a job has. mezzo needs the list to read the tasks' sandboxes,
-// but it has no client for the job scheduler. So it runs `mezzo-jobs job tasks`, which prints each Task as a line of JSON.
+// Package jobtask defines how the mezzo-jobs program tells the mezzo program which tasks a job has. mezzo needs that list to read the
+// tasks' sandboxes, but has no scheduler client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
 //
 // The package also parses tasks' exit codes for both programs. It imports no other package of Mezzo.
 package jobtask
@@ -12,9 +12,9 @@ type Task struct {
 	ID        string `json:"id"`
 	Framework string `json:"framework"`
 	Agent     string `json:"agent"`
-	// Executor is set if the task's instance has several tasks.
+	// Executor is set if the task belongs to an instance with several tasks.
 	Executor string `json:"executor,omitempty"`
-	// Label is the prefix of the task's output lines, such as web.0. It's empty if the command line selects one task at a time.
+	// Label is the prefix of the task's output lines, such as web.0. It's empty when only one task is shown at a time.
 	Label string `json:"label,omitempty"`
 	// Width is the length of the longest Label so far.
 	Width int  `json:"width,omitempty"`
@@ -25,5 +25,5 @@ type Task struct {
 	Teammate string `json:"teammate,omitempty"`
 }
 
-// RunCommand is the hidden subcommand of `mezzo job` that `mezzo run` uses to run its task as a job. Its argument is the job in JSON.
+// RunCommand is a hidden subcommand of `mezzo job`. `mezzo run` calls it to run a task as a job, and passes the job as a JSON argument.
 const RunCommand = "run-once"

@@ -31,9 +31,9 @@ type Settings struct {
 	loaded map[string]*tls.Config // by registry; see Load
 }
 
-// Transport returns the transport for requests to host during a pull from registry. Both arguments are names or addresses,
-// with an optional port. They differ when the host is a token server or an object store. As in Docker, such a host gets
-// the registry's TLS settings. The transport refuses plain HTTP unless the host counts as insecure or is on this machine.
+// Transport returns the transport for requests to a host during a pull from a registry. Both arguments are names or addresses,
+// with an optional port. The host is the registry itself, a token server or an object store. As in Docker, the registry's TLS
+// settings apply to all three. The transport refuses plain HTTP unless the host counts as insecure or is on this machine.
 func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
 	config, err := s.tlsConfig(registry)
 	if err != nil {
@@ -84,7 +84,7 @@ func (s Settings) IsInsecure(ctx context.Context, host string) bool {
 	return err == nil && len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !inRanges(s.Insecure, a) })
 }
 
-// names reports whether Insecure covers host as written, without a DNS lookup.
+// names reports whether Insecure matches the host's literal name or address. It does no DNS lookup.
 func (s Settings) names(host string) bool {
 	a, err := netip.ParseAddr(hostname(host))
 	return slices.Contains(s.Insecure, host) || err == nil && inRanges(s.Insecure, a)
@@ -178,8 +178,8 @@ const DockerHub = "docker.io"
 
 func hostname(host string) string { return (&url.URL{Host: host}).Hostname() }
 
-// pinLocalhost replaces the host localhost with 127.0.0.1. The name usually stands for ::1 as well, and Go tries that first. If a
-// registry listens only on 127.0.0.1, any user could take its port on ::1, and impersonate the registry without TLS.
+// pinLocalhost replaces localhost with 127.0.0.1, because the name usually resolves to ::1 too, and Go tries ::1 first.
+// If a registry listens only on 127.0.0.1, any user could take its port on ::1, and impersonate the registry without TLS.
 func pinLocalhost(name string) string {
 	if name == "localhost" {
 		return "127.0.0.1"

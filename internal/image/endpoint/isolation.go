@@ -13,8 +13,8 @@ import (
 // All teams share the images that an agent has pulled, so an isolated pull gets no more access than a task without a team.
 // The pull can connect to a forwarded port only if the port is exposed to all teams. The cluster network enforces this.
 
-// isShared reports whether the operator has listed this exact host and port, which makes the host available to all
-// teams. An address range doesn't count, because it may include the agents.
+// isShared reports whether the operator's settings name this exact host and port. If so, all teams may pull from the
+// host. An address range doesn't count, because the range may include the agents.
 func (s Settings) isShared(registry, host string) bool {
 	named := slices.Concat(s.Shared, s.Insecure)
 	for of, stores := range s.Redirects {

@@ -157,7 +157,7 @@ func (a *Artifact) push(ctx context.Context, tag name.Tag, auth authn.Authentica
 			return err
 		}
 	}
-	// Registries can't replace a tag conditionally, so check the tag as late as possible.
+	// Registries have no compare-and-swap for tags, so check the tag as late as possible.
 	switch old, err := remote.Get(tag, options...); {
 	case status(err) == http.StatusNotFound:
 		return remote.Put(tag, m, options...)

@@ -70,7 +70,7 @@ func (b *blob) reopen() error {
 	return nil
 }
 
-// seek skips the bytes of a response that the reader already has. If the server ignores Range, seek skips b.offset bytes.
+// seek skips the start of a response, up to the first byte that the reader doesn't have yet. It works even if the server ignores Range.
 func (b *blob) seek(r *http.Response) error {
 	if err := transport.CheckError(r, http.StatusOK, http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable); err != nil {
 		return err

@@ -77,7 +77,7 @@ func (p *puller) findAtMirror(ctx context.Context, ref name.Reference, mirror st
 	return p.findAt(ctx, there, true)
 }
 
-// findAt looks for an image in its registry, and signs in again for each attempt. An optional lookup makes at most three attempts.
+// findAt looks for an image in its registry, and signs in again for each attempt. If optional is true, it makes at most three attempts.
 func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) (found *source, err error) {
 	registry := ref.Context().RegistryStr()
 	if p.job.Sources.Endpoints().IsInsecure(ctx, registry) {

@@ -20,7 +20,7 @@ func (p *puller) machine() platforms.Platform {
 	return machine
 }
 
-// inIndex picks the image that suits a machine from an index. A non-empty tag rules out images that have a different tag.
+// inIndex searches an index for the image that suits a machine. If a tag is given, it skips images that have a different tag.
 func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Image, error) {
 	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
 	for range deepest {
@@ -49,8 +49,8 @@ func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Im
 	return nil, errors.New("its indexes are nested too deeply")
 }
 
-// choose returns the index entry that best suits a machine, or nil. It prefers entries that containerd would run. Any other entry with
-// the same OS and architecture is a fallback, because the CPU may support a newer variant, and Hyper-V can run other Windows builds.
+// choose returns the index entry that best suits a machine, or nil. It prefers entries that containerd would run, but falls back to others
+// with the same OS and architecture. They may still work: the CPU may support a newer variant, and Hyper-V can run other Windows builds.
 func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor {
 	runs := platforms.Only(machine)
 	var best, unlabeled *v1.Descriptor

@@ -21,7 +21,7 @@ import (
 const longestPause = 2 * time.Minute
 
 // transientError is a failure that is worth retrying. It doesn't wrap its cause, because callers of Read would mistake
-// a wrapped io.EOF for the regular end.
+// a wrapped io.EOF for the normal end of the data.
 type transientError struct {
 	text  string
 	after time.Duration // from Retry-After
@@ -59,8 +59,8 @@ func retryAfter(value string) time.Duration {
 	return 0
 }
 
-// broken reports whether a request failed because of the network, rather than a bad address or certificate. Set known
-// if the server has answered before. A refused connection then counts too, because the server may be restarting.
+// broken reports whether a request failed because of the network, rather than a bad address or certificate. Pass known=true if the
+// server has answered before. A refused connection then counts as a network failure too, because the server may be restarting.
 func broken(err error, known bool) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true

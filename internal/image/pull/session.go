@@ -56,8 +56,8 @@ func (s *session) forLibrary(registry name.Registry) (http.RoundTripper, error) 
 	return transport.FromToken(registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
 
-// usePrivateRealm signs in if the registry's token server (its realm) is listed in allowed_redirects. The library rejects a private
-// realm that isn't the registry's own address. So this method gives the library a dummy realm, and fetches tokens from the real one.
+// usePrivateRealm signs in if the registry's token server (its realm) is listed in allowed_redirects. The library rejects any private
+// address as a realm, except the registry's own. So this method gives the library a dummy realm, and fetches tokens from the real one.
 func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t *tokens) (err error) {
 	if len(s.job.Sources.Redirects) == 0 {
 		return nil
@@ -110,7 +110,7 @@ func (t *tokens) AuthorizationContext(ctx context.Context) (*authn.AuthConfig, e
 	return &authn.AuthConfig{RegistryToken: cmp.Or(token.AccessToken, token.Token)}, nil
 }
 
-// RoundTrip implements http.RoundTripper. It retries only blobs. Manifests are retried by findAt, because a tag can move in between.
+// RoundTrip implements http.RoundTripper. It retries only blobs. findAt retries manifests, because a tag can move between attempts.
 func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	if path.Base(path.Dir(r.URL.Path)) != "blobs" {
 		return s.send(r, 0)

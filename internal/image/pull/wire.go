@@ -12,7 +12,7 @@ import (
 )
 
 // wire is the HTTP transport for a pull from one registry. It times out if a server stalls, and counts the bytes
-// received. Failures that are worth a retry are a *transientError.
+// received. It returns a *transientError for failures that are worth retrying.
 type wire struct {
 	*puller
 	registry   string   // whose TLS settings apply

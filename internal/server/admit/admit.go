@@ -19,7 +19,6 @@ import (
 // Class is a kind of request.
 type Class int
 
-// The classes.
 const (
 	// Agents is the class for messages from agents and executors, and for acknowledgements.
 	Agents Class = iota
@@ -29,8 +28,8 @@ const (
 	Reads
 	// Streams stay open. They need seats only until they have started.
 	Streams
-	// Strangers are requests from clients that haven't signed in. The client's address serves as the principal. An
-	// attacker can easily get many addresses, so this is the only class that never exceeds its seat limit.
+	// Strangers are requests from clients that haven't signed in, so the client's address serves as the principal. Other classes exceed
+	// their seat limit to give a new principal its share. This class never does, because an attacker can easily get many addresses.
 	Strangers
 
 	classes = iota
@@ -55,15 +54,15 @@ type Config struct {
 	Seats [classes]int
 	// Memory is the ledger's limit in bytes. While the heap is near GOMEMLIMIT, the limit can drop to an eighth of this value.
 	Memory int64
-	// Open limits the number of open requests; 0 means no limit. Above the limit, the principal with the most open
-	// requests loses one. Keep Open below the connection limit, so that a principal with few requests can still connect.
+	// Open limits the number of open requests; 0 means no limit. Above the limit, the gate sheds a request of the principal
+	// that has the most. Keep Open below the connection limit, so that a principal with few requests can still connect.
 	Open int
 }
 
-// Defaults returns the limits for this machine. With them, a full ledger adds less than 512 MB to a daemon, garbage included.
+// Defaults returns the limits for this machine. With these limits, requests in flight use less than 512 MB, garbage included.
 //
 // Most classes get many seats, because their calls mostly wait for the state machine or a plugin. Reads are CPU-bound,
-// so they get only half of the CPUs. If all CPUs were busy, Go would poll the network only every 10 ms.
+// and Go polls the network only every 10 ms while all CPUs are busy, so Reads get only half of the CPUs.
 func Defaults() Config {
 	cpus := runtime.GOMAXPROCS(0)
 	return Config{Memory: 192 << 20, Seats: [classes]int{Agents: 256, Changes: 128, Reads: max(1, cpus/2), Streams: 128, Strangers: 64}}

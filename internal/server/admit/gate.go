@@ -63,8 +63,8 @@ func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64)
 }
 
 // Await is like Admit, but for a message on an open connection. It has no time limit, because refusing the message
-// would mean closing the connection. The message doesn't count as an open request. Await also doesn't guarantee a fair
-// share: once a class uses twice its seat limit, every new message waits.
+// would mean closing the connection. The message doesn't count as an open request. Await doesn't guarantee each
+// principal its share of seats: once a class uses twice its seat limit, every new message waits.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }

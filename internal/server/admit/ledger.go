@@ -42,7 +42,7 @@ func (g *Gate) book(t *Ticket, bytes int64) {
 	}
 }
 
-// hold charges t for memory that's already allocated. While the ledger is over its limit, it sheds the largest account's largest request.
+// hold charges t for memory that's already allocated. If the ledger overflows, hold sheds the largest account's largest requests.
 func (g *Gate) hold(t *Ticket, bytes int64) {
 	g.book(t, bytes)
 	for bytes > 0 && t.listed != nil && !g.fits(0) {
@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom sheds requests from the largest account until t's cost fits in the ledger, and reports whether it fits. It
-// only sheds from an account that exceeds both the given minimum and the size that t's own account would reach.
+// makeRoom sheds requests from the largest account until t's cost fits in the ledger, and reports whether it fits. It gives
+// up once that account is no larger than the given minimum, or no larger than t's account would be with t's cost added.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)
@@ -104,7 +104,7 @@ func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	return own
 }
 
-// newest returns the account's newest ticket among those for which the amount function is highest.
+// newest returns the account's ticket with the highest amount. In a tie, the newest ticket wins.
 func (a *account) newest(amount func(*Ticket) int64) (most *Ticket) {
 	for e := a.tickets.Back(); e != nil; e = e.Prev() {
 		if t := e.Value.(*Ticket); most == nil || amount(t) > amount(most) { //nolint:forcetypeassert // it has nothing else

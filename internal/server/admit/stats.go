@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Others is the metrics label shared by strangers and by all principals after the first maxNamed. It bounds the number of label values.
+// Others is the metrics label for strangers, and for all principals after the first maxNamed. Sharing a label limits cardinality.
 const Others = "(others)"
 
 const maxNamed = 500

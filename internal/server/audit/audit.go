@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// Clients can send strings of any length, so a record limits its command and its other fields to these sizes in bytes.
+// The size limits, in bytes, for a record's command and for each of its other fields. Clients can send strings of any length.
 const (
 	maxCommand = 4096
 	maxText    = 1024

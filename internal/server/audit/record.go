@@ -28,7 +28,7 @@ type Daemon struct {
 	Name string `json:"daemon_name"`
 }
 
-// Record is an Entry as it's stored: one line of JSON with the log line's keys. Other releases read it, so fields may only be added.
+// Record is a stored Entry: one line of JSON, with the same keys as in the log. Other releases read it, so only ever add fields.
 type Record struct {
 	Time time.Time `json:"time"`
 

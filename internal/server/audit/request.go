@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// Request tracks an HTTP request so that a refusal gets exactly one audit record. If the handler doesn't write it, Conclude does.
+// Request tracks an HTTP request so that a refusal gets exactly one audit record. Conclude writes the record if the handler hasn't.
 type Request struct {
 	settled atomic.Bool
 	// Only the handler's goroutine uses these.
@@ -37,7 +37,7 @@ func NameAction(ctx context.Context, action string) { followed(ctx).action = act
 // NameObject sets the Object of the record that Conclude writes if the request is refused.
 func NameObject(ctx context.Context, object string) { followed(ctx).object = object }
 
-// Refuse marks a request as refused. Call it when responding with a status other than 403, for example to hide that an object exists.
+// Refuse marks a request as refused. Call it for a refusal whose status isn't 403, such as a 404 that hides an object's existence.
 func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason }
 
 // Dismiss marks a request as needing no further audit record, whatever its response is.

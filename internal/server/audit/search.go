@@ -28,11 +28,11 @@ type Result struct {
 	// Records are the latest matches, oldest first. More is set if earlier matches were left out.
 	Records []Record `json:"records"`
 	More    bool     `json:"more,omitempty"`
-	// Oldest is the time of the oldest record in the regular files. It's zero if there is none.
+	// Oldest is the time of the oldest record, not counting the overflow files (see trail). It's zero if there is no such record.
 	Oldest time.Time `json:"oldest,omitzero"`
 	// OldestOverflow is like Oldest, for the overflow files. It's set only if older overflow records may have been deleted.
 	OldestOverflow time.Time `json:"oldest_overflow,omitzero"`
-	// Lost is how many records couldn't be written. It only counts the losses that the search came across.
+	// Lost is how many records the daemon failed to write. The count may be incomplete, because a search may not read every file.
 	Lost int `json:"lost,omitempty"`
 }
 

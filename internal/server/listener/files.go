@@ -43,5 +43,5 @@ func AgentConnections(configuredHTTP int, raft bool) int {
 	return min(left, mostAgents)
 }
 
-// ExecutorConnections returns the connection limit of an agent's executor sockets. It leaves file descriptors for the agent's HTTP port.
+// ExecutorConnections returns the connection limit of an agent's executor sockets. The limit saves file descriptors for the HTTP port.
 func ExecutorConnections() int { return HTTPConnections() / 2 }

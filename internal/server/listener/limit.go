@@ -25,8 +25,8 @@ const (
 // clients may be behind one load balancer or NAT.
 func PerAddress(connections int) int { return connections - connections/8 }
 
-// Requests returns how many concurrent requests a server should allow (admit.Config.Open). It's less than PerAddress,
-// so that when one principal has used up this limit, other clients at the same address can still connect.
+// Requests returns how many concurrent requests a server should allow (admit.Config.Open). The result is lower than
+// PerAddress, so even if one principal has that many requests open, other clients at the same address can still connect.
 func Requests(connections int) int { return connections * 3 / 4 }
 
 // Limit returns a listener that allows at most the given number of connections, and at most PerAddress(connections)
@@ -78,7 +78,7 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 }
 
-// add counts a new connection, and reports whether it fits. If add evicts an idle connection, it returns it for the caller to close.
+// add counts a new connection, and reports whether it fits. It may evict an idle connection, which the caller must then close.
 func (l *limited) add(c *conn) (replaced *conn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 const (
 	// handshakeTimeout is how long a client of TLS.Listener may take for the handshake.
 	handshakeTimeout = 10 * time.Second
-	// A failed handshake is logged once per client and reason in each logPeriod. At most maxLogged failures are logged
-	// per period, so that a port scanner can't fill the disk.
+	// In each logPeriod, a failed handshake is logged only once for each client and reason. At most maxLogged failures
+	// are logged per period, so that a port scanner can't fill the disk.
 	logPeriod = time.Minute
 	maxLogged = 20
 	// maxReason limits the logged length of strings from clients, such as the name in a certificate.
@@ -144,8 +144,8 @@ func (c secureConn) ConnectionState() tls.ConnectionState {
 	return state
 }
 
-// Write implements net.Conn. After an error it closes the raw socket, because tls.Conn.Close would wait five seconds for
-// a client that doesn't read. During that wait, a shed request would keep memory that the gate already counts as free.
+// Write implements net.Conn. After an error it closes the raw socket, because tls.Conn.Close would wait five seconds for a client
+// that doesn't read. Meanwhile, a request that admit.Gate has shed would keep memory that the gate already counts as free.
 func (c secureConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
@@ -154,9 +154,9 @@ func (c secureConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// SmallChain is a hook for tls.Config.VerifyPeerCertificate. It rejects chains that would tie up megabytes for the life
-// of the connection. Parsing inflates a chain: a 2-byte URI grows to almost 200 bytes, and a 65-byte certificate to
-// 1,500. Checking in VerifyConnection would be too late, because TLS 1.2 first waits for the client's next message.
+// SmallChain is a hook for tls.Config.VerifyPeerCertificate. It rejects chains that would tie up megabytes for the life of the
+// connection. Parsing makes a chain much larger: a 2-byte URI grows to almost 200 bytes, and a 65-byte certificate to 1,500.
+// VerifyConnection would be too late for this check, because with TLS 1.2 it isn't called until the client sends its next message.
 func SmallChain(shown [][]byte, _ [][]*x509.Certificate) error {
 	const longest, mostURIs, mostBytes = 8, 32, 32 << 10
 	if len(shown) > longest {

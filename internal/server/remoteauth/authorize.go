@@ -81,7 +81,7 @@ func (q Question) MarshalJSON() ([]byte, error) {
 
 // Answer is what the policies say to a Question.
 type Answer struct {
-	// GovernsJobs is set if only the policies decide on the job scheduler's actions. If it's false, "allowed" just
+	// GovernsJobs is set if the policies alone authorize the job scheduler's actions. If it's false, "allowed" just
 	// means that no rule denies the action, and the caller must also be a member of the team.
 	GovernsJobs bool `json:"governs_jobs"`
 	// Decisions has one decision for each object or task.
@@ -91,7 +91,7 @@ type Answer struct {
 	Filter *authorizer.Predicate `json:"filter,omitempty"`
 	// Revision is the revision of the policies. It's empty if the master has no authorizer.
 	Revision string `json:"revision,omitempty"`
-	// User describes the question's Subject as it's currently stored in the shared logins, if it's there.
+	// User is the current entry for Question.Subject in the shared logins, if there is one.
 	User *server.Principal `json:"user,omitempty"`
 	// CacheSeconds is how long the answer may be used again for the same credentials and question.
 	CacheSeconds float64 `json:"cache_seconds"`

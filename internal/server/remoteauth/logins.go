@@ -25,7 +25,7 @@ const (
 )
 
 // loginsWatch tracks the revision of the masters' shared logins, so that identities cached under an older revision can be ignored.
-// Without it, a removed user could stay in the cache by sending no requests, and then be accepted during the next outage.
+// Otherwise, a removed user could stay cached by sending no requests, and would then be accepted the next time the masters are down.
 type loginsWatch struct {
 	masters *leader.Client
 
@@ -70,7 +70,7 @@ func (w *loginsWatch) run(known string) {
 	}
 }
 
-// publish notes a revision, and reports whether the watch is still needed.
+// publish stores the latest revision, and reports whether the watch is still needed.
 func (w *loginsWatch) publish(revision string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -155,9 +155,9 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 // errForgotten means that the credentials are no longer cached, and must be checked from scratch.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about cached credentials. It runs only one check per principal at a time, because a tenant
-// could encode one token in many ways and start hundreds of checks, each with its own connection. The master would then
-// seem to be down, so removed users would keep their access.
+// recheck asks the master about cached credentials, with only one check per principal at a time. Without that limit, a
+// tenant could encode one token in many ways and start hundreds of checks, each with its own connection. That load
+// would make the master seem to be down, and during an outage, removed users keep their cached access.
 func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
 	outages := c.outages.Load()
 	done, err := c.rechecking.Take(ctx, principal, 1)
@@ -232,8 +232,8 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 
 func (c *Checker) forget(credentials string) { c.identities.Remove(sha256.Sum256([]byte(credentials))) }
 
-// makeRoom finds the principal with the most cache entries, and evicts its least recently used one. With a plain LRU, a tenant could
-// fill the cache with many encodings of its own credentials. The evicted tenants would then be locked out during the next outage.
+// makeRoom evicts the least recently used entry of the principal that has the most entries. With a plain LRU, one tenant could
+// fill the cache with many encodings of its own credentials. The other tenants would then be locked out during the next outage.
 func (c *Checker) makeRoom() {
 	counts, most := map[string]int{}, 0
 	var oldest [sha256.Size]byte
@@ -247,7 +247,7 @@ func (c *Checker) makeRoom() {
 }
 
 func (c *Checker) askMaster(ctx context.Context, credentials string, patience time.Duration) (Identity, error) {
-	// The client must not be able to fake an outage by hanging up.
+	// Ignore the request's cancellation, so that a client can't fake an outage by hanging up.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
 	who := Identity{confirmed: time.Now()}

@@ -56,8 +56,8 @@ func mastersCookie(r *http.Request, master *url.URL) string {
 	return origin.CookieName(origin.SessionCookie, master.Host, origin.Secure(r))
 }
 
-// sessionOf returns a browser's session ID. It prefers the master's cookie to this server's cookie. Signing in here
-// sets both, so the master's cookie is always at least as recent.
+// sessionOf returns a browser's session ID. It prefers the master's cookie to this server's cookie. Signing in through
+// this server sets both cookies, so the master's cookie is always at least as recent.
 func sessionOf(r *http.Request, master *url.URL) string {
 	if c, err := r.Cookie(mastersCookie(r, master)); err == nil {
 		return c.Value
@@ -66,7 +66,7 @@ func sessionOf(r *http.Request, master *url.URL) string {
 }
 
 // UseSession copies a web page's session cookie into the Authorization header, unless that header is already set. It skips
-// requests for SessionPath, because the master reads the cookie itself there. When calling it on a master, pass a nil client.
+// requests for SessionPath, because the master's handler for that path reads the cookie directly. On a master, pass a nil client.
 func UseSession(r *http.Request, masters *leader.Client) {
 	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return

@@ -74,7 +74,7 @@ func (v *Value[T]) look() {
 	v.log.Info("changed files loaded", "files", v.files)
 }
 
-// checksum hashes the files' contents. It treats unreadable files as empty. It skips pipes, because it would drain them before load runs.
+// checksum hashes the files' contents, treating unreadable files as empty. It skips pipes, because reading would leave nothing for load.
 func checksum(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, file := range files {

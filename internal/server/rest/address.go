@@ -12,9 +12,9 @@ import (
 // addressHeader holds the client's address and a signature, separated by a space.
 const addressHeader = "Mezzo-Client-Address"
 
-// KeepAddress preserves a request's client address across Forward by putting it in a header. Any client could forge
-// that header, so the address is signed with the first of the keys, which only the servers have. A signature from any
-// of the keys is accepted. If there are no keys, KeepAddress returns the handler unchanged.
+// KeepAddress preserves a request's client address across Forward by putting the address in a header. Any client could
+// forge that header, so it's signed with secret keys that only the servers have. The first key signs, and a signature
+// from any key is accepted. If there are no keys, KeepAddress returns the handler unchanged.
 func KeepAddress(next http.Handler, keys []string) http.Handler {
 	if len(keys) == 0 {
 		return next

@@ -24,8 +24,8 @@ const (
 	decodedFactor = 4
 )
 
-// Cost returns a request's cost at the gate. The body costs its length, or maxBody if the length is unknown. The URL
-// costs several times its length, because the server keeps it in several forms.
+// Cost returns the cost, in bytes, to pass to admit.Gate for a request. The body costs its length, or maxBody if the
+// length is unknown. The URL costs several times its length, because the server keeps it in several forms.
 func Cost(r *http.Request) int64 {
 	body := r.ContentLength
 	if body < 0 || body > maxBody {
@@ -34,8 +34,8 @@ func Cost(r *http.Request) int64 {
 	return body + decodedFactor*int64(len(r.RequestURI))
 }
 
-// ReadBody reads a body, checks it against maxBody and maxValues, and charges the ticket for the memory needed to decode
-// it. The request keeps its seats while it reads, so a principal's uploads queue up instead of all using memory at once.
+// ReadBody reads a body, checks it against maxBody and maxValues, and charges the request's admit.Ticket for the memory that
+// decoding needs. The ticket keeps its seats during the read, so a principal's uploads queue up instead of all using memory at once.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))

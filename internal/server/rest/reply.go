@@ -14,7 +14,7 @@ type LongList struct {
 	Item          func(int) any
 }
 
-// Reply writes the value as JSON, or just returns err if it isn't nil. Write errors are ignored, because they only mean the client left.
+// Reply writes the value as JSON. If err isn't nil, it only returns err. It ignores write errors, which just mean that the client left.
 func Reply(w http.ResponseWriter, value any, err error) error {
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ type Error = server.Error
 // NewError returns an Error.
 func NewError(status int, text string) error { return server.NewError(status, text) }
 
-// Limit enforces the default request limits, using this API's error format. The plain function is passed to server.AllowHalfClose.
+// Limit enforces the default request limits, using this API's error format. For the second argument, see server.AllowHalfClose.
 func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	limits := server.DefaultLimits()
 	limits.Body = math.MaxInt64 // ReadBody has a lower limit

@@ -1,5 +1,5 @@
-// Package diskguard stops a download before it fills a disk. A full disk is usually handled by killing the task, but
-// during a download the task isn't running yet. The package imports nothing of ours.
+// Package diskguard stops a download before it fills a disk. The usual cure for a full disk is to kill the task that
+// filled it, but during a download the task isn't running yet. The package imports nothing of ours.
 package diskguard
 
 import (
@@ -31,7 +31,7 @@ type Guard struct {
 func New(folder *os.File) *Guard { return &Guard{folder: folder} }
 
 // Take counts written bytes and files. It fails if the disk is nearly full and this download has used more space than
-// remains free. So a small download still works on a disk that something else has filled.
+// remains free. The second condition lets a small download succeed on a disk that something else has filled.
 func (g *Guard) Take(bytes, files int) error {
 	if g == nil {
 		return nil

@@ -24,7 +24,7 @@ func BPF[T any](command int, attributes *T) (uintptr, error) {
 			*attributes = union.known
 			return result, nil
 		}
-		// Retry on EAGAIN. The kernel aborts verifying a program when a signal arrives, and Go's runtime signals its own threads.
+		// Retry on EAGAIN, because any signal interrupts the kernel's BPF verifier, and Go's runtime sends signals to its own threads.
 		if errno != unix.EAGAIN || try == tries {
 			return 0, errno
 		}

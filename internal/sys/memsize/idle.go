@@ -28,7 +28,7 @@ func ReturnWhenIdle() (stop func()) {
 type watcher struct{ atLook, atReturn uint64 }
 
 // look returns unused memory to the system if the program has allocated little since the last call. Collecting a large
-// heap is slow, so the program must allocate half the size of the live heap between two collections.
+// heap is slow, so look doesn't collect again until new allocations add up to half of the live heap.
 func (w *watcher) look() {
 	const little, worthwhile = 128 << 10, 1 << 20
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}

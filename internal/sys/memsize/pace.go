@@ -23,9 +23,9 @@ const (
 const (
 	// usualPercent is Go's default for GOGC, and mostPercent is the highest value that Pace sets.
 	usualPercent, mostPercent = 100, 400
-	// A heap of up to smallHeap bytes counts as small. Bursty also allows a small heap at most this much garbage.
+	// A heap of up to smallHeap bytes counts as small. With Bursty, smallHeap is also the most garbage that a small heap may build up.
 	smallHeap = 16 << 20
-	// Pace allows extra garbage until the heap reaches plenty bytes. That's safely below the threat model's limit of 512 MB.
+	// plenty is the heap size, in bytes, up to which Pace allows extra garbage. It's safely below the threat model's limit of 512 MB.
 	plenty = 400 << 20
 )
 

@@ -21,8 +21,8 @@ var ownFolders = [...]string{
 // OwnFolders returns the folders of the machine that Files hides.
 func OwnFolders() []string { return slices.Clone(ownFolders[:]) }
 
-// Files keeps a container's writes private when containers share the machine's file system. All paths except Folder are
-// as the container sees them.
+// Files keeps a container's writes private when containers share the machine's file system. Folder is a path on the
+// machine. All other paths are paths in the container.
 type Files struct {
 	// Folder is an empty folder on the machine that only root can reach. The container's private /tmp and similar folders go there.
 	Folder string
@@ -64,7 +64,7 @@ type view struct {
 // bind is a mount to make. The source is a path as this process sees it, and the target is a path in the container.
 type bind struct{ source, target string }
 
-// open opens a file in the container, and returns a /proc path that keeps working if the file is mounted over. It's valid until v.close.
+// open opens a file in the container, and returns its /proc path. That path works until v.close, even if a mount hides the file.
 func (v *view) open(path string) (string, error) { return v.hold(v.opener(path)) }
 
 func (v *view) hold(fd int, err error) (string, error) {
@@ -149,8 +149,8 @@ func (v *view) makeCovers(folder string) error {
 	return nil
 }
 
-// findKept returns the bind mounts that keep the given paths visible under the private folders, and creates their mount
-// points. A symlink can lead into or out of /tmp, so each path is mounted both as written and as resolved.
+// findKept returns the bind mounts that keep the given paths visible even though a private folder covers them. It also creates their
+// mount points. A symlink can lead into or out of /tmp, so findKept handles each path both as written and with symlinks resolved.
 func (v *view) findKept(paths []string) (kept []bind, _ error) {
 	for _, path := range paths {
 		source, err := v.open(path)
@@ -211,7 +211,7 @@ func (v *view) mount(b bind, flags, restrictions uintptr) error {
 	return nil
 }
 
-// makeReadOnly makes all mounts read-only. Those at the given paths stay as they are.
+// makeReadOnly makes all mounts read-only, except those at the given paths.
 func (v *view) makeReadOnly(except []string) error {
 	var writable []string
 	for _, path := range except {

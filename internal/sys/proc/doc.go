@@ -1,3 +1,3 @@
-// Package proc starts processes that outlive their parent, and finds them again without mistaking another process for them. The agent and
-// the runtimes share it. On Windows, it's nearly empty.
+// Package proc starts processes that outlive their parent, and finds them again later without being fooled by a reused
+// PID. The agent and the runtimes share the package. On Windows, it's nearly empty.
 package proc

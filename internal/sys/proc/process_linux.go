@@ -51,7 +51,7 @@ func Fork(path string, args, env []string, files []uintptr, flags uintptr, cgrou
 	return p, nil
 }
 
-// Find returns the process with the given PID and start time, or nil if it has ended. It doesn't have to be a child.
+// Find returns the process with the given PID and start time, or nil if it has ended. The process needn't be the caller's child.
 func Find(pid int, start uint64, _ string) (*Process, error) {
 	p, err := Open(pid)
 	if errors.Is(err, os.ErrProcessDone) {

@@ -80,7 +80,7 @@ func Find(pid int, _ uint64, file string) (*Process, error) {
 // StartTime returns 0: this system doesn't say when a process started.
 func StartTime(pid int) (uint64, error) { return 0, syscall.Kill(pid, 0) }
 
-// Runs returns false: without pidfds and start times, it can't know.
+// Runs always returns false, because this system has no pidfds or start times to identify a process.
 func Runs(int, uint64) bool { return false }
 
 // Signal sends a signal. It's no error if the process has ended.

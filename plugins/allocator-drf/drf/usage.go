@@ -61,9 +61,9 @@ func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err erro
 	return u, err
 }
 
-// UsageChanges returns the changes that are due to be written to the shared documents, or nil. The changes must be
-// written atomically, and then passed to UpdateDocuments. An allocator created by New does this itself, but a simulator
-// has to do it about once a second. In a simulation, the documents' owner is "drf".
+// UsageChanges returns the changes that are due to be written to the shared documents, or nil. An allocator created by
+// New writes them itself. A simulator must call UsageChanges about once a second, write the changes atomically, and
+// pass them to UpdateDocuments. In a simulation, the documents' owner is "drf".
 func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
 	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // or a spent budget would never be renewed
 		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil
@@ -115,11 +115,10 @@ func (a *Allocator) writeUsage(ctx context.Context) error {
 	return err
 }
 
-// pastInterval is how often past use is computed again.
 const pastInterval = time.Minute
 
-// followUsage tells the recorder that the snapshot is complete, and updates the roles' past use. It's called before
-// each allocation, and by then the whole snapshot has arrived.
+// followUsage updates the roles' past use, and tells the recorder that the host's snapshot of the cluster is complete.
+// It's called before each allocation, and the whole snapshot has arrived by then.
 func (a *Allocator) followUsage(now time.Time) {
 	var byRole map[string]map[string]float64
 	a.record(func(r *usage.Recorder) {

@@ -34,7 +34,7 @@ func fold(rows []row, limit int) []row {
 	return joined(share(principals, limit, func(group []row, limit int) []row { return foldBelow("", group, limit) }))
 }
 
-// foldBelow folds one principal's rows in a role and its subroles. The role "" is the root of the role tree.
+// foldBelow is like fold, for one principal's rows in a role and its subroles. The role "" is the root of the role tree.
 func foldBelow(role string, rows []row, limit int) []row {
 	if len(rows) <= limit {
 		return rows
@@ -46,7 +46,7 @@ func foldBelow(role string, rows []row, limit int) []row {
 	return share(groups, limit, func(group []row, limit int) []row { return foldGroup(role, group, limit) })
 }
 
-// foldGroup folds rows that either all belong to role itself, or are all under the same child of role.
+// foldGroup is like fold, for rows that either all belong to the given role, or are all under the same subrole of it.
 func foldGroup(role string, rows []row, limit int) []row {
 	if child := toward(role, rows[0].Key.Role); child != role {
 		return foldBelow(child, rows, limit)
@@ -57,7 +57,7 @@ func foldGroup(role string, rows []row, limit int) []row {
 	return keepLargest(role, groupBy(rows, func(k key) string { return k.Framework }), limit, func(one []row) []row { return one })
 }
 
-// toward returns the child of role on the path to target. If target is role itself, it returns role.
+// toward returns the next role on the path from the given role down to the target. If the two are equal, it returns that role.
 func toward(role, target string) string {
 	if role == target {
 		return role
@@ -68,7 +68,7 @@ func toward(role, target string) string {
 	return target
 }
 
-// keepLargest reduces the groups to limit rows. The first limit-1 groups get a row each, and the rest share one row in the given role.
+// keepLargest reduces the groups to the given number of rows. The largest groups get a row each, and the rest share the last row.
 func keepLargest(role string, groups [][]row, limit int, toOne func([]row) []row) (out []row) {
 	for _, group := range groups[:limit-1] {
 		out = append(out, toOne(group)...)

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxGaps limits the gaps that stay open to wait for agents to return. If there are more, the gap with the least usage is closed.
+	// maxGaps limits how many gaps stay open, waiting for agents to return. Beyond that, the gap with the least usage is closed.
 	maxGaps = 8
 	// maxGuess limits how long a task is charged after it was last seen, since its machine may have failed together with the master.
 	maxGuess = time.Minute
@@ -24,9 +24,9 @@ type gap struct {
 	Missing []row `json:"missing"`
 }
 
-// fill matches the agents' reports against the gaps. It returns the resulting uses and the gaps that are still open,
-// without modifying its arguments. A report covers the time from the leader's start until the agent's return. If some
-// of the reported resources are in a gap's Missing list, their use is backdated to the start of that gap.
+// fill matches the agents' usage reports against the gaps. Each report covers the time from the leader's start until
+// the agent's return. Reported resources that are in a gap's Missing list are backdated to the start of that gap. The
+// results are the adjusted reports and the gaps that are still open. The arguments aren't modified.
 func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	left = slices.Clone(gaps)
 	for i := range left {
@@ -49,9 +49,9 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	return filled, slices.DeleteFunc(left, func(g gap) bool { return len(g.Missing) == 0 })
 }
 
-// likeliestFirst sorts the gaps so that the report's most likely gap comes first. This is a guess, because gaps don't name
-// agents. Newer gaps come first, but gaps that match less than half of the report come last. That's because each failover
-// while an agent is away leaves a small gap for tasks that have ended, and the agent's report shouldn't fill those gaps.
+// likeliestFirst sorts the gaps by how likely the report is to belong to them. This is a guess, because gaps don't name
+// agents. Newer gaps come first. But each failover while an agent is away leaves a small gap for tasks that have ended,
+// and the agent's report shouldn't fill those gaps. So gaps that match less than half of the report come last.
 func likeliestFirst(gaps []gap, report use) []gap {
 	var likely, unlikely []gap
 	for _, g := range slices.Backward(gaps) {
@@ -64,7 +64,7 @@ func likeliestFirst(gaps []gap, report use) []gap {
 	return append(likely, unlikely...)
 }
 
-// missingFor returns the amounts of each Missing row that k may have been merged into. The most specific row comes first.
+// missingFor returns the amounts of the Missing rows that may include the key's usage, from the most specific to the most general.
 func (g gap) missingFor(k key) (rows []amounts) {
 	for ok := true; ok; k, ok = k.wider() {
 		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })

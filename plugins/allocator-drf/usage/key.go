@@ -43,11 +43,11 @@ func (k key) Compare(o key) int {
 	return cmp.Or(cmp.Compare(k.Role, o.Role), cmp.Compare(k.Principal, o.Principal), cmp.Compare(k.Framework, o.Framework))
 }
 
-// Overflow implements ledger.Key. It returns k unchanged, so that the ledger doesn't merge any rows. The fit function
-// limits the rows instead, because it doesn't favor older keys as the ledger does.
+// Overflow implements ledger.Key. The ledger's own limit on rows favors older keys, so Overflow returns k unchanged to
+// keep the ledger from merging any rows. The fit function limits the rows instead.
 func (k key) Overflow() key { return k }
 
-// wider returns the next more general key that fold may have merged k into. It returns false if there is none.
+// wider returns the next more general key, following the steps by which fold merges rows. It returns false if there is none.
 func (k key) wider() (_ key, ok bool) {
 	if k.Framework != Other {
 		k.Framework = Other

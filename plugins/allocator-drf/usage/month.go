@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// monthTotals is the document that policies see.
+// monthTotals is the document that gives authorization policies each role's usage in the current month.
 type monthTotals struct {
 	// Month is the year and the month in UTC, such as 2026-05.
 	Month string `json:"month"`
@@ -18,14 +18,14 @@ type monthTotals struct {
 	Roles map[string]amounts `json:"roles"`
 }
 
-// mayPublish reports whether the month's totals are due: a new month has begun, or they may have changed and PolicyInterval has passed.
+// mayPublish reports whether the month's totals are due. Changes are due once per PolicyInterval, but a new month is due right away.
 func (r *Recorder) mayPublish(now time.Time) bool {
 	t := &r.term
 	newMonth := !ledger.MonthOf(now).Equal(ledger.MonthOf(t.published))
 	return newMonth || (t.unpublished || len(r.meter.accounts) > 0) && now.Sub(t.published).Abs() >= r.options.PolicyInterval
 }
 
-// publication returns the encoded month's totals if their document needs an update now. Otherwise, it returns nil.
+// publication returns the month's totals as JSON if their document needs an update now. Otherwise, it returns nil.
 func (r *Recorder) publication(now time.Time, all periods) []byte {
 	if !r.mayPublish(now) {
 		return nil

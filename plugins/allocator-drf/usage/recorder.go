@@ -26,8 +26,7 @@ type Recorder struct {
 	// recovery is nil once the gaps have been closed.
 	recovery *recovery
 	term     term
-	// latest is the latest time that was passed in.
-	latest time.Time
+	latest   time.Time
 }
 
 // term holds the state that is reset whenever the recorder takes over from another writer.
@@ -38,7 +37,7 @@ type term struct {
 	version uint64
 	// unsaved holds the measurements that have left the meter but aren't part of a write yet.
 	unsaved entries
-	// pending is the write that hasn't arrived in the documents yet, or nil.
+	// pending is the write that UpdateDocuments hasn't confirmed yet, or nil.
 	pending *write
 	// written is when the last write was prepared, and size is its size in bytes. published is when the month's totals were last computed.
 	written, published time.Time

@@ -94,7 +94,7 @@ func (s *store) problem() error {
 	return s.invalid[slices.Min(slices.Collect(maps.Keys(s.invalid)))]
 }
 
-// nameOf returns the name of a period's document. The name is the period's first hour, so a day or month overwrites that hour's document.
+// nameOf names a period's document after its first hour. So the document for a day or month replaces the one for its first hour.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
 // put returns the change that writes data to a document.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A change in usage is written as soon as minInterval allows, because a new leader would have to guess the time of
-	// any unwritten change. If nothing changes, the checkpoint is written every maxInterval.
+	// A change in usage is written as soon as minInterval allows, because after a failover, the new leader would have
+	// to guess when an unwritten change happened. If nothing changes, the checkpoint is written every maxInterval.
 	minInterval, maxInterval = time.Second, 10 * time.Second
 	// bytesPerSecond throttles large writes, so that they don't bloat the masters' log.
 	bytesPerSecond = 16 << 10

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Policies written before the job scheduler existed allow none of its actions. So a policy has to opt in to governing
-// jobs, with a marker rule. Without the marker, the object's membership field is used instead of `allow`.
+// Policies written before the job scheduler existed allow none of its actions. So a policy has to opt in to governing jobs, by
+// defining the marker rule below. Without the marker, only members get access: the object's membership field replaces `allow`.
 
 const (
 	marker     = "governs_jobs"
@@ -40,7 +40,7 @@ func (p *policy) byMembership(kind authorizer.Kind) bool {
 	return p.jobs != authorizer.JobsGoverned && kind.OfScheduler()
 }
 
-// memberDecision decides about a job scheduler object if the policies lack the marker. Its last argument lists the deny rules' reasons.
+// memberDecision handles job scheduler objects when the policies lack the marker. It allows members, unless a deny rule applies.
 func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, denied []string) authorizer.Decision {
 	if len(denied) > 0 {
 		excused := p.excused(ctx, subject, action)
@@ -55,9 +55,9 @@ func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action a
 	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
 }
 
-// excused returns the denial reasons to ignore, because their rules weren't meant for jobs. If a catch-all rule like
-// "teams may only launch tasks" counted, an upgrade would lock teams out of their jobs. To find such rules, excused
-// evaluates a made-up action. A rule is excused if it denies that action but lets the subject launch or view its own task.
+// excused returns the denial reasons to ignore, because their rules weren't meant for jobs. Otherwise, an upgrade would
+// let a catch-all rule like "teams may only launch tasks" lock teams out of their jobs. A rule counts as a catch-all if
+// it denies a made-up action, but still lets the subject launch or view its own task.
 func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
 	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
 	if action.Access("") == authorizer.Read {
@@ -107,7 +107,7 @@ permitted if {
 `, kinds, p.entry)
 }
 
-// markerFindings warns about a marker that has no effect. If the policies lack the marker, it also warns about allow rules for jobs.
+// markerFindings warns about an invalid marker rule. Without a valid marker, it also warns that allow rules for jobs have no effect.
 func (p *policy) markerFindings(c *ast.Compiler) (out []authorizer.Finding) {
 	if p.jobs == authorizer.JobsGoverned {
 		return nil

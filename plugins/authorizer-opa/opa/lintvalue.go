@@ -11,7 +11,7 @@ import (
 // setType is the type of Rego's sets, which JSON lacks.
 const setType = "set"
 
-// value is what the linter knows about a term: the term fits a schema, or equals one of some constants. The zero value means unknown.
+// value is what the linter knows about a term: its schema, or the constants that it may equal. The zero value means nothing is known.
 type value struct {
 	schema *policyschema.Schema
 	// name is the value's name in messages, and hint suggests a field that the author may have meant.

@@ -10,14 +10,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// needs is what the rules for one action depend on.
+// needs describes what the rules for one action depend on, such as parts of the input or the time.
 type needs struct {
 	// input lists the dotted paths that the rules read, such as object.user. The empty path is the whole input.
 	input []string
-	// clock is set if the rules read the time. outside names any other nondeterministic function that they call.
+	// clock is set if the rules read the time. If they call any other nondeterministic function, outside holds its name.
 	clock   bool
 	outside string
-	// conflicts is set if a rule might produce two values for some object. The policy would fail on that object, but a predicate wouldn't.
+	// conflicts is set if a rule might produce two values for one object. That's an error in Rego, but a predicate would hide it.
 	conflicts bool
 }
 

@@ -61,7 +61,7 @@ type shadowed struct {
 	size      int64
 }
 
-// startShadow returns nil if there are no shadow policies. It doesn't wait for them to compile.
+// startShadow starts the shadow policies, without waiting for them to compile. It returns nil if none are configured.
 func startShadow(c Config, h sdk.Host) *shadow {
 	if c.ShadowPolicies == "" {
 		return nil
@@ -150,7 +150,7 @@ func (s *shadow) setProblem(problem string) {
 	s.report.Problem = problem
 }
 
-// beginAgain forgets the counts. The caller holds mu.
+// beginAgain resets the counts and the recorded differences. The caller holds mu.
 func (s *shadow) beginAgain() {
 	s.report.Since, s.report.Compared = time.Now(), 0
 	s.skipped.Store(0)
@@ -244,7 +244,7 @@ func (s *shadow) compare(ctx context.Context, x shadowed) {
 	s.skipped.Add(int64(max(1, len(x.decisions)) - len(r.Differences)))
 }
 
-// record counts a comparison and logs any difference. List requests are large and frequent, so each of their differences is logged once.
+// record counts a comparison and logs any difference. List requests are large and frequent, so it logs their differences only once.
 func (s *shadow) record(x shadowed, d authorizer.Difference) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// shadowFlag makes the program a shadow process.
+	// shadowFlag is the command-line flag that runs this program as a shadowProcess.
 	shadowFlag = "--serve-shadow-policies"
 	// shadowTimeout limits the time for one request, so that a slow rule doesn't hold up the others.
 	shadowTimeout = 5 * time.Second
@@ -144,7 +144,7 @@ func ServeShadow() {
 // shadowEvaluator has the last policies that compiled, if any.
 type shadowEvaluator struct{ *comparer }
 
-// load reads the policy files. If they don't compile, it keeps the previous policies, but updates them with the job's teams.
+// load reads the policy files. If they don't compile, it keeps the previous policies. Either way, it applies the teams in the shadowJob.
 func (s *shadowEvaluator) load(ctx context.Context, job shadowJob) (r shadowResult) {
 	p, err := load(ctx, []string{job.Path}, job.Package, time.Now())
 	switch r.Problem = errorText(err); {

@@ -11,8 +11,8 @@ import (
 // shippedTests is the package of the shipped policies' tests. NAME.rego counts as shipped if NAME_test.rego is in this package.
 const shippedTests = "data.mezzo.shipped_test"
 
-// testRuns returns the modules for each test run. A site's own files can add to the shipped rules, which could break the shipped
-// tests. So if there are such additions, the shipped tests get a separate run without them. All other tests see all rules.
+// testRuns returns the modules for each test run. A site's own files can extend the shipped rules, which could break the shipped
+// tests. In that case, the shipped tests get a separate run without the site's extensions. All other tests see all rules.
 func testRuns(modules map[string]*ast.Module) []map[string]*ast.Module {
 	shipped, defined := map[string]bool{}, map[string]bool{}
 	for name := range modules {

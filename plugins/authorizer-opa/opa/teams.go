@@ -12,7 +12,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/util"
 )
 
-// teams is JSON with the shared administrators and teams, plus the month's usage if the policies read it. It's empty if there's no data.
+// teams is the shared data as JSON: the administrators, the teams and, if the policies read it, the month's usage. It may be empty.
 type teams []byte
 
 func (t teams) decode() (data map[string]any, _ error) {

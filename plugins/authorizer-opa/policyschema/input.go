@@ -94,7 +94,7 @@ var (
 	limitNames    = []string{"cpus", "mem"}
 )
 
-// values returns an enum if a field has a fixed set of strings, or well-known examples if the field accepts any string.
+// values returns all of a field's valid values if they're a fixed set. If any string is valid, it may return well-known examples.
 func values(field string) (enum, examples []string) {
 	switch field {
 	case "user_scope":

@@ -30,7 +30,7 @@ type entry struct {
 	invalid error
 }
 
-// round computes one write from one snapshot of the documents.
+// round computes the next write from a snapshot of the documents.
 type round struct {
 	settings  settings
 	owner     string
@@ -80,8 +80,8 @@ func (r *round) readEntries() {
 			r.entries = append(r.entries, e)
 		}
 	}
-	// Sort oldest first. If two entries have the same public key, the older is the real owner's, because only a
-	// published key can be copied.
+	// Sort oldest first. If two entries have the same public key, the older entry belongs to the key's real owner,
+	// because nobody can copy a key before its owner has published it.
 	slices.SortFunc(r.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.version, b.version), strings.Compare(a.agentID, b.agentID))
 	})

@@ -109,8 +109,8 @@ func (a *Announcer) run(ctx context.Context) {
 	}
 }
 
-// runSession handles calls until the master or ZooKeeper has been silent for the session timeout. It doesn't let the
-// ZooKeeper library renew an expired session, because the library can't rejoin servers that have lost their data.
+// runSession handles calls until the master or ZooKeeper has been silent for the session timeout. It gives up on an expired
+// session instead of letting the ZooKeeper library reconnect, because the library can't rejoin servers that have lost their data.
 func (a *Announcer) runSession(ctx context.Context, c call, report func(error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -191,8 +191,8 @@ func (s *session) announce(c call) error {
 	return nil
 }
 
-// outlasts reports whether this master is still the leader a full session timeout after it first saw r, which has a higher
-// epoch. If this master had been deposed, it would have stepped down by then. So r must come from an earlier cluster.
+// outlasts reports whether this master is still the leader a full session timeout after it first saw a record with a higher
+// epoch. A deposed master would have stepped down by then, so in that case, the record must be left over from an earlier cluster.
 func (s *session) outlasts(r record, c call) bool {
 	if r != s.later {
 		s.later, s.seen = r, time.Now()

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package fill copies the contents of an image's folder into the empty volume that's mounted there, as Docker does. If the volume is
-// mounted over a sandbox folder, that folder (the seed) is the source instead. The package has few imports, because mezzo-init links it.
+// Package fill copies the contents of an image's folder into the empty volume that's mounted there, as Docker does. A volume mounted
+// over a sandbox folder is filled from that folder, called the seed. The package has few imports, because mezzo-init links it.
 package fill
 
 import (
@@ -26,10 +26,10 @@ type User struct {
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
-// draft is the staging folder in a volume. A volume with only a draft counts as empty, in case a launch is killed while copying.
+// draft is the staging folder in a volume. A launch may be killed while copying, so a volume with only this folder counts as empty.
 const draft = ".mezzo-draft"
 
-// copied marks the draft as complete. If a launch is killed while it moves the draft into place, the next launch moves the rest.
+// copied is a marker that says the draft is complete. It lets the next launch finish moving the draft into place after a crash.
 const copied = draft + "/" + draft
 
 // filler copies files from an image to a volume. It uses os.Root, because other containers may add symlinks to the volume meanwhile.
@@ -85,7 +85,7 @@ func open(folder int) (*os.Root, error) {
 	return os.OpenRoot("/proc/thread-self/fd/" + strconv.Itoa(folder) + "/.")
 }
 
-// unlessRefused returns nil if err means that root can't change the volume, as on NFS with root_squash. The task then gets it unchanged.
+// unlessRefused returns nil if the error means that root can't change the volume, as with NFS root_squash. The volume is then used as is.
 func unlessRefused(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, errors.ErrUnsupported) {
 		return nil
@@ -130,7 +130,7 @@ func (f *filler) mayWrite(uid, gid, mode uint32) bool {
 	return int(uid) == f.uid || int(gid) == f.gid && mode&0o020 != 0 || mode&0o002 != 0
 }
 
-// copyAll copies a folder to a volume. The top argument is a file descriptor for the volume's top folder.
+// copyAll copies a folder to a volume. The last argument is a file descriptor for the volume's top folder.
 func (f *filler) copyAll(from, to *os.Root, top int) error {
 	info, err := from.Stat(".")
 	if err != nil {
@@ -144,7 +144,7 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 		return err
 	}
 	if f.trusted {
-		// Unlike Docker, give the volume to the user if the user can't write to the image's folder. Otherwise, the volume would be useless.
+		// If the user can't write to the image's folder, the volume would be useless. So unlike Docker, make the user the volume's owner.
 		if s, ok := info.Sys().(*syscall.Stat_t); ok && !f.isRoot && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
 			s.Uid, s.Gid = uint32(f.uid), uint32(f.gid) //nolint:gosec // IDs
 		}
@@ -207,7 +207,7 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	return err
 }
 
-// countFile collects garbage now and then, because mezzo-init runs with the collector off.
+// countFile counts a file and periodically runs the garbage collector, because mezzo-init turns off automatic collection.
 func (f *filler) countFile() {
 	const collectEvery = 1000
 	if f.files++; f.files%collectEvery == 0 {

@@ -31,8 +31,8 @@ const (
 	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
 )
 
-// These extended attributes on a volume's top folder store file summaries. They're set only right after a seed is copied, never
-// just because the files match the seed. Matching files may be a task's own output, which a user then uploaded as the seed.
+// These extended attributes on a volume's top folder store fingerprints of the seeded files. They're set only right after a seed is
+// copied. A mere match with the seed isn't enough, because the files may be a task's own output that a user then uploaded as the seed.
 const (
 	seedAttribute  = "user.mezzo.seed"  // the last seed
 	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
@@ -118,13 +118,13 @@ func (f *filler) update(from, to *os.Root, replace replacer) error {
 	return nil
 }
 
-// mark stores the summaries in the volume's extended attributes. If that fails, the volume just won't be updated again.
+// mark stores the listings' summaries in the volume's extended attributes. If that fails, later seeds just won't update the volume.
 func mark(top int, seed, all listing) {
 	_ = unix.Fsetxattr(top, filesAttribute, []byte(all.sum().String()), 0)
 	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)
 }
 
-// replaceUnchanged replaces the volume's files if they still match the old listing. It copies to a draft first, in case the disk fills up.
+// replaceUnchanged replaces the volume's files if they match the old listing. It stages the new files, in case the disk fills up.
 func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replacer) error {
 	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return err
@@ -202,7 +202,6 @@ func (l listing) sum() (all summary) {
 	return all
 }
 
-// bytes returns the size of the files' contents.
 func (l listing) bytes() (size int64) {
 	for name, file := range l {
 		size += file.size - int64(len(name))

@@ -5,8 +5,8 @@ import "slices"
 // LaunchedName returns the name of the document that holds an agent's [Launched] value.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
-// Launched lists the principals that have unfinished tasks on one agent's part of the network. The leading master writes this document
-// itself, not through its plugin. It does so whenever the agent writes a Request, and after each periodic check of the tasks.
+// Launched lists the principals that have unfinished tasks on the cluster network on one agent. The leading master writes this
+// document itself, not through its plugin. It does so whenever the agent writes a Request, and after each periodic check of the tasks.
 type Launched struct {
 	Containers []string `json:"containers"`
 	FrontDoors []string `json:"front_doors"`

@@ -19,7 +19,7 @@ type Request struct {
 	ReadsTags bool `json:"reads_tags,omitempty"`
 	// MTU is the MTU of the agent's containers.
 	MTU int `json:"mtu,omitempty"`
-	// Wants lists the groups that need addresses. It can omit existing blocks, because a group keeps its blocks while it has a task.
+	// Wants lists the groups that need addresses. Groups with enough can be left out, because they keep their blocks while they have tasks.
 	Wants []Want `json:"wants,omitempty"`
 	// Attempt is incremented to repeat a request. Any write to the Request makes the leader check the agent's tasks right away.
 	Attempt int `json:"attempt,omitempty"`
@@ -42,7 +42,7 @@ const MaxAddresses = 32
 // maxName limits the length of names in a Lease, because every agent stores all leases.
 const maxName = 255
 
-// Validate returns an error if the request has something that no peer could use.
+// Validate returns an error if the request has a value that other agents couldn't use.
 func (r Request) Validate() error {
 	// Base64 has several spellings for the same bytes. Allowing only one lets the masters compare keys as text.
 	key, _ := base64.StdEncoding.DecodeString(r.PublicKey)

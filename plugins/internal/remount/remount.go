@@ -116,8 +116,8 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 			return err
 		}
 		defer unix.Close(sandbox) //nolint:errcheck // it only names the folder
-		// Check that this is the real sandbox. In an image, a task can replace a parent folder with a symlink, which
-		// could lead to the mounts that hide the agent's folders.
+		// Check that this is the real sandbox. A task with an image can replace one of the sandbox's parent folders
+		// with a symlink, and so redirect this operation to the mounts that hide the agent's folders.
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
 			return cmp.Or(err, errors.New("the container has replaced its sandbox"))
 		}

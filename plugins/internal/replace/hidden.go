@@ -13,9 +13,9 @@ import (
 
 var errNoneHidden = errors.New("the file hides no earlier version")
 
-// overwriteHidden writes content to the file's previous version, which is still mounted under the current one. The
-// caller can then replace the file atomically by unmounting the current version. Before Linux 6.5, this keeps mounts
-// from piling up for a file that changes often, such as an identity token. Call it inside Container.apart.
+// overwriteHidden writes the content to the file's previous version, which is still mounted under the current one. The
+// caller can then switch to the new content atomically by unmounting the current version. Before Linux 6.5, this keeps
+// mounts from piling up for a file that changes often, such as an identity token. Call it inside Container.apart.
 func (c Container) overwriteHidden(path, content string) error {
 	top, _, err := openSecret(path, c.Owner)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// notifier sends a signal to the topmost processes in a container that handle it. It doesn't signal the whole process
-// group, because that would kill a server's workers, and any shell that is only waiting for the server.
+// notifier sends a signal to the topmost processes in a container that have a handler for the signal. Signaling the
+// whole process group would kill a server's workers, and any shell that is only waiting for the server.
 type notifier struct {
 	proc   int // see Container
 	signal unix.Signal
@@ -39,8 +39,7 @@ func (c Container) Notify(signals []string) (unhandled string, err error) {
 	return "", nil
 }
 
-// send signals a process if it handles the signal, and otherwise tries the process's descendants. It reports whether it
-// signaled any.
+// send signals a process if it handles the signal, and otherwise tries its descendants. It reports whether any process was signaled.
 func (n notifier) send(pid, parent string) (sent bool) {
 	process, err := unix.Openat(n.proc, pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -55,7 +54,7 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	// A process that blocks the signal will read it later, so blocking counts as handling. That doesn't apply to
 	// shells, which block signals while they fork.
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
-	// With a trap on EXIT, bash catches every fatal signal, even SIGSEGV, but still exits. So try such a shell's children first.
+	// With a trap on EXIT, bash catches every fatal signal but still exits. So if a shell catches even SIGSEGV, try its children first.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {
 		for _, child := range n.childrenOf(pid) {
 			sent = n.send(child, pid) || sent

@@ -20,7 +20,7 @@ const (
 	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
 	moveBeneath   = 0x200
 	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
-	// maxSecretMounts limits a container's secret mounts. Before Linux 6.5, a replaced file stays mounted; see overwriteHidden.
+	// maxSecretMounts limits a container's secret mounts, which pile up before Linux 6.5 because replaced files stay mounted.
 	maxSecretMounts = 500
 	// secretMount identifies the lines in mountinfo for the files that a runtime has mounted.
 	secretMount = " - ramfs secrets "

@@ -53,7 +53,7 @@ type addressBook struct {
 	containers []*container
 	given      map[netip.Addr]*given
 	watched    map[taskdns.Service]*watch
-	// installed holds the nonzero routes that have been written to the kernel. It's nil if the kernel's routes are unknown.
+	// installed holds the redirects and refusals that have been written to nftables. It's nil if the table's contents are unknown.
 	installed map[netip.Addr]route
 	// mayHaveTable is false only if it's certain that the nftables table doesn't exist.
 	mayHaveTable bool
@@ -164,7 +164,7 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records an address, and reports whether its entry changed. If several names lead to one instance, the narrowest scope wins.
+// give records an address from a DNS answer, and reports whether its entry changed. The narrowest Scope seen for an instance wins.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {
@@ -239,7 +239,7 @@ func (b *addressBook) run() {
 
 var errBookEnded = errors.New("the book's last container has ended")
 
-// update recomputes the routes from the jobs' rosters. It then saves the routes to the containers' folders and writes them to nftables.
+// update recomputes the routes from the jobs' current instances, saves them in the containers' folders, and writes them to nftables.
 func (b *addressBook) update() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -24,7 +24,7 @@ type localSubnets struct {
 	read    time.Time
 }
 
-// withoutMisleading drops a remote container's address if it's in a local subnet, where packets would reach the wrong container.
+// withoutMisleading drops remote containers' addresses that are also in a local subnet, because they'd lead to the wrong container.
 func (c *container) withoutMisleading(records []dns.RR) []dns.RR {
 	return slices.DeleteFunc(records, func(r dns.RR) bool {
 		if r.Header().Ttl != taskdns.RemoteTTL {

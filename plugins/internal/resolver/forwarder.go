@@ -169,7 +169,8 @@ func (c *container) open() (err error) {
 	return c.writeResolvConf()
 }
 
-// choose listens on a random loopback address, because each host-network container needs a unique one, even across agents.
+// choose listens on a random loopback address. It's random because containers on the machine's network each need a
+// different address, even if they belong to different agents.
 func (c *container) choose() (err error) {
 	for range 3 {
 		n := rand.Uint32() //nolint:gosec // it's no secret

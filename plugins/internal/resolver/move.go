@@ -68,8 +68,8 @@ func (m *move) lookUp() error {
 	return nil
 }
 
-// changeFolder rewrites the records in a Service.Folder, and kills the folder's forwarders. The plugin then starts a new forwarder, which
-// reads the records. The kill is needed because a forwarder may be from an earlier release, and so can't be expected to notice the change.
+// changeFolder rewrites the records in a Service.Folder. A running forwarder may be from an earlier release and not notice
+// the change, so changeFolder also kills the folder's forwarders. The plugin then starts a new one, which reads the records.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
 	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes
 	for _, c := range containers {

@@ -42,8 +42,8 @@ func inNetwork(namespace *os.File, f func() error) error {
 	})
 }
 
-// dial connects from the given network namespace, as the task's user. It replaces the dialer's socket with one created
-// in that namespace, so that no thread has to block inside the namespace.
+// dial connects from the given network namespace, as the task's user. It creates only the socket in that namespace, and
+// swaps it into the dialer. That way, no thread has to stay in the namespace while it waits for the connection.
 func (c *container) dial(ctx context.Context, from *os.File, protocol string, to netip.AddrPort) (net.Conn, error) {
 	family, kind := unix.AF_INET6, unix.SOCK_STREAM
 	if to.Addr().Unmap().Is4() {

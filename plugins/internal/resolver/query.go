@@ -83,8 +83,8 @@ func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual)
 
 // usualServers returns the servers for names that aren't jobs, and the network namespace from which to query them.
 //
-// The machine's servers may be on loopback or IPv6-only, so a container with a gateway queries them from the machine's network. In
-// that case, the addresses come only from the machine's own resolv.conf, because a tenant must not choose what's queried from there.
+// The machine's servers may be on loopback or IPv6-only, so a container with a gateway queries them from the machine's network.
+// A tenant must not control where such queries go, so in that case, the servers come only from the machine's own resolv.conf.
 func (c *container) usualServers() ([]string, *os.File) {
 	if c.MachineServers && c.network != nil && c.gateway() != nil {
 		return readConfig(resolvConf).Servers, nil
@@ -180,8 +180,8 @@ func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	return all
 }
 
-// askScheduler returns a scheduler's reply, or nil. If the reply is truncated, it retries over TCP, because some networks drop
-// UDP fragments. It falls back to a large datagram, because a firewall may block TCP, and 0.1.0 schedulers serve only UDP.
+// askScheduler returns a scheduler's reply, or nil. If the reply is truncated, it first retries over TCP, because some networks drop
+// UDP fragments. But a firewall may block TCP, and 0.1.0 schedulers serve only UDP, so it then tries UDP with a larger size limit.
 func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l lookup) *dns.Msg {
 	over := func(protocol string, size uint16) attempt {
 		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, l) }
@@ -250,7 +250,7 @@ func (c *container) exchange(ctx context.Context, from *os.File, protocol string
 	}
 	defer conn.Close() //nolint:errcheck // the reply has come, or won't
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// Release 0.1.0's schedulers exceed a query's size limit by the length of their signature, so dns.Client's buffer would be too small.
+	// dns.Client's buffer would be too small, because 0.1.0 schedulers don't count their signature toward the reply's size limit.
 	server := &dns.Conn{Conn: conn, TsigProvider: key, UDPSize: taskdns.MaxDatagram}
 	if options := query.IsEdns0(); options != nil {
 		server.UDPSize = max(server.UDPSize, options.UDPSize())
@@ -273,8 +273,8 @@ func whole(m *dns.Msg) bool   { return !m.Truncated }
 func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
 func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
 
-// first returns the first good reply, or else the first bad reply, or nil. It starts the next attempt whenever an
-// attempt fails or takes longer than patience.
+// first runs the attempts in order, and returns the first good reply, or else the first bad reply, or nil. It starts
+// the next attempt whenever one fails, or hasn't finished within the given duration.
 func first(ctx context.Context, patience time.Duration, good func(*dns.Msg) bool, attempts []attempt) (bad *dns.Msg) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

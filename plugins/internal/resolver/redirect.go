@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install writes the book's routes to nftables, and deletes stale conntrack entries. The routes go into the client's
-// network namespace, so that the machine's filter sees an ordinary flow to the successor and checks it. If the machine
-// itself translated the flow, the filter would admit it unchecked.
+// install writes the book's routes to nftables, and deletes stale conntrack entries. The machine's firewall wouldn't
+// check a flow that the machine itself had redirected. So the routes go into the client's network namespace, and the
+// firewall sees an ordinary flow to the replacement instance.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {

@@ -13,7 +13,7 @@ import (
 // maxName is the maximum length of a DNS name, not counting the trailing dot.
 const maxName = 253
 
-// mayBeJob reports whether a name could be a job's name without the schedulers' domain, such as db or db.shop.
+// mayBeJob reports whether a name could be the short form of a job's name, such as db or db.shop.
 func (c *container) mayBeJob(name string) bool {
 	searched := func(domain string) bool { return domain != "." && dns.IsSubDomain(dns.Fqdn(domain), name) }
 	return name != "." && len(name+c.Zone.Domain) <= maxName && !dns.IsSubDomain("arpa.", name) &&
@@ -68,8 +68,8 @@ func (c *container) resolveJobFirst(ctx context.Context, protocol string, query 
 	return usual
 }
 
-// resolveJobLast resolves a name to a job only if no other host has that name, not even a host in a search domain. The
-// team's domain isn't added to the search domains, because a job could then win over such a host.
+// resolveJobLast resolves a name to a job only if no other host has that name, not even in one of the search domains. Simply
+// adding the team's domain to the search domains wouldn't work, because a job could then take priority over such a host.
 func (c *container) resolveJobLast(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	name := query.Question[0].Name
 	usual := c.askServers(ctx, protocol, query)

@@ -98,8 +98,8 @@ type Service struct {
 	listening sync.Once
 }
 
-// Prepare adds mounts for the container's DNS files to r. It returns a nil Record if the container needs no resolver, or
-// before Linux 5.12, where containers can't have mounts. Until Serve succeeds, the container uses its usual DNS servers.
+// Prepare adds mounts for the container's DNS files to the request. Until Serve succeeds, the container uses its usual DNS
+// servers. The Record is nil if the container needs no resolver, or if it can't have mounts because Linux is older than 5.12.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	request := r.Resolver
 	if request == nil && lacksServers(r) {
@@ -139,7 +139,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 // askingSystemd matches the entry of nsswitch.conf that makes glibc ask systemd-resolved without reading resolv.conf.
 var askingSystemd = regexp.MustCompile(`(?m)^(hosts:[^#\n]*)\bresolve\b([ \t]*\[[^]\n]*\])?`)
 
-// nscdFolder holds nscd's socket. glibc asks nscd first, and nscd asks the machine's servers, which don't know the jobs.
+// nscdFolder holds nscd's socket. glibc asks nscd first, which bypasses this resolver, so job names wouldn't resolve.
 const nscdFolder, nscdConf = "/var/run/nscd", "/etc/nscd.conf"
 
 var nscdWithoutHosts = regexp.MustCompile(`(?m)^\s*enable-cache\s+hosts\s+no\b`)
@@ -167,8 +167,8 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 	return os.Chmod(file, 0o644) //nolint:gosec // every user reads it
 }
 
-// Trust records which schedulers may be queried from the machine's network, since the container may have no route to them.
-// A tenant can name any server as a scheduler, so Trust accepts only the default port, on this machine or on a master.
+// Trust records which schedulers may be queried from the machine's network, since the container may have no route to them. A tenant
+// can name any server as a scheduler, so Trust accepts only servers that use the default port and run on this machine or a master.
 func (r *Record) Trust(ctx context.Context) {
 	for _, server := range r.Zone.Servers {
 		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {

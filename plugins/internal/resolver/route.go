@@ -112,7 +112,7 @@ func (g *given) limitRefusal(now time.Time) {
 	}
 }
 
-// readySuccessor picks a ready instance to take over the address. To spread addresses evenly, it prefers one with g's index.
+// readySuccessor picks a ready instance to take over the address. To spread the load, it prefers the original instance's index.
 func (g *given) readySuccessor(r *roster) netip.Addr {
 	sameIndex := firstAddress(r.byIndex[g.Index], isReady)
 	if g.Scope != taskdns.AnyIndex || len(r.ready) == 0 {

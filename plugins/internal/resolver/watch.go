@@ -20,7 +20,7 @@ const (
 	// maxWatches is how many jobs a forwarder watches for one principal. Each takes a socket and a roster.
 	maxWatches = 512
 	// maxWatchedMembers limits the total number of members in a principal's rosters. Each member takes about 300 bytes,
-	// and a tenant who runs their own server could make up any number of them.
+	// and a tenant could run a fake scheduler that reports any number of members.
 	maxWatchedMembers = 16 * taskdns.MaxMembers
 	// A watch's queries are at least changePause apart if the roster has just changed, and at least idlePause apart otherwise.
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
@@ -111,14 +111,14 @@ func (ws *watches) reserve(w *watch, members int) bool {
 	return true
 }
 
-// prefer makes the watch ask the given scheduler next. Asking the scheduler that sent a DNS answer keeps the roster close to that answer.
+// prefer makes the watch ask the given scheduler next. A roster matches a DNS answer best if both come from the same scheduler.
 func (w *watch) prefer(server netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.server = server
 }
 
-// next returns which scheduler to ask, and which container to ask as. The container is nil if the last container has just ended.
+// next returns the scheduler to ask, and the container on whose behalf to ask. The container is nil if the last one has just ended.
 func (w *watch) next() (netip.AddrPort, *container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -163,7 +163,7 @@ func (w *watch) accept(m *dns.Msg) {
 	}
 }
 
-// replace stores a new roster. If that would exceed maxWatchedMembers, it clears the watch's roster, so that the watch asks again.
+// replace stores a new roster. If it would exceed maxWatchedMembers, the watch is left without a roster, and so asks again.
 func (w *watch) replace(r taskdns.Roster) {
 	fits := w.all.reserve(w, len(r.Members))
 	w.overLimit.Store(!fits)

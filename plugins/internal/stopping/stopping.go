@@ -81,8 +81,8 @@ func (s *Stop) pass(processes []int, withGroup bool) {
 	}
 }
 
-// collect appends the processes that still need the signal to the due slice. For a shell, it also appends the children
-// that the shell is waiting for.
+// collect finds the processes that still need the signal, and appends them to its first argument. For a shell, it also
+// appends the children that the shell is waiting for.
 func (s *Stop) collect(due, processes []int) []int {
 	for _, pid := range processes {
 		if s.reached[pid] {

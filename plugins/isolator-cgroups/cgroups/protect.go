@@ -8,8 +8,8 @@ import (
 )
 
 // protect sets memory.low on the agent's cgroup and on the cgroup that holds all agents, because a cgroup is only as protected
-// as its ancestors. Higher cgroups are left to the operator. Each value is the sum of the children's values. With "max", the
-// children would get protection that they didn't request, because systemd mounts cgroups with memory_recursiveprot.
+// as its ancestors. Higher cgroups are left to the operator. Each value is the sum of the children's values. Simply using
+// "max" would protect memory that the children didn't request, because systemd mounts cgroups with memory_recursiveprot.
 func (i *Isolator) protect(g group) {
 	h, v2 := i.hierarchy.(*unified)
 	if !v2 {
@@ -23,8 +23,7 @@ func (i *Isolator) protect(g group) {
 	}
 }
 
-// sumProtection sets a cgroup's memory.low to the sum of its children's. Other launches and other agents may do that at the same time,
-// so it checks again after each write.
+// sumProtection sets a cgroup's memory.low to the sum of its children's. It rechecks after each write, in case of concurrent writers.
 func sumProtection(folder string) error {
 	const tries = 10
 	for range tries {

@@ -57,8 +57,8 @@ func (i *Isolator) preventShortage(ctx context.Context, parent group) {
 	}
 }
 
-// spareMemory returns how many more bytes the containers in parent can use before they cut into the headroom of the
-// machine, of parent, or of an ancestor cgroup. The result is negative during a shortage.
+// spareMemory returns how many more bytes the containers in the given cgroup can use before memory runs low on the machine,
+// in that cgroup, or in one of its ancestors. Low means less than the headroom. The result is negative during a shortage.
 func (i *Isolator) spareMemory(parent group) int64 {
 	headroom := func(limit int64) int64 { return min(limit/headroomShare, mostHeadroom) }
 	spare := meminfo("MemAvailable") - headroom(i.machine)
@@ -90,8 +90,8 @@ type borrower struct {
 
 func (b borrower) excess() int64 { return b.used - b.request }
 
-// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. The freeing argument counts
-// the bytes that earlier kills are still freeing. The result is the number of bytes that the newly killed containers were using.
+// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. The last argument
+// is how many bytes earlier kills have yet to free. The result is how many bytes the newly killed containers were using.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
 	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime

@@ -72,7 +72,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace simulates each needed packet in a chain. It records dropped traffic in the opening that blame returns.
+// trace simulates the needed traffic in a chain. If a packet is dropped, trace calls the callback to get an opening to record it in.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -122,8 +122,8 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	}
 }
 
-// outside returns the device that has the machine's address, and sample client addresses to test with. The clients are the known
-// peers. Without peers, they're the device's neighbors plus the machine's own address, which stands in for the rest of the subnet.
+// outside returns the network device that has the machine's address, and sample client addresses to test with. The clients are the known
+// peers, if any. Otherwise, they're the device's neighbors, plus the machine's own address as a stand-in for the rest of the subnet.
 func (n Needs) outside() (device string, clients []netip.Addr) {
 	const enough = 16
 	if !n.Address.Is4() || n.Address.IsLoopback() {

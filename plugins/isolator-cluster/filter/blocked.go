@@ -2,7 +2,7 @@
 
 package filter
 
-// dnsPort stays open in blocked ranges, because clouds serve DNS and instance metadata from the same address.
+// dnsPort stays open in blocked ranges, because blocking a cloud's metadata address could otherwise block its DNS server too.
 const dnsPort = 53
 
 // input filters containers' flows to the machine itself, because the machine can have an address in a blocked range too.

@@ -142,7 +142,7 @@ func (l *leases) next(view lease.View) *leases {
 	return next
 }
 
-// addAgents adds the other agents' addresses. If agents share an address, it counts as a tag reader only if they all read tags.
+// addAgents adds the other agents' addresses. An address goes into tagReaderSet only if all agents at that address can read tags.
 func (l *leases) addAgents() {
 	untagged := map[netip.Addr]bool{}
 	for _, peer := range l.view.Peers {
@@ -176,7 +176,7 @@ func (l *leases) groupOf(address netip.Addr) string {
 	return l.contents[element{groupMap, addressKey(netip.PrefixFrom(address, l.blockBits).Masked().Addr())}]
 }
 
-// loses reports whether the newer leases remove any of l's blocks, or give any of them to a different group.
+// loses reports whether any current block is missing from the newer leases, or belongs to a different group there.
 func (l *leases) loses(newer *leases) bool {
 	for e, group := range l.contents {
 		if address, _ := netip.AddrFromSlice([]byte(e.key)); e.set == groupMap && newer.groupOf(address) != group {

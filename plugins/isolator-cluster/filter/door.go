@@ -61,7 +61,7 @@ func commonPort(some, others []clusternet.Forward) (port uint16, found bool) {
 	return 0, false
 }
 
-// awaitDoor gives a front door its ports once it's listening. The wait keeps clients from being refused while a door is being replaced.
+// awaitDoor gives a front door its ports once it's listening. Doing so earlier would refuse clients while a door is being replaced.
 func (f *Filter) awaitDoor(door *member) {
 	for !listens(door.Container) {
 		select {

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These rules use SNAT instead of masquerading in order to control the source port. Masquerading would map a port below
-// 1024 to another privileged port, and could pick a port that the agent offers. It can't be limited to a port range,
-// because the nftables library omits the flag for that. The rules choose the same source address as masquerading would.
+// These rules use SNAT instead of masquerading, to control the source port. Masquerading would map a port below 1024 to
+// another privileged port, and could pick a port that the agent offers to tasks. The nftables library lacks the flag
+// that limits masquerading to a port range. The rules choose the same source address as masquerading would.
 
 // exit is an address of the machine that can become the source of containers' outgoing flows.
 type exit struct {
@@ -64,7 +64,8 @@ func (l layout) translateLeaving(leaving clause) []clause {
 				first = append(first, rule(matches, translate))
 			}
 		}
-		// If an interface has no known address, its flows are masqueraded. That would keep a source port privileged, so drop such flows.
+		// An interface with no known address uses masquerading, which keeps a privileged source port privileged. Drop
+		// flows from such ports.
 		other = append(other, rule(leaving, hasPorts, sourcePort.among(privilegedPorts), drop))
 	}
 	return slices.Concat(exact, first, other, []clause{rule(leaving, masqueradeRandomly)})

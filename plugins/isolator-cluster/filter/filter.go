@@ -60,8 +60,8 @@ type snapshot struct {
 	containers contents
 }
 
-// Open replaces the agent's table with one for the given view and containers, and keeps it repaired until Close. The
-// table from the plugin's last run is left in place until there's a view with an address range.
+// Open replaces the agent's nftables table with one for the given view and containers, and repairs it as needed until Close.
+// If the view has no address range yet, the table from the plugin's last run stays in place until SetView supplies a range.
 func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
 	if config.Log == nil {
 		config.Log = slog.Default()

@@ -80,8 +80,8 @@ func ufw(path []string) *firewall {
 	}}
 }
 
-// firewalld returns a firewall whose command opens ports in the zone that dropped the first packet. Reloading firewalld
-// would delete other programs' iptables rules, so the command changes both the running and the saved configuration instead.
+// firewalld returns a firewall whose command opens ports in the zone that dropped the first packet. The command changes both
+// the running and the saved configuration, so no reload is needed. A reload would delete other programs' iptables rules.
 func firewalld(path []string) *firewall {
 	const zoneChain = "filter_IN_"
 	nowAndSaved := func(flags string) string { return "firewall-cmd" + flags + " && firewall-cmd --permanent" + flags }
@@ -154,7 +154,7 @@ func savedRules(pattern string, files ...string) string {
 	return ""
 }
 
-// forEach returns a shell loop that runs the apply command with each rule in $r. If file is set, the loop also saves the rules there.
+// forEach returns a shell loop that applies each rule, and also saves it if a file is given. The commands get the rule in $r.
 func forEach(rules []string, apply, save, file string) string {
 	loop := "for r in '" + strings.Join(rules, "' '") + "'; do " + apply
 	if file == "" {

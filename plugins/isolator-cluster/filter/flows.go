@@ -15,10 +15,10 @@ import (
 
 type selector func(flow.Flow) bool
 
-// flowsTo selects a container's incoming flows for deletion. If the container ended while the plugin was down, m is nil.
+// flowsTo selects a container's incoming flows for deletion. The member is nil if the container ended while the plugin was down.
 //
-// A container without forwarded, exposed or routed ports can only be reached by its own group. The address stays with
-// that group, so the flows can stay too, and flowsTo returns nil.
+// It returns nil for a container without forwarded, exposed or routed ports. Only its own group can reach such a
+// container, and the address stays with that group, so leftover flows are harmless.
 func flowsTo(address netip.Addr, m *member) selector {
 	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil

@@ -20,8 +20,9 @@ import (
 
 const (
 	forwardingOff = "0"
-	// forwardingByUs turns forwarding on, just as "1" does. The unusual value marks the devices that an agent changed, so any agent
-	// can undo the change, even after a restart. If somebody sets ip_forward, the kernel overwrites the mark, so forwarding stays on.
+	// forwardingByUs turns forwarding on, just as "1" does. The unusual value marks the devices that an agent changed,
+	// so any agent can undo the change, even after a restart. If somebody sets ip_forward, the kernel overwrites the
+	// value, so agents won't turn forwarding off.
 	forwardingByUs = "77"
 )
 

@@ -34,7 +34,7 @@ func (l *leases) sameLayout(other *leases) bool {
 	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits
 }
 
-// allowLoopbackClients lets the kernel route a connection from 127.0.0.1 to a veth. The "arrive" chain blocks the other direction.
+// allowLoopbackClients lets 127.0.0.1 connect through a veth. The "arrive" chain still keeps containers from reaching 127.0.0.1.
 func allowLoopbackClients(veth string) error {
 	setting := "/proc/sys/net/ipv4/conf/" + veth + "/route_localnet"
 	if err := os.WriteFile(setting, []byte("1"), 0); err != nil {

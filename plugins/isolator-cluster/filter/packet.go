@@ -111,8 +111,8 @@ func (p packet) matchesExtension(m *expr.Match) (matches, known bool) {
 	return false, false
 }
 
-// matchesPorts checks the packet's ports against an extension's port ranges. Set plain if those ranges are the
-// extension's only conditions and aren't inverted. Otherwise, the result is unknown.
+// matchesPorts checks the packet's ports against an extension's port ranges. The last argument says that those ranges
+// are the extension's only conditions, and aren't inverted. If it's false, the result is unknown.
 func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (matches, known bool) {
 	within := destinations[0] <= p.port && p.port <= destinations[1]
 	return within && sources[0] <= ordinaryPort && ordinaryPort <= sources[1], plain && p.port != 0

@@ -39,7 +39,7 @@ func isIptables(c *nftables.Chain, name string) bool {
 	return c.Table.Family == nftables.TableFamilyIPv4 && c.Table.Name == "filter" && c.Name == name
 }
 
-// withForwardRules calls the change function with the iptables FORWARD chain, if it exists. It then commits whatever the function queued.
+// withForwardRules passes the iptables FORWARD chain, if it exists, to the callback. It then commits the callback's changes.
 func withForwardRules(change func(*tracer, *nftables.Chain, []*nftables.Rule) error) error {
 	return withChains(func(t *tracer, chains []*nftables.Chain) error {
 		n := slices.IndexFunc(chains, func(c *nftables.Chain) bool { return isIptables(c, "FORWARD") })
@@ -53,7 +53,7 @@ func withForwardRules(change func(*tracer, *nftables.Chain, []*nftables.Rule) er
 	})
 }
 
-// keepPassage adds an agent's passage if iptables needs it, and moves the passage if it's behind a rule that rejects everything.
+// keepPassage adds the accept rules for an agent's veths if iptables needs them, and keeps them ahead of any catch-all reject rule.
 func keepPassage(instance string) error {
 	return withForwardRules(func(t *tracer, c *nftables.Chain, rules []*nftables.Rule) error {
 		anyNew := packet{state: expr.CtStateBitNEW}

@@ -26,8 +26,8 @@ var (
 
 const (
 	// taskTTL is the initial IP TTL of tasks' packets to other agents. The receiver recognizes these packets by a TTL
-	// above usualTTL. Ordinary packets start at usualTTL or less, or at 255. Those that start at 255 can't be mistaken
-	// for a task's, because no path is long enough to bring 255 down to taggedTTL.
+	// that's above usualTTL, but not above taggedTTL. Ordinary packets stay outside that range. They start either at
+	// usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
 	// Containers on a bridge whose name starts with bridgePrefix also count as tasks.
 	bridgePrefix = "mezzo"
@@ -94,8 +94,8 @@ func (l layout) arrive() []clause {
 	}
 }
 
-// redirectArriving returns the port forwarding rules for incoming connections. Among tasks, only containers in a port's
-// own group may use the port, unless it's in openPortMap. To other tasks, the port looks closed.
+// redirectArriving returns the port forwarding rules for incoming connections. If a port isn't in openPortMap, only
+// containers in the port's own group and clients that aren't tasks can use it. To all other tasks, the port looks closed.
 func (l layout) redirectArriving() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
@@ -147,7 +147,7 @@ func (l layout) admit() []clause {
 	}
 }
 
-// output blocks the machine's own processes from the cluster's range, and sets taskTTL on the packets of host-network tasks.
+// output keeps the machine's own processes from reaching the cluster's range, and sets taskTTL on host-network tasks' packets.
 func (l layout) output() []clause {
 	return []clause{
 		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also in known flows, which the other agent may have forgotten
@@ -171,7 +171,7 @@ func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{
 		rule(outDevice.startsWith(VethPrefix), accept),
-		// The peer's WireGuard only accepts sources in our blocks, so use the unreachable container's address as the ICMP error's source.
+		// The peer's WireGuard only accepts sources in our blocks, so send ICMP errors from the unreachable container's address.
 		rule(outDevice.startsWith(TunnelPrefix), source.outside(l.addresses), isUnreachable, quotedDestination.load(1), setSource),
 		rule(outDevice.startsWith(TunnelPrefix), accept),
 		rule(outDevice.startsWith(loopbackName), accept),

@@ -41,7 +41,7 @@ func newTable(instance string) *table {
 	return &table{ipv4: ipv4, ipv6: &nftables.Table{Name: ipv4.Name, Family: nftables.TableFamilyIPv6}, sets: newSets(ipv4)}
 }
 
-// transact calls the queue function, and then sends the changes that it queued to the kernel as one atomic transaction.
+// transact calls the given function to queue changes, and then sends them to the kernel as one atomic transaction.
 func (t *table) transact(queue func() error) error {
 	if t.conn == nil {
 		conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(t.prepare))

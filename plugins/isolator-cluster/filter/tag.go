@@ -12,9 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// A container's flow to another agent's address is masqueraded, so the receiving agent can't see the container's team. The sending agent
-// therefore writes a tag (part of the container's address) into the IP ID field of the flow's first packet, and flags the tag with a
-// special TTL. Tasks can't forge a tag, because their agent overwrites the TTL. Outside clients could, but they're let in without a tag.
+// A container's flow to another agent's address is masqueraded, so the receiving agent can't see the container's team.
+// The sending agent therefore writes a tag (part of the container's address) into the IP ID field of the flow's first
+// packet, and marks the packet with a special TTL. Tasks can't forge a tag, because their agent overwrites the TTL.
+// Outside clients could, but they'd gain nothing, because they don't need a tag.
 //
 // The receiving agent decides whether to admit the flow, so other agents don't need an up-to-date list of who owns which port.
 
@@ -23,7 +24,7 @@ const (
 	taggedTTL = 192
 	// maxTagged is the size of the largest packet that gets a tag. A larger packet might be fragmented, which needs the IP ID field.
 	maxTagged = 1280
-	// A tag is the 16 bits of an address above its lowest tagShift bits. That's enough to distinguish all blocks in a /12.
+	// tagShift is how many low bits of an address a tag skips. The next 16 bits are enough to distinguish all blocks in a /12.
 	tagShift = 4
 
 	lengthOffset, identificationOffset = 2, 4 // in the header of IPv4
@@ -41,7 +42,7 @@ var (
 	}}
 )
 
-// tagsOf returns the tags of a block's addresses, as keys. A block that is too small for a tag of its own has none.
+// tagsOf returns the tags of a block's addresses, encoded as set keys. It returns nil if the block is too small to have its own tag.
 func tagsOf(block netip.Prefix) (tags []string) {
 	first := binary.BigEndian.Uint32(block.Masked().Addr().AsSlice())
 	for offset := 0; offset+1<<tagShift <= lease.Size(block); offset += 1 << tagShift {

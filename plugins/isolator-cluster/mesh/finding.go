@@ -15,7 +15,7 @@ type finding struct {
 	warning bool
 }
 
-// Report sets a topic's problem, or clears it if err is nil. Keep counters and times out of err, because each change is sent to all agents.
+// Report sets a topic's problem, or clears it if err is nil. Each change goes to all agents, so keep counters and times out of errors.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
 // Warn is like Report, for a problem that doesn't stop the network from working.

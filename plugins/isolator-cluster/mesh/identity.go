@@ -15,8 +15,8 @@ import (
 
 const identityFile = "wireguard.json"
 
-// identity is all that the mesh keeps on disk. An agent that gets a new ID also gets a new key, because its former
-// lease may still have the old key.
+// identity is the only state that the mesh keeps on disk. An agent that gets a new ID also gets a new key, because the
+// lease for its old ID may still list the old key.
 type identity struct {
 	AgentID    string `json:"agent_id"`
 	PrivateKey []byte `json:"private_key"`

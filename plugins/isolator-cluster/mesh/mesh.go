@@ -67,8 +67,8 @@ type Mesh struct {
 
 var _ document.Author = (*Mesh)(nil)
 
-// New returns a mesh that changes nothing until Start. Each new view goes to onView before the tunnel or Blocks uses it, except that a
-// view isn't applied if its address range overlaps the machine's network. Calls to onView never overlap, and are retried after an error.
+// New returns a mesh that changes nothing until Start. The mesh passes each new view to onView before using it, one call
+// at a time, and retries after an error. It doesn't apply a view whose address range overlaps the machine's network.
 func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	s, err := c.parse()
 	if err != nil {

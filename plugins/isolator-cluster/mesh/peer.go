@@ -41,7 +41,7 @@ func remotePeers(v lease.View, under underlay) (peers []peer) {
 }
 
 // peerChanges returns the changes that turn the present peers into the wanted peers. Removals come first, so that a block is taken from
-// one peer before it's given to another. The endpoints map has the endpoints that were last configured. Probed peers get keepalives.
+// one peer before it's given to another. The two maps hold each peer's last configured endpoint, and whether it should get keepalives.
 func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Key]netip.AddrPort, probed map[wgtypes.Key]bool) []wgtypes.PeerConfig {
 	unwanted := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range present {

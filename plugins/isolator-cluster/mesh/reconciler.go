@@ -108,7 +108,7 @@ func (r *reconciler) renewIdentity() error {
 	return nil
 }
 
-// introduce updates the machine's details in the agent's request. If the machine has no address, it sets only the MTU.
+// introduce puts the machine's details into the agent's request to the masters. If the machine has no address, only the MTU is set.
 func (r *reconciler) introduce(under underlay, mtu int) {
 	m := r.mesh
 	m.mu.Lock()
@@ -122,8 +122,8 @@ func (r *reconciler) introduce(under underlay, mtu int) {
 	m.publish.send()
 }
 
-// takeView claims the address range, and calls onView if the view has changed. It returns an error if containers can't
-// be connected. It ignores a view without a range, because containers may still be running.
+// takeView claims the cluster's address range, and calls onView if the view has changed. An error means that containers
+// can't be connected. If a new view has no range, takeView keeps the old view, because containers may still be running.
 func (r *reconciler) takeView(under underlay) error {
 	view, generation, changed := r.mesh.viewAfter(r.generation, r.identity.AgentID)
 	if !changed || !view.Network.Range.IsValid() {
@@ -149,7 +149,7 @@ func (r *reconciler) takeView(under underlay) error {
 func (r *reconciler) claimRange(addresses netip.Prefix, under underlay) error {
 	conflict, hidden := under.overlaps(addresses)
 	r.mesh.Warn("wider route", hidden)
-	// If a conflicting route appears after the range was claimed, only report it. It must not cut off running containers.
+	// If a conflicting route appears after the range was claimed, only report it, so that running containers aren't cut off.
 	if conflict != nil && !r.routes.claimed(under.routes, addresses) {
 		r.mesh.Report("range", conflict)
 		return conflict

@@ -22,7 +22,7 @@ import (
 const (
 	// answerTimeout is how long a launch or a write waits for the masters.
 	answerTimeout = 20 * time.Second
-	// retryInterval is the pause between calls to askAgain. Just after a failover, the new leader may not know a group's tasks yet.
+	// retryInterval is how often Blocks calls askAgain. Retries are needed because a new leader may not know a group's tasks yet.
 	retryInterval = time.Second
 	// maxRequest is the largest request that the masters accept from an agent, in bytes.
 	maxRequest = 8 << 10
@@ -106,7 +106,7 @@ func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	}
 	w := m.wants[g]
 	if w == nil {
-		// Clean up old wants only now, because the request is changing anyway. Doing it sooner would cost an extra write.
+		// Each change to the request costs a write. So old wants are removed only here, where the request changes anyway.
 		maps.DeleteFunc(m.wants, func(_ lease.Group, old *want) bool { return old.waiting == 0 })
 		w = &want{}
 		m.wants[g] = w
@@ -190,7 +190,8 @@ func (m *Mesh) encodeRequest() []byte {
 	})
 	data, _ := json.Marshal(r) // only plain values
 	if len(data) > maxRequest {
-		// Many teams are starting at once. Drop the wants that are already met, and defer any that still don't fit to a later request.
+		// The request is too large because many teams are starting at once. Drop the wants that are already met, and
+		// leave any that still don't fit for a later request.
 		r.Wants = slices.DeleteFunc(r.Wants, func(w lease.Want) bool {
 			_, has := m.leases[m.agentID].BlocksOf(w.Group)
 			return has >= w.Addresses

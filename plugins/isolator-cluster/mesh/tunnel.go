@@ -34,7 +34,7 @@ type tunnel struct {
 	settings settings
 	client   *wgctrl.Client // nil until it's needed
 	link     netlink.Link   // nil while there is no device
-	// endpoints holds the endpoints that were set last. The device may have other endpoints, because WireGuard follows a peer behind NAT.
+	// endpoints holds the endpoint last set for each peer. WireGuard may be using a different one, because it follows peers behind NAT.
 	endpoints  map[wgtypes.Key]netip.AddrPort
 	handshakes *handshakes
 }

@@ -115,7 +115,7 @@ func (u *underlay) readMTU(index int, way netlink.Route) {
 	}
 }
 
-// tunnelMTU returns the MTU to use: the configured MTU if it fits the interface, or else the largest that fits. The error is a warning.
+// tunnelMTU returns the configured MTU if it fits the interface, or else the largest MTU that fits. The error is only a warning.
 func (u underlay) tunnelMTU(configured int) (int, error) {
 	fits := min(u.mtu-overhead, maxMTU)
 	switch {
@@ -132,8 +132,8 @@ func (u underlay) endpoint(port uint16) netip.AddrPort { return netip.AddrPortFr
 
 func (u underlay) has(a netip.Addr) bool { return a.IsLoopback() || u.links[a] != 0 }
 
-// overlaps checks the cluster's address range against the machine's network. It returns conflict if a local network lies inside
-// the range. It returns hidden if the range lies inside a wider route, which is fine if the operator has set the range aside.
+// overlaps checks the cluster's address range against the machine's network. The first error means that a local network lies inside
+// the range. The second means that the range hides part of a wider route, which is fine if the operator has set the range aside.
 func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	const advice = "set another range in the masters' plugin cluster"
 	if addresses.Contains(u.address) {

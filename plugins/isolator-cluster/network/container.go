@@ -75,7 +75,6 @@ func explain(action string, err error) error {
 	return sdk.Errorf(code, "%s network %q: %w", action, clusternet.Name, err)
 }
 
-// connect assigns an address to the record, saves the record, and then sets up the container's network.
 func (i *Isolator) connect(ctx context.Context, c isolator.Container, r *record) (err error) {
 	if err := i.join(c.Instance); err != nil {
 		return err

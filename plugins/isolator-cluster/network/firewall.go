@@ -36,7 +36,7 @@ type recovered struct {
 	ended []netip.Addr
 }
 
-// expect stores the arguments for opening the filter later. The reporter will receive the problems that the filter finds on the machine.
+// expect stores the arguments that setView will need to open the filter and report its problems.
 func (f *firewall) expect(config filter.Config, earlier recovered, report reporter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,7 +100,7 @@ func (f *firewall) taskCgroups() ([]string, error) {
 
 const rivalryInterval = 30 * time.Second
 
-// watchProblems keeps reporting the filter's problems. Each problem gets its own topic, because its text may end in a command to paste.
+// watchProblems keeps reporting the filter's problems. It reports them separately, because each may end in a command to paste.
 func watchProblems(f *filter.Filter, r reporter) {
 	const topics = 3
 	for waited := time.Duration(0); ; waited += time.Second {

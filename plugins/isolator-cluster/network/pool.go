@@ -29,7 +29,7 @@ func newPool() *pool {
 	return &pool{holders: map[string]holder{}, taken: map[netip.Addr]bool{}, released: map[netip.Addr]time.Time{}}
 }
 
-// take reserves an address for a container. The blocks function must wait until the group has the needed number of addresses.
+// take reserves an address for a container. The callback must wait until the group has enough addresses, and return the group's blocks.
 func (p *pool) take(id string, group lease.Group, blocks func(needed int) ([]netip.Prefix, error)) (netip.Addr, error) {
 	needed := p.count(func(g lease.Group) bool { return g == group }) + 1
 	for {

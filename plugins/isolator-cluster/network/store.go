@@ -30,7 +30,7 @@ const (
 	recordName       = "record.json"
 )
 
-// open creates the folders. Remove uses the instance's folder to find out which agents have a network on the machine.
+// open creates the store's folders. Each agent instance has a folder, so that Remove can tell which agents have a network here.
 func (s store) open(instance string) error {
 	return errors.Join(
 		os.MkdirAll(filepath.Join(s.dir, containersFolder, instance), 0o700),

@@ -38,7 +38,7 @@ func vethOf(c isolator.Container, address netip.Addr) veth {
 	return veth{filter.VethName(c.Instance, address), address, c.Instance}
 }
 
-// create makes the pair, with one end in the namespace at path. It carries no packets until start is called.
+// create makes the pair, with one end in the namespace at path. The pair carries no packets until start is called.
 func (v veth) create(path string, mtu int) error {
 	namespace, err := os.Open(path)
 	if err != nil {

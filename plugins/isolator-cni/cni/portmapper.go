@@ -17,11 +17,11 @@ const (
 	mesosPortMapper = "mesos-cni-port-mapper"
 	// dockerBridge is the network that tasks in bridge mode use. Mesos clusters usually call that network mesosBridge.
 	dockerBridge, mesosBridge = "bridge", "mesos-bridge"
-	// chainingVersion is a CNI version that supports chained plugins. portmap needs that to get the previous plugin's result.
+	// chainingVersion is a CNI version that supports chained plugins. portmap needs chaining to get the previous plugin's result.
 	chainingVersion = "0.3.1"
 )
 
-// replacePortMapper replaces mesosPortMapper with its delegate plus portmap, unless mesosPortMapper is installed and portmap isn't.
+// replacePortMapper swaps mesosPortMapper for its delegate plus portmap. It keeps an installed mesosPortMapper if portmap is missing.
 func (n *network) replacePortMapper(pluginDirs []string) error {
 	at := slices.IndexFunc(n.list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type == mesosPortMapper })
 	if at < 0 {

@@ -45,7 +45,7 @@ func (s supply) short() bool { return s.free < s.kept }
 // critical reports whether the supply is very low. If so, surveys are cut short, and even a task within its request can be evicted.
 func (s supply) critical() bool { return s.free < s.kept/2 }
 
-// exhausted reports whether the disk is so full that the daemons on it are about to run out of space. Volumes stop growing earlier.
+// exhausted reports whether the daemons on the disk are about to run out of space. By then, volumes have already stopped growing.
 func (s supply) exhausted() bool { return s.free < s.kept/16 }
 
 // least returns the smallest amount of the supply that's worth evicting a container for.
@@ -88,7 +88,7 @@ func (e *evictor) run(ctx context.Context) {
 // step evicts one container if necessary, and waits for the container to be cleaned up.
 func (e *evictor) step(ctx context.Context) {
 	folder := e.refresh()
-	// Check space and inodes separately, so that a lasting shortage of one with no task to blame can't hide a shortage of the other.
+	// Check space and inodes separately. One may stay low with no task to blame, and that must not hide a shortage of the other.
 	for _, s := range e.supplies(folder) {
 		if !s.short() || time.Now().Before(e.retryAt[s.kind]) && s.free+s.least()/2 > e.spared[s.kind] {
 			continue
@@ -136,8 +136,8 @@ func (e *evictor) supplies(folder string) [2]supply {
 	}
 }
 
-// choose returns the user to evict, or nil. It prefers the user furthest above its request. As a last resort, it picks the largest user
-// even if that user is within its request, because the agent may have promised more space than the system, images and volumes leave free.
+// choose returns the user to evict, or nil. It prefers the user that's furthest above its request. As a last resort, it
+// picks the largest user, because the agent may have promised more space than is left after the system, images and volumes.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
@@ -151,8 +151,8 @@ func choose(s supply, users []*user) *user {
 }
 
 // largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil
-// if all amounts add up to less than half of the free space, because then something else must be filling the disk. A
-// task that keeps writing will eventually pass that threshold.
+// if all amounts add up to less than half of the free space, because then something else must be filling the disk. If a
+// task keeps writing, the sum will eventually be large enough.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

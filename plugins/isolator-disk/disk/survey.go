@@ -41,7 +41,7 @@ func (u *user) excess() uint64 {
 	return used - min(used, u.limit.Load())
 }
 
-// survey measures how much of a supply each user has now.
+// survey measures how much disk space, or how many inodes, each user is using now.
 func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []*user {
 	ctx, stop := context.WithTimeout(ctx, surveyTime)
 	defer stop()

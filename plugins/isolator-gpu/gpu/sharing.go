@@ -18,7 +18,7 @@ type part struct {
 	// Holder is the ID of the holder's container. Unlike a task's ID, it's never reused.
 	Holder   string  `json:"holder"`
 	Fraction float64 `json:"fraction"`
-	// Nested means that the container uses the fraction of its parent, and ends with its parent.
+	// Nested means that the container shares its parent's fraction of the GPU, and ends when its parent ends.
 	Nested bool `json:"nested,omitempty"`
 }
 
@@ -74,7 +74,7 @@ func (l *ledger) join(container string, name holderName, fraction float64) bool 
 	return false
 }
 
-// sharing reports whether a container is a running holder. If the container is a part, it returns that part.
+// sharing reports whether a container is a running holder. It also returns the container's entry in l.parts, or nil.
 func (l *ledger) sharing(container string) (isHolder bool, p *part) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

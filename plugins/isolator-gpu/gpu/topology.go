@@ -28,7 +28,7 @@ func (t Topology) closest(free []string, n int) []string {
 	ties := t.ties(free)
 	var best []string
 	bestInside, bestTotal := -1, 0
-	// inside is the closeness of the pairs in set. total is the closeness of the set's GPUs to all free GPUs.
+	// In extend, "inside" sums the closeness scores within the set, and "total" sums the scores between the set and all free GPUs.
 	var extend func(set []string, next, inside, total int)
 	extend = func(set []string, next, inside, total int) {
 		if len(set) == n {
@@ -45,7 +45,7 @@ func (t Topology) closest(free []string, n int) []string {
 	return best
 }
 
-// narrow returns at most n of the GPUs, by repeatedly dropping the one with the weakest ties. Among equals, it drops the last.
+// narrow reduces a list of GPUs to at most n, by repeatedly dropping the GPU that's farthest from the rest. In a tie, it drops the last.
 func (t Topology) narrow(gpus []string, n int) []string {
 	gpus = slices.Clone(gpus)
 	for len(gpus) > n {

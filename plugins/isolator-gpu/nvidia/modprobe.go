@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// modprobeTimeout limits nvidia-modprobe. It's shorter than a GPU check's timeout, so that the check can report that the program hung.
+// modprobeTimeout is the time limit for nvidia-modprobe. It's shorter than a GPU check's timeout, so that the check can report a hang.
 const modprobeTimeout = 10 * time.Second
 
 // programFolders lists the folders to search for nvidia-modprobe, relative to the driver's root.

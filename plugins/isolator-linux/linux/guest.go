@@ -25,9 +25,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A guest is a nested container without its own mezzo-init. It's started by the root container's mezzo-init, called the host;
-// see initproto.Host. The host has to start it, because only the host's children can run in the root container's PID namespace
-// and still have their exit status recorded. Guests also avoid the cost of starting a Go program for each task in a group.
+// A guest is a nested container without its own mezzo-init. The root container's mezzo-init, called the host, starts
+// each guest; see initproto.Host. Only the host's children can run in the root container's PID namespace and still have
+// their exit status recorded. Guests also avoid the cost of starting a Go program for each task in a group.
 
 type guest struct {
 	system  *system
@@ -46,7 +46,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	rest := l.Plan.Note
 	l.Plan.Note = ""
 	message := initproto.AppendPlan(nil, l.Plan)
-	// The host may only parse the plan itself if this runtime started it. Any other host may be from a different release.
+	// A host from another release may not understand the plan. So a host parses the plan itself only if this runtime started that host.
 	if root.Own() && closesRanges() && isSimple(l) && len(message) <= maxForked {
 		request.Program, rest, message = "", string(message)+rest, nil
 		// Processes that share memory also share their oom_score_adj, and the kernel kills them together. So only let a
@@ -95,7 +95,7 @@ func staysUndumpable() bool {
 	return err == nil && string(setting) != "1\n"
 }
 
-// askHost asks the host to start a guest. It attaches the files to the request, and sends the rest argument after the request.
+// askHost asks the host to start a guest. It attaches the files to the request, and then sends the string "rest" on the same connection.
 func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, rest string, files []*os.File) error {
 	for _, path := range []string{"/proc/self/ns/mnt", l.Heritage.Sandbox, l.Cgroup} {
 		if path == "" {
@@ -201,7 +201,7 @@ func (g *guest) Wait(ctx context.Context) error {
 	}
 	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: time.Second / 4}
 	for begun, killed := time.Now(), false; g.unrecorded() && time.Since(begun) < initclient.KillPatience; {
-		// The command's remaining processes are in their grace period. Only a kill ends the wait early.
+		// Once the command is reaped, its remaining processes get a grace period. Wait that out, unless the container is killed.
 		if s, _ := initclient.ReadStatus(g.c.Status); s.Reaped && !killed {
 			select {
 			case <-g.c.Killed:

@@ -80,7 +80,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	}, initclient.Final(err)
 }
 
-// Prepare claims the container. If the agent has loaded this plugin automatically, the agent doesn't call Prepare.
+// Prepare tells the agent that this plugin will launch the container. The agent skips this call if it loaded the plugin automatically.
 func (*Isolator) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: true, Passive: true}, nil
 }
@@ -105,8 +105,8 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	return i.names.Remove(r.Container.ID)
 }
 
-// Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise that
-// score for containers that can exceed their request. Without the copy, the kernel would kill other containers' processes first.
+// Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise that score for
+// containers that can exceed their request. If the new process kept a lower score, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
 	if c.Guest && c.Parent == c.Root() { // it already has its host's score
 		return nil

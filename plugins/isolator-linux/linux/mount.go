@@ -178,8 +178,8 @@ func addCovers(l *initclient.Launch) error {
 	return nil
 }
 
-// limitCoreDumps turns off core dumps if several teams share the task's user, because they could all read the collected dumps. It
-// sets the limit to 1, because Linux pipes dumps to the machine's collector at any other limit, even 0. A task can set its own limit.
+// limitCoreDumps turns off core dumps if several teams share the task's user, because they could read each other's dumps. The limit
+// is 1, because with any other value, even 0, Linux still pipes dumps to the machine's collector. A task can set its own limit.
 func limitCoreDumps(l *initclient.Launch) error {
 	var own unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &own); err != nil || !l.Plan.ReadOnlyMachine {

@@ -133,7 +133,6 @@ func (*system) Join(session *initclient.Container, p *initproto.Plan) error {
 	return joinParent(session, p, append(kinds, isolator.MountNamespace)...)
 }
 
-// joinParent makes a container join the given kinds of namespaces of its parent.
 func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.NamespaceType) error {
 	folder := namespaceFolder(c.Parent)
 	for _, kind := range kinds {
@@ -151,8 +150,8 @@ var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace
 
 // namespaceFolder returns the folder in /proc that shows a container's namespaces.
 //
-// For a guest's command, it uses any live thread, because the first thread may have exited. For mezzo-init, it uses the
-// first thread, because the others can be outside the container. A guest counts as mezzo-init until its command starts.
+// Normally that's the folder of mezzo-init's first thread, because its other threads can be outside the container. Once a
+// guest has started its command, it's the folder of any live thread, because the command's first thread may have exited.
 func namespaceFolder(r *initclient.Container) string {
 	if r.Guest {
 		thread := kernel.ProcFolder(r.Pid)

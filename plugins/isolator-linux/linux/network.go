@@ -108,7 +108,7 @@ func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest)
 	}))
 }
 
-// replaceSysctl sets a sysctl in this thread's network, but only if it still has its default value. A CNI plugin may have changed it.
+// replaceSysctl sets a sysctl in this thread's network. It leaves a non-default value alone, because a CNI plugin may have set it.
 func replaceSysctl(name, usual, value string) error {
 	path := "/proc/sys/net/ipv4/" + name
 	now, err := os.ReadFile(path)

@@ -23,11 +23,12 @@ import (
 // slow to end: most of them are gone by the time their goroutine gets the lock, and need no scan.
 var scanning sync.Mutex
 
-// longestSweepPause is the maximum time between sweeps. It's long because an executor can keep hundreds of other
-// containers from ending. Sweeps don't help then, and each sweep uses CPU time that nobody is charged for.
+// longestSweepPause is the maximum time between sweeps. It's long because one executor can keep hundreds of other
+// containers from ending. Sweeping those containers doesn't help, and only uses CPU time that nobody is charged for.
 const longestSweepPause = 5 * time.Minute
 
-// Sweep is called after a container's first process is killed. It keeps killing the rest in the background until that process ends.
+// Sweep is called after a container's first process is sent SIGKILL. Until that process ends, Sweep keeps killing the
+// container's other processes in the background.
 func (s *system) Sweep(c *initclient.Container, first *proc.Process) {
 	s.sweepAfter(initclient.Patience, c, first)
 }

@@ -88,7 +88,7 @@ func canMapIDs(path string, mapping *os.File) bool {
 	return unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(mapping.Fd())}) == nil
 }
 
-// Inspect returns the current users of a running container; see isolator.Enterer.
+// Inspect describes a running container, including the user accounts in its own root filesystem, if any; see isolator.Enterer.
 func (i *Isolator) Inspect(ctx context.Context, r isolator.InspectRequest) (isolator.Inspection, error) {
 	found, ownRoot, err := i.Describe(ctx, r.Container.ID)
 	if err != nil || !ownRoot {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 )
 
-// prepareFolders fills new volumes and creates the image's VOLUME folders, as Docker does. Call it while only the image is mounted in r.
+// prepareFolders fills new volumes and creates the image's VOLUME folders, as Docker does. Call it before mounting anything on the image.
 func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	for i, v := range plan.Volumes {
 		if i > 0 && plan.Volumes[i-1].Target == v.Target && strings.HasPrefix(plan.Volumes[i-1].Source, plan.Dir+"/") {
@@ -32,8 +32,8 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	return nil
 }
 
-// seedVolume fills volume i from its seed: the sandbox folder or file that's mounted at the same target, just before the volume. A
-// seed file must be the only file in its folder. The container then gets the volume's copy of that file instead of the whole volume.
+// seedVolume copies uploaded files into volume i from volume i-1, which mounts a sandbox folder or file at the same target. A
+// single file must be alone in its folder. The container then gets the volume's copy of that file instead of the whole volume.
 func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	seed, v := plan.Volumes[i-1], plan.Volumes[i]
 	isFolder, err := volumes[i-1].isFolder()

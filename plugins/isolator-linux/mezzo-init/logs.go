@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// A command never gets the sandbox's stdout and stderr files directly, because opening /dev/stdout would reopen the file and
-// truncate or overwrite it. So commands write to pipes, and one thread copies the pipes of the container and all its guests.
+// logs copies the output of the container and all its guests from pipes to the sandbox files, on one thread. Commands
+// never get those files directly, because opening /dev/stdout would reopen a file and truncate or overwrite it.
 var logs copier
 
 type copier struct {
@@ -42,8 +42,8 @@ type pipeMaker func(stream int) (r, w int, err error)
 
 func anonymousPipe(int) (r, w int, err error) { return newPipe() }
 
-// divert replaces the given descriptors for a sandbox's stdout and stderr files with pipes, and starts copying from the
-// pipes to the files. If the files have a size limit, the sandbox descriptor must stay open until release has returned.
+// divert replaces the descriptors of a sandbox's stdout and stderr files with pipes, and starts copying from the pipes
+// to the files. If the files have a size limit, keep the sandbox's descriptor open until s.release has returned.
 func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
 	for i, name := range [...]string{"stdout", "stderr"} {
 		r, w, err := pipe(i + 1)
@@ -113,8 +113,8 @@ func (c *copier) do(f func()) {
 	<-done
 }
 
-// run copies output until mezzo-init exits. Its thread acts as the owner of the file that the last argument refers to.
-// The loop allocates nothing, because the garbage collector is off.
+// run copies output until mezzo-init exits. The last argument is a file descriptor, and run's thread accesses files as
+// that file's owner. The loop allocates nothing, because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()
@@ -144,7 +144,7 @@ func (c *copier) run(woken, owned int) {
 	}
 }
 
-// copySome copies at most one buffer, and returns the bytes read. It ignores write errors, so a full disk doesn't stop the command.
+// copySome copies at most one buffer, and returns the byte count. It ignores write errors, so that a full disk doesn't stop the command.
 func (c *copier) copySome(l *logFile) int {
 	n, err := unix.Read(l.pipe, c.buffer)
 	if l.closed = n == 0; err != nil || l.closed {

@@ -51,7 +51,7 @@ func serveSession(c ssh.NewChannel) {
 	}
 }
 
-// handle carries out a request. If the request starts a command or SFTP, call finish to wait for it to end and get its exit code.
+// handle carries out a request. If that starts a command or SFTP, handle returns a function that waits for the exit code.
 func (s *session) handle(r *ssh.Request) (finish func() int, err error) {
 	var first struct { // most requests start with a string
 		Text string

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terminal is a session's pseudoterminal.
 type terminal struct {
 	master, slave *os.File
 	// fd caches the master's descriptor, because calling master.Fd again would make reads block and ignore deadlines.

@@ -59,7 +59,7 @@ func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err err
 	return files[1], c.connect(nil, append(files, nil)[2], files[0], files[1])
 }
 
-// connect creates the command's streams. The input may be nil. If stderr and size are both nil, the command inherits our output.
+// connect creates the command's streams. The input may be nil. If stderr is nil and there's no terminal, the command inherits our output.
 func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io.Writer) error {
 	if size != nil {
 		return c.connectTerminal(size, input, stdout)
@@ -129,7 +129,6 @@ func (c *child) connectTerminal(size *isolator.Terminal, input Socket, stdout io
 	return nil
 }
 
-// resize sets the terminal's size. It does nothing if there's no terminal or size is nil.
 func (c *child) resize(size *isolator.Terminal) {
 	if c.terminal == nil || size == nil {
 		return

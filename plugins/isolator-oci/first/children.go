@@ -129,8 +129,8 @@ func (all *children) serve(holder *Conn) <-chan Message {
 
 var errNoFiles = errors.New("the container's first process got no streams: raise RLIMIT_NOFILE, or use a runtime that passes open files")
 
-// visit runs a command, and waits until it has ended and its output is written. If the failed argument holds an error,
-// visit runs nothing and reports that error.
+// visit runs a command, and waits until the command has ended and its output is written. If the error argument isn't
+// nil, visit doesn't run the command, and sends the error to the client instead.
 func (all *children) visit(v Visit, files []Socket, failed error) {
 	defer Close(files...)
 	if len(files) == 0 {

@@ -64,7 +64,7 @@ type Answer struct {
 	Status syscall.WaitStatus `json:",omitempty"`
 }
 
-// Program is a command whose JSON encoding preserves bytes that aren't UTF-8.
+// Program is a command. Its JSON encoding preserves bytes that aren't valid UTF-8.
 type Program isolator.Command
 
 // MarshalJSON encodes the path, the arguments and the environment as three lists.

@@ -97,7 +97,7 @@ func (i *Isolator) ChangeMount(ctx context.Context, r isolator.ChangeMountReques
 	return err
 }
 
-// Inspect returns the agent's note and the container's users.
+// Inspect returns the memo that the agent passed at launch, and the container's /etc/passwd and /etc/group.
 func (i *Isolator) Inspect(ctx context.Context, r isolator.InspectRequest) (isolator.Inspection, error) {
 	answer, err := i.ask(ctx, r.Container, request{Inspect: true})
 	if err != nil || answer.Inspection == nil {

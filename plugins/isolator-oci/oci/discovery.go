@@ -75,8 +75,8 @@ func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network n
 	i.names.Serve(ctx, id, record)
 }
 
-// sharesKernel reports whether a container's first process runs on the machine's kernel. If it doesn't, pid belongs to
-// a sandbox or a hypervisor, whose root folder doesn't contain firstPath.
+// sharesKernel reports whether a container's first process runs on the machine's kernel. If the container has its own kernel,
+// pid refers to a sandboxing runtime or a hypervisor. That process can be recognized because its root folder has no firstPath.
 func sharesKernel(pid int) bool {
 	_, err := os.Lstat(fmt.Sprintf("/proc/%d/root%s", pid, firstPath))
 	return err == nil

@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// To the runtime, a nested container is a separate container, with its own holder. That holder gets the parent's
-// namespaces from the parent's holder, and keeps the connection open to learn when the parent ends.
+// The runtime treats a nested container as a separate container, with its own holder. That holder connects to the
+// parent's holder to get the parent's namespaces. It then keeps the connection open to learn when the parent ends.
 
 // heritage is what a nested container needs to know about its parent.
 type heritage struct {
@@ -51,7 +51,7 @@ func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err
 	return r, folder, err
 }
 
-// nestedRuntime returns the runtime of a nested container's parent. It fails if the name argument is set and names a different runtime.
+// nestedRuntime returns the runtime of a nested container's parent. It fails if the container asks for a different runtime by name.
 func (i *Isolator) nestedRuntime(c isolator.Container, name string) (runtime, error) {
 	r, folder, err := i.parentOf(c)
 	if parent := filepath.Base(r.Root); err == nil && name != "" && (folder == "" || name != parent) {
@@ -100,8 +100,8 @@ func (c *Container) bequeath(nested *first.Conn) {
 	}
 }
 
-// joinParent adds the parent's namespaces to the bundle. It returns a connection that closes when the parent ends, and
-// the parent's mount namespace.
+// joinParent adds the parent's namespaces to the bundle. It returns a connection to the parent's holder, which closes
+// when the parent ends. It also returns the parent's mount namespace.
 func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	ctx := context.Background()
 	if parent, err = send(ctx, c.Parent, request{Nest: true}); err != nil {
@@ -128,7 +128,7 @@ func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	return parent, mounts, nil
 }
 
-// shareMemory makes the container use the /dev/shm of the given mount namespace, which is its parent's.
+// shareMemory makes the container use its parent's /dev/shm. The argument is the parent's mount namespace.
 func (c *Container) shareMemory(mounts *os.File) error {
 	const shm = "/dev/shm"
 	tree := -1
@@ -160,7 +160,7 @@ func (c *Container) endWith(parent *call) {
 	}()
 }
 
-// sweep kills the processes in the container's mount namespace. In a shared PID namespace, they would outlive the first process.
+// sweep kills all processes in the container's mount namespace. If the PID namespace is shared, they don't die with the first process.
 func (c *Container) sweep() {
 	mounts, _ := c.namespaces[0].(*os.File)
 	own, err := mounts.Stat()

@@ -56,7 +56,7 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 	return mounts, nil
 }
 
-// ownerAt returns the owner that the task has chosen for a destination, or else the command's user.
+// ownerAt returns the owner that the task chose for the volume at the given destination. The default is the command's user.
 func (r *root) ownerAt(destination string) (uid, gid int) {
 	if owner := r.Owners[destination]; owner != nil {
 		return int(owner[0]), int(owner[1])

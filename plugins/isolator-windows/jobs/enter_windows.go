@@ -93,7 +93,7 @@ func (r *Runtime) recall(id string) (c *container, n *initclient.Note, err error
 	return c, n, nil
 }
 
-// Inspect is never needed, because all commands run as the agent's user.
+// Inspect is unsupported. The agent never needs it, because all commands run as the agent's user.
 func (*Runtime) Inspect(context.Context, isolator.InspectRequest) (isolator.Inspection, error) {
 	return isolator.Inspection{}, errors.ErrUnsupported
 }
@@ -158,8 +158,8 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return err
 }
 
-// borrowInput duplicates the handle of the command's input. If last is set, it also closes mezzo-init's handle. A
-// closed handle's number can be reused, so borrowInput first records in the status file that the input has ended.
+// borrowInput duplicates the handle of the command's input. For the last write, it also closes mezzo-init's handle.
+// Windows can reuse a closed handle's number, so borrowInput first records in the status file that the input has ended.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()
 	defer c.input.Unlock()

@@ -84,7 +84,7 @@ type start struct {
 	request *isolator.LaunchRequest
 	keep    initproto.Keep
 	desktop winjob.Desktop
-	// kept holds the files that mezzo-init inherits, and given holds those that the command inherits. The runtime closes its copies.
+	// mezzo-init inherits the files in s.kept, and the command inherits those in s.given. The runtime closes its own copies.
 	kept, given []*os.File
 	err         error // the first error from creating a pipe
 }

@@ -76,7 +76,7 @@ type record struct {
 	} `json:"heritage"`
 }
 
-// container is a job object and its mezzo-init process. An extra command in a container gets one too, without a mezzo-init.
+// container is a job object and its mezzo-init process. The type is also used for sessions and checks, which have no mezzo-init.
 type container struct {
 	record
 	instance, id string
@@ -85,7 +85,7 @@ type container struct {
 	job          winjob.Job
 	init         *winjob.Process // nil if the container ended before this runtime started
 	killed       atomic.Bool
-	// interrupting allows only one Ctrl-C at a time, because each Ctrl-C starts a process and clients can ask for any number.
+	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C starts a process, so clients must not be able to send many at once.
 	interrupting atomic.Bool
 	input        sync.Mutex // guards the end of the input
 }
@@ -104,7 +104,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Runtime, error) {
 	}, err
 }
 
-// Prepare claims any container that has no image. If the agent loaded the plugin automatically, it doesn't call Prepare.
+// Prepare tells the agent that this plugin launches containers without an image. It isn't called if the plugin was loaded automatically.
 func (*Runtime) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: s.Image == nil, Passive: true}, nil
 }
@@ -134,7 +134,7 @@ func (r *Runtime) find(id string) (*container, error) {
 	return nil, sdk.Errorf(sdk.NotFound, "container %q isn't running", id)
 }
 
-// running is like find, but only returns a container that this runtime has seen running.
+// running is like find, but returns an error if the container ended before this runtime started.
 func (r *Runtime) running(id string) (*container, error) {
 	c, err := r.find(id)
 	if err == nil && c.job == 0 {

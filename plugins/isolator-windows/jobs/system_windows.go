@@ -80,7 +80,7 @@ func storeNote(text string) (*os.File, error) {
 	return os.NewFile(uintptr(memory), "note"), copyNote(memory, data, windows.WriteProcessMemory)
 }
 
-// copyNote copies between a note's shared memory and data. For move, pass ReadProcessMemory or WriteProcessMemory.
+// copyNote reads or writes a note's shared memory. Pass ReadProcessMemory to read it into data, or WriteProcessMemory to write data to it.
 func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uintptr, *byte, uintptr, *uintptr) error) error {
 	view, err := windows.MapViewOfFile(memory, windows.FILE_MAP_WRITE, 0, 0, uintptr(len(data)))
 	if err != nil {

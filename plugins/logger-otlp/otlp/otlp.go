@@ -34,7 +34,7 @@ type Logger struct {
 	omitInstanceID bool
 }
 
-// New checks the configuration. It succeeds while the receiver is down.
+// New checks the configuration and returns a logger. It succeeds even if the receiver is down.
 func New(ctx context.Context, h sdk.Host, c Config) (*Logger, error) {
 	exporter, err := c.newExporter(ctx)
 	if err != nil {
@@ -70,7 +70,7 @@ func (l *Logger) Write(ctx context.Context, r logger.WriteRequest) error {
 	return nil
 }
 
-// Close sends the last line of each stream, if it has no line break.
+// Close sends each stream's last line, if Write held that line back because it had no line break.
 func (l *Logger) Close(ctx context.Context, r logger.CloseRequest) error {
 	for _, stream := range []string{logger.Stdout, logger.Stderr} {
 		file := l.file(r.Container, stream)

@@ -31,7 +31,7 @@ type position struct {
 	Offset int64 `json:"offset"`
 	// Unsent holds an incomplete line that hasn't been sent yet. Its bytes come right before Offset.
 	Unsent []byte `json:"unsent,omitempty"`
-	// Tried is the timestamp that a failed request gave its lines. It's zero unless those lines still have to be retried.
+	// Tried is the timestamp of the lines in the last failed request. It's zero if no retry is pending.
 	Tried time.Time `json:"tried,omitzero"`
 }
 
@@ -88,7 +88,7 @@ func (p *position) unseen(offset int64, data []byte) []byte {
 	return data[min(p.Offset-offset, int64(len(data))):]
 }
 
-// advance takes up to limit lines for one request from the start of data, and moves the position past them.
+// advance takes the next request's lines from the start of data, up to the given number of lines. It moves the position past them.
 func (p *position) advance(data []byte, limit int) (lines []string, rest []byte) {
 	p.Tried = time.Time{}
 	text := slices.Concat(p.Unsent, data)

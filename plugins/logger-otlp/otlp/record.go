@@ -22,7 +22,7 @@ type batch struct {
 	time      time.Time // of the first line
 }
 
-// records turns lines into log records. Only a provider can give a record its resource, so each call creates a provider.
+// records turns lines into log records. It creates a LoggerProvider each time, because nothing else can set a record's Resource.
 func (l *Logger) records(ctx context.Context, b batch) []sdklog.Record {
 	made := &gatherer{records: make([]sdklog.Record, 0, len(b.lines))}
 	out := sdklog.NewLoggerProvider(sdklog.WithResource(l.source(b.container)), sdklog.WithProcessor(made)).Logger("mezzo")

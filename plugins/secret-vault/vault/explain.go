@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// explain rewrites a request's error so that a task's owner may see it. The error's code tells the agent whether to retry.
+// explain rewrites a request's error so that it's safe to show to the task's owner. The error's code tells the agent whether to retry.
 func (s *session) explain(attempt string, err error) error {
 	code, text := s.diagnose(err)
 	for _, token := range []string{s.identity, s.client.Token()} {

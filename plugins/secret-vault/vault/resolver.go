@@ -26,7 +26,7 @@ type Resolver struct {
 	logger *slog.Logger
 }
 
-// New checks the settings. It doesn't contact Vault, so an agent starts while Vault is down.
+// New checks the settings. It doesn't contact Vault, so that an agent can start even if Vault is down.
 func New(_ context.Context, h sdk.Host, c Config) (*Resolver, error) {
 	// Accept trailing slashes, because Vault's own commands print these paths that way.
 	c.AuthPath, c.Mount, c.Namespace = strings.Trim(c.AuthPath, "/"), strings.Trim(c.Mount, "/"), strings.Trim(c.Namespace, "/")
@@ -43,7 +43,7 @@ func New(_ context.Context, h sdk.Host, c Config) (*Resolver, error) {
 // Audience implements secret.TokenConsumer.
 func (r *Resolver) Audience() string { return r.config.Audience }
 
-// Resolve returns the field that the request's key names. A secret with only one field needs no key.
+// Resolve reads a secret, and returns the field named by request.Key. The key is optional if the secret has only one field.
 func (r *Resolver) Resolve(ctx context.Context, request secret.ResolveRequest) ([]byte, error) {
 	if !isPlainPath(request.Name) {
 		return nil, sdk.Errorf(sdk.InvalidArgument, `the name must be a path below %s/, such as "web/db", without "..", "//" or any of \ %% ? # ;`, r.config.Mount)

@@ -93,7 +93,7 @@ type aclEntry struct {
 // aclTags holds Linux's tag values for ACL entries without an ID. An entry that names a user or group uses twice the value.
 var aclTags = map[string]uint16{"user": 0x01, "group": 0x04, "mask": 0x10, "other": 0x20}
 
-// encodeACL converts an ACL from the text that GNU tar and bsdtar write to the value of an extended attribute.
+// encodeACL converts an ACL from text, as written by GNU tar and bsdtar, to the binary form that's stored in an extended attribute.
 func encodeACL(text string) ([]byte, error) {
 	var entries []aclEntry
 	for _, line := range strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == '\n' }) {

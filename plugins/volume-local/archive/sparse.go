@@ -12,10 +12,10 @@ import (
 // block is the unit in which file systems allocate space.
 const block = 4096
 
-// Room is called with the number of bytes that are about to be written. An error cancels the write.
+// Room is a callback that checks whether there's space for a write of the given size. An error cancels the write.
 type Room func(bytes int64) error
 
-// CopySparse copies size bytes to an offset of a new file. It skips blocks of zeros, so the caller must set the file's length.
+// CopySparse copies size bytes into a new file at the given offset. It skips blocks of zeros, so the caller must set the file's length.
 func CopySparse(ctx context.Context, to *os.File, offset int64, from io.Reader, size int64, room Room) error {
 	buffer := make([]byte, min(size, 256<<10))
 	for end := offset + size; offset < end && ctx.Err() == nil; offset += int64(len(buffer)) {

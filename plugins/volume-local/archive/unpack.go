@@ -109,7 +109,7 @@ func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
 	if err := u.create(ctx, folder, path.Base(name), h); err != nil {
 		return err
 	}
-	// Creating the entry changed the folder's mtime, so restore it. Doing so after each entry works no matter how the entries are ordered.
+	// Creating the entry changed the folder's mtime. Restore it right away, so that the order of the archive's entries doesn't matter.
 	if err := setTime(folder, ".", before.Mtim); err != nil || h.Typeflag == tar.TypeLink {
 		return err
 	}

@@ -41,7 +41,7 @@ func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // it's sm
 // pathOf returns a path to an open file that works even if the file is renamed or deleted.
 func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descriptor(f)) }
 
-// Write writes the contents of the top folder as an archive. The same files always give the same bytes. It skips sockets and device nodes.
+// Write archives a folder's contents, except for sockets and device nodes. The same files always produce the same archive.
 func Write(ctx context.Context, to io.Writer, top *os.File) error {
 	w := writer{tar: tar.NewWriter(to), linked: map[uint64]string{}, buffer: make([]byte, 256<<10)}
 	if err := w.add(ctx, top, ".", "."); err != nil {
@@ -81,7 +81,7 @@ func (w *writer) add(ctx context.Context, folder *os.File, name, path string) er
 	return ctx.Err()
 }
 
-// addOne writes one entry. If that's a folder, it returns the sorted names in it.
+// addOne writes one entry. If the entry is a folder, addOne returns the sorted names of its children.
 func (w *writer) addOne(ctx context.Context, entry *os.File, path string) (children []string, _ error) {
 	header, err := w.describe(entry, path)
 	if header == nil || err != nil {

@@ -94,7 +94,7 @@ func seal(draft string) (id string, _ error) {
 	return idOf(draft, info), file.Sync()
 }
 
-// publish seals a draft and renames it to name, unless the name has been taken meanwhile.
+// publish seals a draft and gives it its final name. It fails if another volume has taken that name in the meantime.
 func (v *Volumes) publish(ctx context.Context, draft, name string) (id string, _ error) {
 	id, err := seal(draft)
 	if err != nil {
@@ -119,7 +119,7 @@ func (v *Volumes) move(from, name string) error {
 	return errors.Join(atomicfile.SyncDir(v.folder), atomicfile.SyncDir(filepath.Dir(v.folder))) // the folder may be new, too
 }
 
-// headroom returns how many bytes of a disk a copy must leave free, so that the volumes on the disk keep working.
+// headroom returns how many bytes must stay free when a volume is copied, so that the other volumes on the disk keep working.
 func headroom(disk int64) int64 { return min(disk/20, 1<<30) }
 
 // checkDisk returns an error if writing this many bytes would leave less than the headroom free on the disk.
@@ -132,8 +132,8 @@ func (v *Volumes) checkDisk(bytes int64) error {
 	return err
 }
 
-// watchDisk returns a function that stops a copy before the disk fills up. Writes into an image take up disk space only after a sync.
-// So if the copy goes into an image, set inImage to any file in that image, and the function will sync before each measurement.
+// watchDisk returns a function that stops a copy before the disk fills up. If the copy goes into an image, pass any open file in
+// that image. The function then syncs the image before each measurement, because unsynced writes don't show up as used disk space.
 func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	var allowed int64 // until the next check
 	return func(bytes int64) error {

@@ -28,8 +28,8 @@ func sizeOf(image string, info os.FileInfo) int64 {
 	return info.Size()
 }
 
-// grow makes an image at least size bytes large. If the image isn't mounted, grow also finishes an interrupted resize.
-// The at argument is this agent's mount point for the image.
+// grow enlarges an image to at least size bytes. If the image isn't mounted, grow also finishes an interrupted resize.
+// The argument named "at" is this agent's mount point for the image.
 func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error {
 	info, err := os.Stat(image)
 	if err != nil {

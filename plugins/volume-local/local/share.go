@@ -18,14 +18,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// team_share limits the data in volumes, not their sizes. Most volumes have the default size and stay nearly empty, so a limit on sizes
-// would allow only a few volumes. The plugin periodically divides the team's remaining space among the team's mounted volumes, and has
-// ext4 reserve the rest of each volume's free space. So writes fail cleanly, and the limit holds even if the next division is late.
+// team_share limits how much data is in volumes, not their sizes. A limit on sizes would allow only a few volumes, because most have
+// the default size and stay nearly empty. The plugin periodically divides a team's remaining space among the team's mounted volumes,
+// and has ext4 reserve the rest of each volume's free space. So writes fail cleanly, and the limit holds even if the plugin runs late.
 
 // rationInterval is the shortest pause between two calls to ration.
 const rationInterval = 250 * time.Millisecond
 
-// overhead returns the maximum size of an image's journal and inodes. ext4's reserve doesn't limit those.
+// overhead returns the maximum size of an image's journal and inodes. The limit that claim.withhold sets doesn't apply to them.
 func overhead(size int64) int64 { return size / 32 }
 
 // account is the disk usage of one payer's volumes. A payer is the user or principal that a volume counts against.
@@ -85,8 +85,8 @@ func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
 
-// leftFree returns how many bytes volumes must leave free on a disk for other programs, such as a master. Volume copies
-// and isolator-disk both have a larger margin, so copies and sandboxes run out of space before volumes do.
+// leftFree returns how many bytes volumes must leave free on a disk for other programs, such as a master. This margin is
+// smaller than the margins for volume copies and for isolator-disk, so copies and sandboxes run out of space before volumes do.
 func leftFree(disk int64) int64 { return headroom(disk) / 2 }
 
 // checkShare returns an error if the extra bytes would put a payer over its team_share, or if the disk is already too full.

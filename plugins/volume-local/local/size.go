@@ -75,7 +75,7 @@ const (
 	advice  = "delete some with 'mezzo job volume delete' or 'mezzo volumes local delete'"
 )
 
-// checkRoom returns an error if a user's volume may not grow from one size to another. The caller holds v.creating.
+// checkRoom returns an error if growing a user's volume from the old size to the new would exceed a limit. The caller holds v.creating.
 func (v *Volumes) checkRoom(user string, from, to int64) error {
 	disk, free, err := space(v.folder)
 	if err != nil {

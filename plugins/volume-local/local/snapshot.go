@@ -110,8 +110,8 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	if err := unix.Fstat(source, &file); err != nil {
 		return nil, err
 	}
-	// Reserved volumes don't use reflinks, because a shared block needs new space when it's overwritten. For other
-	// volumes, clone the first block to find out whether reflinks work.
+	// With the reserve setting, don't use reflinks, because a shared block needs new space when it's overwritten.
+	// Otherwise, clone the first block to find out whether reflinks work.
 	reflinks := !v.config.Reserve && unix.IoctlFileCloneRange(target, &unix.FileCloneRange{Src_fd: int64(source), Src_length: 64 << 10}) == nil
 	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+overhead(file.Size)); err != nil {
 		return nil, err // or the copy would take space that the original needs

@@ -31,7 +31,7 @@ func (v *Volumes) ExportVolume(ctx context.Context, r volume.ExportVolumeRequest
 	return refusal(archive.Write(ctx, to, top))
 }
 
-// beginExport opens a volume, and counts it as being exported until end is called.
+// beginExport opens a volume, and marks it as being exported. Call the returned function when the export ends.
 func (v *Volumes) beginExport(ctx context.Context, r volume.ExportVolumeRequest) (top *os.File, end func(), _ error) {
 	unlock, err := v.lock(ctx, r.Volume)
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 // MaxRelayed is the length of the longest record that Relay sends or accepts.
 const MaxRelayed = 32 << 10
 
-// Relay tunnels conn over two record streams, one for each direction. An empty record means that the sender has closed
-// its direction. When Relay receives one, it calls conn's CloseWrite method, or Close if conn has no CloseWrite.
+// Relay tunnels conn over two record streams, one for each direction. An empty record means that the sender is done
+// writing. When Relay receives an empty record, it calls conn's CloseWrite method, or Close if conn has no CloseWrite.
 //
-// Relay returns nil once both directions are closed. If either direction fails or ctx ends, Relay calls interrupt(), which must
-// unblock any pending read of the input stream, and returns an error. Closing a TCP connection after such an error resets it.
+// Relay returns nil once both directions are closed. If either direction fails or ctx ends, Relay calls interrupt() and returns
+// an error. That callback must unblock any pending read of the input stream. After an error, closing a TCP conn sends a reset.
 func Relay(ctx context.Context, conn net.Conn, in io.Reader, out io.Writer, interrupt func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -51,8 +51,8 @@ func send(to *Writer, from io.Reader) error {
 	return err
 }
 
-// receive copies incoming records to a connection. The peer may respond and disconnect without reading everything. So that
-// the response isn't lost, receive ignores write errors until the opposite direction has finished, which the channel signals.
+// receive copies incoming records to a connection. The peer may respond and disconnect without reading everything, and its
+// response must not be lost. So receive ignores write errors until the channel is closed, which means that send has finished.
 func receive(to net.Conn, from *Reader, sent <-chan struct{}) error {
 	for {
 		record, err := from.Next()

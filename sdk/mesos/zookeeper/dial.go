@@ -9,8 +9,8 @@ import (
 // firstAnswerTimeout is how long a server may take to answer the request for a session.
 const firstAnswerTimeout = 10 * time.Second
 
-// Dial connects to a server; pass it to zk.WithDialer. It gives up on a server that accepts the connection and then stays silent, as
-// ZooKeeper does for a moment while it starts. The library alone would wait for almost seven times the session's timeout.
+// Dial connects to a server; pass it to zk.WithDialer. It gives up on a server that accepts the connection and then stays silent,
+// as ZooKeeper does briefly while it starts. By default, the zk library would wait for almost seven times the session timeout.
 func Dial(network, address string, timeout time.Duration) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), network, address)
 	if err != nil {

@@ -30,7 +30,7 @@ type hostProvider struct {
 	attempts int
 }
 
-// Init checks only the form of the servers' addresses.
+// Init stores the servers' addresses. It checks their syntax, but doesn't resolve them.
 func (h *hostProvider) Init(servers []string) error {
 	for _, server := range servers {
 		if host, _, err := net.SplitHostPort(server); err != nil || host == "" {
@@ -44,7 +44,7 @@ func (h *hostProvider) Init(servers []string) error {
 // Len returns the number of servers.
 func (h *hostProvider) Len() int { return len(h.servers) }
 
-// Next returns the address to try. If retryStart is true, the library fails all pending requests and pauses.
+// Next returns the address to try. It sets retryStart after a failed round, so that the zk library fails pending requests and pauses.
 func (h *hostProvider) Next() (address string, retryStart bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,14 +59,14 @@ func (h *hostProvider) Next() (address string, retryStart bool) {
 	return address, retryStart
 }
 
-// Connected ends the current round, because its addresses may be outdated by the time the connection breaks.
+// Connected discards the untried addresses, because they may be outdated by the time the connection breaks.
 func (h *hostProvider) Connected() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.untried, h.attempts = nil, 0
 }
 
-// resolve begins a round with the addresses of all servers, in random order. It fails only if no name resolves.
+// resolve starts a new round of attempts by filling h.untried with all servers' addresses, shuffled. It fails only if no name resolves.
 func (h *hostProvider) resolve(ctx context.Context) (first error) {
 	var all []string
 	for _, server := range h.servers {

@@ -84,7 +84,7 @@ func (u URL) ACL() []zk.ACL {
 	return append(zk.WorldACL(zk.PermRead), zk.AuthACL(zk.PermAll)...)
 }
 
-// Connect connects and signs in. The connection is closed when ctx ends, which also ends requests that are waiting.
+// Connect connects to ZooKeeper and authenticates. When ctx ends, the connection is closed, and any pending requests fail.
 func (u URL) Connect(ctx context.Context, sessionTimeout time.Duration) (*zk.Conn, error) {
 	hosts := &hostProvider{lookUp: net.DefaultResolver.LookupHost, servers: u.Servers}
 	if err := hosts.resolve(ctx); err != nil {

@@ -22,8 +22,8 @@ import (
 )
 
 // reader reads and writes shared documents, and logs events to the file "journal" in its data folder. When it gets new
-// rights, it creates its agent's entry, or the document "leader" on a master. It rejects the document "poison". The
-// document "orders" is a JSON list of changes for the reader to write.
+// rights, it creates the agent's entry, or the document "leader" if it runs on a master. A document named "poison"
+// makes an update fail. A document named "orders" holds a JSON list of changes for the reader to write.
 type reader struct {
 	mode string
 	host sdk.Host

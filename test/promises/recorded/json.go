@@ -39,7 +39,7 @@ func Value[T any](t *testing.T, name string, value T, read func([]byte) (T, erro
 	})
 }
 
-// Contains fails the test if value's JSON lacks anything in the document. It ignores extra fields and the listed paths.
+// Contains fails the test unless the value's JSON includes everything in the document. Extra fields and the listed paths are ignored.
 func Contains(t *testing.T, value any, document []byte, except ...string) {
 	t.Helper()
 	text, err := json.Marshal(value)

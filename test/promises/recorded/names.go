@@ -12,10 +12,10 @@ import (
 // Names holds lists of names, keyed by where they appear. For example, it can map commands to their flags. A name can't contain spaces.
 type Names map[string][]string
 
-// Add adds names to a place.
+// Add appends names to the list with the given key.
 func (n Names) Add(place string, names ...string) { n[place] = append(n[place], names...) }
 
-// AddTags adds the field names of a struct and its nested structs, as given by their tags for an encoding such as "hcl" or "json".
+// AddTags adds the field names of a struct and its nested structs. It takes the names from a struct tag, such as "hcl" or "json".
 func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...reflect.Type) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
@@ -31,7 +31,7 @@ func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...r
 	}
 }
 
-// Grows fails the test if a name that was recorded in NAME.txt has since disappeared. New names are fine.
+// Grows checks that a set of names only grows. It fails the test if any name in the recorded file NAME.txt is now missing.
 func Grows(t *testing.T, name string, names Names) {
 	t.Helper()
 	if Recording() {

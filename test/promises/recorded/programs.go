@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Programs returns a folder with a release's programs. It uses MEZZO_RELEASE_BIN if that has the release, or else a cached build.
+// Programs returns a folder with a release's programs. That's MEZZO_RELEASE_BIN if it holds the right release, or else a cached build.
 func Programs(t *testing.T, release string) string {
 	t.Helper()
 	if given := os.Getenv("MEZZO_RELEASE_BIN"); given != "" {

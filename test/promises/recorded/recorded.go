@@ -1,7 +1,8 @@
 // Package recorded compares the current code with data that earlier commits recorded in test/promises/testdata, one folder per commit.
 //
-// scripts/record-promises copies this package and its tests into those commits, and runs the tests with MEZZO_RECORD set to the commit's
-// folder. The tests then record instead of compare. The package imports only the standard library, so that it builds in old commits.
+// scripts/record-promises copies this package and its tests into those commits. It runs the tests there with
+// MEZZO_RECORD set to the commit's folder, which makes them record data instead of comparing it. To build in old
+// commits, the package imports only the standard library.
 package recorded
 
 import (

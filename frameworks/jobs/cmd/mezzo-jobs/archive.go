@@ -71,7 +71,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	return size, fmt.Errorf("the export of %s broke off: %w", r.Volume, err)
 }
 
-// resultAfterBreak looks up an operation whose stream broke. It waits briefly for the scheduler to record the cause. It may return nil.
+// resultAfterBreak returns the operation whose stream broke, or nil. It waits briefly for the scheduler to record the cause.
 func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	for began := time.Now(); ; {
 		v, _ := a.volumeWithOperation(ctx, id) // the caller has the stream's error

@@ -99,7 +99,7 @@ func borrowVolumes(s *job.Spec, running bool) {
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)
 			v.ReadOnly = true
-			// The volume is already filled, so drop a folder upload. A single-file upload must stay, because it names the file to mount.
+			// The volume already has the files, so drop a folder upload. Keep a single-file upload, because it names the file to mount.
 			t.Uploads = slices.DeleteFunc(t.Uploads, func(u job.Upload) bool { return u.Path == v.Path && u.File == "" })
 		}
 	}

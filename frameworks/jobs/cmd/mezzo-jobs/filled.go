@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 )
 
-// fileStorage chooses whether each file that a project mounts is stored in a volume or as a read-only copy. A deployed job keeps its
-// current storage, so that an update neither loses written data nor adds a volume. A job that isn't allowed volumes gets copies.
+// fileStorage chooses a volume or a read-only copy for each file that a project mounts. A deployed job keeps its current
+// choice, so that an update neither loses written data nor adds a volume. A job that isn't allowed to have volumes gets copies.
 func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
 	storage := map[compose.Mount]compose.Storage{}
 	denied := sync.OnceValue(func() []string { return deniedJobs(ctx, a, l, "volume") })
@@ -44,9 +44,9 @@ func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compo
 	return storage
 }
 
-// compareFillings looks for changes in uploads that have already filled a volume, by comparing them with the job's
-// stable version. It tells the user whether the changes will reach the volume. An upload that won't be sent keeps its
-// old digest, because a new digest would cause the job's instances to be replaced.
+// compareFillings handles uploads that have already filled a volume. It compares each upload with the job's stable
+// version, and tells the user whether any changes will reach the volume. An upload that won't be sent keeps its old
+// digest, because a new digest would cause the job's instances to be replaced.
 func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
 	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
@@ -67,7 +67,7 @@ func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) 
 	}
 }
 
-// compareFilling does compareFillings' work for one upload. An idle job's volume may have been deleted, so its upload is always sent.
+// compareFilling compares one upload with the deployed one. If the job is idle, its volume may be gone, so the upload is always sent.
 func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, volume string, idle bool) {
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
@@ -109,8 +109,8 @@ func sourceOf(dir string, up job.Upload) string {
 	return filepath.Join(dir, up.Source)
 }
 
-// isBlank reports whether source is an empty file, or a folder with only dotfiles. A fresh checkout can have such a
-// folder, because it lacks the files that Git ignores.
+// isBlank reports whether source is an empty file, or a folder with only dotfiles. A folder can look like that in a
+// fresh checkout, where the files that Git ignores are missing.
 func isBlank(source string) bool {
 	if info, err := os.Stat(source); err != nil || !info.IsDir() {
 		return err == nil && info.Size() == 0
@@ -132,8 +132,8 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version. For a batch job, or a job that was never stable, it returns the current
-// task instead, and sets idle. It also sets idle for a stopped job. The task is empty if the job is new or the lookup fails.
+// deployedTask returns the task of a job's stable version. For a batch job or a job that was never stable, it returns the
+// current task and sets idle. It also sets idle for a stopped job. The task is empty if the job is new or the lookup fails.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision

@@ -57,7 +57,7 @@ func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error
 	return jobs, nil
 }
 
-// stop stops jobs and groups. It retries if one of a group's jobs disappears before the request arrives, which is common for workers.
+// stop stops jobs and groups. A job in a group can disappear before the request arrives, as workers often do. If so, stop retries.
 func (a *app) stop(ctx context.Context, args []string, s job.Submission) (err error) {
 	for tried := []string(nil); ; {
 		names, failed := a.expandGroups(ctx, args)

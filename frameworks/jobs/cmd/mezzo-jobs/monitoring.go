@@ -24,8 +24,8 @@ const teamTime = 30 * time.Second
 // errTeamExists aborts an edit of the teams document when there is nothing to change.
 var errTeamExists = errors.New("the team exists")
 
-// enterMonitoringTeam creates the monitoring package's team, and switches the client to it. That team has no members,
-// because a member could mount Prometheus's volume and read every team's metrics.
+// enterMonitoringTeam creates the team that runs the monitoring package, and switches the client to that team. The team
+// has no members, because a member could mount Prometheus's volume and read every team's metrics.
 func (i *installer) enterMonitoringTeam(ctx context.Context) error {
 	if i.name != "" {
 		return errors.New("the scheduler finds monitoring by its name, so leave out --name")

@@ -201,7 +201,7 @@ func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
 	})
 }
 
-// awaitService waits until all instances of a job are ready, if it's a service.
+// awaitService waits until all instances of a service are ready. It doesn't wait for other types of jobs.
 func (a *app) awaitService(ctx context.Context, name string, deadline time.Time) error {
 	for {
 		var s api.Status

@@ -34,8 +34,8 @@ func (f *ownerFilter) apply(all []api.Status) []api.Status {
 	return slices.DeleteFunc(all, func(s api.Status) bool { return f.hides(s.Owner, s.Mine) })
 }
 
-// othersRuns returns those of the named batch jobs that another person is running. It ignores errors, because a user
-// may be allowed to run jobs but not to view them. Any other problem will show up when the jobs are submitted.
+// othersRuns checks the named jobs, and returns the batch jobs that another person is running. It ignores errors, because
+// a user may be allowed to run jobs but not to view them. Any other problem will show up when the jobs are submitted.
 func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	var all []api.Status
 	if len(names) == 1 { // a script that submits many jobs must not list all of them each time
@@ -60,8 +60,8 @@ func warnOfRun(s api.Status) {
 	warn("warning: %s has started job %s, and its run hasn't ended", s.Owner, s.Name)
 }
 
-// guardOthersRuns returns an error if a submission would end another person's run. It only warns if force is set, or if the
-// job is probably shared on purpose. That's the case for a cron job, for a job in a group, and when the caller is a deployer.
+// guardOthersRuns returns an error if a submission would end another person's run. It just warns if force is set or if
+// the job is probably shared on purpose. Cron jobs, jobs in a group and jobs that a deployer submits all count as shared.
 func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
 	var names []string
 	for _, spec := range submission.Jobs {
@@ -90,7 +90,7 @@ func isUnchanged(ctx context.Context, a *app, submission job.Submission, name st
 	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 
-// isDeployer reports whether the caller is a deployer rather than a member. It assumes so if the caller isn't allowed to stop the job.
+// isDeployer guesses whether the caller is a deployer rather than a member. A caller who may not stop the job counts as a deployer.
 func isDeployer(ctx context.Context, a *app, name string) bool {
 	var refusals map[string]string
 	return a.client.Get(ctx, "/v1/refusals/"+url.PathEscape(name), &refusals) == nil && refusals["stop"] != ""

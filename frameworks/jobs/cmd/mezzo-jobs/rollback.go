@@ -63,8 +63,8 @@ func membersOf(ctx context.Context, a *app, group string) (members []member, _ e
 	return members, nil
 }
 
-// undoLastDeployment returns a submission that reverts a group's latest deployment. The submission is empty if there is nothing
-// to go back to. A deployment is identified by its time, because all of its new versions and job stops have the same timestamp.
+// undoLastDeployment returns a submission that reverts a group's latest deployment, or an empty one if there's nothing to
+// go back to. Deployments are identified by time, because all versions and stops in one deployment have the same timestamp.
 func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	var last time.Time
 	for _, m := range members {
@@ -87,8 +87,8 @@ func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	return back, nil
 }
 
-// undo adds this job's part to a submission that reverts the deployment made at the given time. It fails if the job has
-// since been stopped or given a new secret, because the user may have meant to undo that later change instead.
+// undo adds changes to the submission that revert this job's part in the deployment at the given time. It fails if the
+// job has since been stopped or given a new secret, because the user may have meant to undo that later change instead.
 func (m member) undo(back *job.Submission, at time.Time) error {
 	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
 	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {

@@ -38,8 +38,8 @@ type source struct {
 	values   settings
 	compose  compose.Options
 	allNotes bool
-	// deniesLimits reports whether the cluster's policies forbid the project's memory limits because they're above its
-	// requests. If so, the project needs Options.FixedMemory. It's nil for offline commands.
+	// deniesLimits reports whether the cluster's policies reject the project for having memory limits above its
+	// requests. If they do, the project needs Options.FixedMemory. The field is nil for offline commands.
 	deniesLimits func(context.Context, *loaded) bool
 	// app is used to ask the cluster whether a project is a preview. It's nil for offline commands.
 	app     *app
@@ -171,8 +171,8 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 	return preview, err
 }
 
-// translateGuessedPreview translates a project as a preview, although the user didn't pass --preview. Because that
-// guess could be wrong, it fails if the project is new and would get empty volumes in place of real data.
+// translateGuessedPreview translates a project as a preview when the user didn't pass --preview. The project might not
+// really be a preview, so it's an error if the project is new and would get empty volumes in place of real data.
 func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
 	l, err := translate(ctx, options)
 	if err != nil || len(l.Project.Replaced) == 0 {
@@ -204,8 +204,8 @@ func translate(ctx context.Context, options compose.Options) (*loaded, error) {
 	return &loaded{Jobs: project.Jobs, Dir: project.Dir, Project: project}, nil
 }
 
-// makeRelative makes upload sources relative to dir. Absolute paths differ between checkouts, so they would cause the
-// job's instances to be replaced.
+// makeRelative makes upload sources relative to dir. With absolute paths, deploying from another checkout would change
+// the job and replace its instances.
 func makeRelative(uploads []job.Upload, dir string) {
 	for n, u := range uploads {
 		if relative, err := filepath.Rel(dir, u.Source); err == nil {

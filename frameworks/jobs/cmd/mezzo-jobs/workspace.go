@@ -167,8 +167,8 @@ func newWorkspaceDelete(a *app) (c *cobra.Command) {
 	return c
 }
 
-// delete removes the job, and then its home volume. Ctrl-C is ignored during the removal, so the slow step of stopping
-// the job is done beforehand.
+// delete removes the job, and then its home volume. The removal can't be interrupted with Ctrl-C. Stopping the job is
+// slow, so delete does that first, while Ctrl-C still works.
 func (w workspace) delete(ctx context.Context) error {
 	stop := job.Submission{Stop: []string{w.name}}
 	if err := w.app.submit(ctx, stop); err != nil {

@@ -92,7 +92,7 @@ func (w workspace) start(ctx context.Context, flags *pflag.FlagSet) (api.Status,
 	return w.confirmStart(ctx)
 }
 
-// confirmStart waits for a new instance to run. An image without a shell can briefly appear to run, so it also checks for a shell.
+// confirmStart waits until a new instance runs, and checks that it has a shell. An image without a shell can briefly appear to run.
 func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	s, err := w.awaitRunning(ctx)
 	if err != nil {

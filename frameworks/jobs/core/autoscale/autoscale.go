@@ -31,7 +31,7 @@ func New(s *step.State, c *cache.Cache) *Scalers {
 const (
 	// tolerance is how far the usage can be from its target before the count changes.
 	tolerance = 0.1
-	// One round can at most double the count. A small job may still grow by leastStep instances.
+	// One round can at most double the count, or add leastStep instances if that's more.
 	leastStep = 4
 )
 
@@ -47,7 +47,7 @@ type Usage struct {
 type scaler struct {
 	// previous has the last round's measurements, by instance.
 	previous map[string]Usage
-	// asked lists recent recommended counts, highest first. A count is dropped once a later round recommends at least as many.
+	// asked lists recently recommended counts, highest first. A count is dropped once a later round recommends the same or more.
 	asked []askedCount
 }
 
@@ -76,7 +76,8 @@ func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
 	return s.asked[0].count
 }
 
-// ruling returns the spec that controls the instance count. During an update, that's the stable spec until the update passes its trial.
+// ruling returns the spec that controls the instance count. That's normally the current spec. The stable spec stays in
+// control while an update is pending or awaits promotion, and after a new revision has failed.
 func ruling(j *job.Job) *job.Spec {
 	d, stable := j.Deployment, j.Version(j.Stable)
 	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
@@ -88,7 +89,7 @@ func ruling(j *job.Job) *job.Spec {
 // Applies reports whether a job is currently autoscaling. If so, pass the usage of its instances to Scalers.Measured.
 func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
 
-// KeepCount stores an autoscaling job's instance count. If an update changes min or max, they apply only once the update has succeeded.
+// KeepCount stores an autoscaling job's instance count. A new min or max takes effect only once its update has succeeded.
 func (ss *Scalers) KeepCount(e *cache.Entry) {
 	switch s, deployed := e.Spec(), e.Stable == e.Current().Number; {
 	case e.Stopped, s.Autoscale == nil && deployed:
@@ -114,7 +115,7 @@ type load struct {
 	instances int
 }
 
-// warm reports whether an instance's usage reflects the job's load. That isn't so until it has warmed up and begun to get requests.
+// warm reports whether an instance has warmed up and begun to get requests. Until then, its usage doesn't reflect the job's load.
 func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
 	settled := i.WasReady || !i.Ready.IsZero() && ss.Now.Sub(i.Ready) >= e.Spec().Update.HealthyFor.Value()
 	return i.Phase == job.Running && !i.Standby && settled && ss.Now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()

@@ -76,7 +76,7 @@ func listFailed(a *job.Array) string {
 	return text
 }
 
-// ArraySize estimates the bytes of memory used for an array's progress and ended instances. They stay in use after the run ends.
+// ArraySize estimates the bytes used by an array's progress and ended instances. This memory stays in use after the run ends.
 func ArraySize(e *cache.Entry) int {
 	a := &e.LastRun().Array
 	return retrySize*(len(a.Again)+len(a.Failed)) + endedSize*max(0, len(e.Ended)-job.RecentEnded)

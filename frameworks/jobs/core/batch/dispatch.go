@@ -20,7 +20,7 @@ const (
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
 // ExpireDispatches purges the team's oldest ended dispatches if there are more than KeptDispatches. Call it at the
-// start of a job's review. It does nothing unless that job is an ended dispatch.
+// start of each job's review. It does nothing unless the job being reviewed is an ended dispatch.
 func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
 		return

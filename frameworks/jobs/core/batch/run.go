@@ -211,7 +211,7 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// peerHasFailed reports whether a gang member's failure has already been counted for the attempt that the given instance belongs to.
+// peerHasFailed reports whether another member's failure has already been counted for the gang attempt that i belongs to.
 func peerHasFailed(e *cache.Entry, i *job.Instance) bool {
 	last := e.LastFailure
 	return last != nil && last.Phase == job.Failed && last.Run == i.Run && last.Since.After(i.Launched)

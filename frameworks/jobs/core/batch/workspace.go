@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// NoteIdle stops a workspace once its instance has been idle for the whole timeout. A timeout of 0 never expires. To
-// warn the user, NoteIdle first sets the instance's IdleStop, at least a quarter of the timeout before the stop.
+// NoteIdle stops a workspace once its instance has been idle for the whole timeout. To warn the user, NoteIdle sets the
+// instance's IdleStop at least a quarter of the timeout in advance. A timeout of 0 never expires.
 func (rs *Runs) NoteIdle(id string, idle, timeout time.Duration) {
 	i := rs.cache.Instances[id]
 	if i == nil || i.Phase != job.Running {

@@ -45,8 +45,8 @@ func (c *Cache) Collect() {
 	clear(c.edited)
 }
 
-// unstored returns the job's versions that aren't stored yet. It adds only the numbers of the stored versions to the
-// step's output. Otherwise, each update would rewrite the job's whole history, and make other teams wait.
+// unstored returns the job's versions that aren't stored yet. For the others, it adds just their numbers to the step's
+// output. That keeps each update from rewriting the job's whole history while other teams wait.
 func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version) {
 	var kept []int
 	for _, v := range e.Versions {
@@ -72,7 +72,7 @@ func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	}
 }
 
-// overlap finds where the new list's first elements appear in the old list, and returns that span.
+// overlap returns the span of the old list that matches the beginning of the new list.
 func overlap[T any](old, list []T) (s job.Span) {
 	for n := range old {
 		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {

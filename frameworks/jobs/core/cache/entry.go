@@ -41,7 +41,7 @@ type Entry struct {
 	PerMachine int
 	// Packing tracks the job's wait for an offer from the agent with the best GPU fit.
 	Packing Packing
-	// Returning is when instances with kept ports began to wait for their previous agents, or zero.
+	// Returning is the time when instances with kept ports began waiting to return to their previous agents. It may be zero.
 	Returning time.Time
 	// Amended is when volumes were last added for the VOLUME paths of the job's image.
 	Amended time.Time
@@ -72,7 +72,7 @@ func (e *Entry) Wanting() bool {
 	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
 }
 
-// Stall marks a job as waiting for the agents to change. The given reason goes into Waiting, unless that has a more specific reason.
+// Stall marks a job as waiting for the agents to change. It sets e.Waiting to the given reason, unless a more specific one is there.
 func (e *Entry) Stall(why string) {
 	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
 		e.Waiting = why
@@ -97,7 +97,7 @@ func (e *Entry) InArray(i *job.Instance) bool {
 	return run.Phase == job.Running && run.Number == i.Run && run.Array.Count > 0
 }
 
-// CanGoBack reports whether the job has a stable version to roll back to, with another revision than the current version.
+// CanGoBack reports whether the job can roll back, which requires a stable version whose revision differs from the current one.
 func (e *Entry) CanGoBack() bool {
 	stable := e.Version(e.Stable)
 	return stable != nil && stable.Revision != e.Current().Revision
@@ -132,8 +132,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced saves a service instance's Replaced count for its successor to inherit. The successor may start before
-// the instance has ended, so the count is saved as soon as the instance is about to fail or be lost.
+// passOnReplaced saves a service instance's Replaced count, so that its successor can inherit it. The successor may start
+// before the old instance has ended, so the count is saved as soon as the old instance is about to fail or be lost.
 func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable

@@ -12,13 +12,13 @@ func (e *Entry) mayFinish(i *job.Instance) bool {
 	return e.Spec().Type == job.Batch || e.VersionOf(i).Spec.Restart.When == job.OnFailure && i.Phase != job.Killing
 }
 
-// IsLastAttempt reports whether a service's instance wouldn't be replaced if it failed.
+// IsLastAttempt reports whether a service's instance has no retries left, so that a failure would be final.
 func (e *Entry) IsLastAttempt(i *job.Instance) bool {
 	r := e.VersionOf(i).Spec.Restart
 	return r.When == job.OnFailure && r.Retries != nil && i.Replaced >= *r.Retries
 }
 
-// noteOutcome records the outcome of a service's instance that has succeeded, or has failed with no retries left.
+// noteOutcome records the outcome if a service's instance has succeeded, or has failed with no retries left.
 func (e *Entry) noteOutcome(i *job.Instance) {
 	if e.Spec().Type == job.Service && (i.Phase == job.Succeeded || i.Phase == job.Failed && e.IsLastAttempt(i)) {
 		if e.Outcomes == nil {

@@ -16,7 +16,7 @@ func (c *Cache) updateHolder(i *job.Instance) {
 	}
 }
 
-// DismissParts ends the instances that share a GPU, after the GPU's holder has ended. They use no retries, but their jobs back off.
+// DismissParts ends the instances that share a GPU once its holder task has ended. Their jobs back off, but no retries are used up.
 func (c *Cache) DismissParts(h *fleet.Holder, why string) {
 	for _, i := range slices.Clone(h.Parts) {
 		if job.Live(i) {

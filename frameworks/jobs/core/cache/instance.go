@@ -98,8 +98,8 @@ func (c *Cache) DismissNow(i *job.Instance, why string) {
 	}
 }
 
-// needsDrain reports whether an instance may have clients that need time to switch to another instance. A service
-// without ports can still have clients on the network "cluster", but it's drained only if another instance is serving.
+// needsDrain reports whether an instance may have clients that need time to switch to another instance. Even a service without
+// ports can have clients on the "cluster" network. Such a service is drained only if another of its instances is serving.
 func (e *Entry) needsDrain(i *job.Instance) bool {
 	task := e.TaskOf(i)
 	switch {

@@ -75,8 +75,8 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted wakes the jobs that are waiting for this instance's job to start. It also wakes the jobs for which that
-// job is an optional dependency, because their timeout starts now.
+// NoteStarted wakes the jobs that are waiting for i.Job to start. It also wakes the jobs that have i.Job as an optional
+// dependency, because their timeout starts now.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
 		concerned := slices.Contains(o.Spec().AfterStart, i.Job) || o.Spec().DependencyOn(i.Job).Optional

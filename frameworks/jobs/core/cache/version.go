@@ -116,8 +116,8 @@ func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, e
 	return used, nil
 }
 
-// SizeOf estimates the versions' size in bytes. Thousands of versions can each repeat a big secret, so to save time it
-// stops counting once the size exceeds MaxHistory.
+// SizeOf estimates the versions' size in bytes. It stops counting once the size exceeds MaxHistory. That saves time,
+// because thousands of versions can each repeat a big secret.
 func SizeOf(versions []*job.Version) (size int) {
 	for n := 0; n < len(versions) && size <= MaxHistory; n++ {
 		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded

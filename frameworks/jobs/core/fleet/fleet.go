@@ -22,7 +22,7 @@ type Agent struct {
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
-	// Pools holds the pools that jobs use besides the default one in Total. That includes reservations with persistent volumes.
+	// Pools has the non-default pools that jobs use, including reservations with persistent volumes. Total is the default pool.
 	Pools map[Pool]Stock
 	// Closed agents take no new tasks. Draining agents also have their instances moved away.
 	Closed, Draining bool
@@ -64,7 +64,7 @@ type Fleet struct {
 	region string // of the masters
 	// machines indexes the listed agents by machine; see indexMachines.
 	machines map[Machine]*Agent
-	// clones maps the IDs of agents that share a host and port to their host names; see job.State.Clones.
+	// clones maps agent IDs to host names. It only lists agents that share a host and port with another; see job.State.Clones.
 	clones map[string]string
 	// draining is true if any agent may be draining.
 	draining bool

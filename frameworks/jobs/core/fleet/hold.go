@@ -55,8 +55,8 @@ func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	return instances
 }
 
-// keptBy returns the port numbers that a job keeps reserved for an instance. An ended instance lists only its first
-// port, so the numbers come from the spec instead.
+// keptBy returns the port numbers that a job keeps reserved for an instance. It reads them from the spec, because an
+// ended instance lists only its first port.
 func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 	v := j.VersionOf(i)
 	if v == nil {
@@ -120,7 +120,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 			slices.Sort(numbers)
 			index.doors = append(index.doors, doorHold{h, fl.RulesOf(h.spec), numbers})
 		} else if a := fl.AgentAt(h.home); a != nil {
-			// If a job took a port while another was stopped, both hold the port and would block each other. So the latest launch wins.
+			// Two jobs can hold a port if one took it while the other was stopped. They would block each other, so the latest launch wins.
 			at := agentPort{a.ID, h.number}
 			if rival := index.kept[at]; rival == nil || rival.launched.Before(h.launched) {
 				index.kept[at] = h
@@ -130,8 +130,8 @@ func (fl *Fleet) indexHolds() *holdIndex {
 	return index
 }
 
-// Holder returns another job's hold on an agent's port, or nil if there is none. The named job's own holds are ignored.
-// A hold applies only if the agent still matches the constraints of the hold's job.
+// Holder returns the hold that keeps the named job from using a port on an agent, or nil. The job's own holds are
+// ignored. Another job's hold applies only if the agent still matches that job's constraints.
 func (fl *Fleet) Holder(name string, a *Agent, number int, protocol string) *Hold {
 	if fl.held == nil {
 		fl.held = fl.indexHolds()

@@ -70,8 +70,8 @@ func (hs *Holders) SharedGPUs() map[string][]SharedGPU {
 	return hs.shared
 }
 
-// SetUnaccounted marks or unmarks a task as unaccounted for. While a task is marked, the free space on its agent's shared GPUs
-// is uncertain. The result reports whether a mark was removed. After a failover, each holder is marked until the master confirms
+// SetUnaccounted marks or unmarks a task as unaccounted for, and reports whether it removed a mark. While a task is marked,
+// the free space on its agent's shared GPUs is uncertain. After a failover, each holder is marked until the master confirms
 // that it's running. After a restore, each unknown task is marked until it's killed, because it may be using a shared GPU.
 func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled bool) {
 	if unaccounted {
@@ -86,7 +86,7 @@ func (hs *Holders) SetUnaccounted(task, agent string, unaccounted bool) (settled
 // IsUnaccounted reports whether a task is still marked by SetUnaccounted.
 func (hs *Holders) IsUnaccounted(task string) bool { return hs.unaccounted[task] != "" }
 
-// InDoubt returns the agents whose shared GPUs must get no new parts; see SetUnaccounted.
+// InDoubt returns the agents with unaccounted tasks. Their shared GPUs must not get new instances; see SetUnaccounted.
 func (hs *Holders) InDoubt() map[string]bool {
 	agents := map[string]bool{}
 	for _, agent := range hs.unaccounted {

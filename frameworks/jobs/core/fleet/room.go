@@ -188,8 +188,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. Dynamic ports
-// are chosen by a hash of the instance's ID. That makes it unlikely to reuse a port that was just freed and may still get requests.
+// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. A port that
+// was just freed may still get requests, so Take makes reuse unlikely by picking dynamic ports with a hash of the instance's ID.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount

@@ -88,7 +88,7 @@ func Mismatch(rules []Rule, a *Agent) string {
 const (
 	// stepsPerChange converts regexp matching steps to Budget units: this many steps take as long as one change to an instance.
 	stepsPerChange = 10_000
-	// quickMatch is the most steps that a match can take without its result being cached.
+	// quickMatch is the threshold for caching. A match's result is cached only if the match may take more steps than this.
 	quickMatch = 1000
 	// maxRemembered limits the size of the pattern cache, in bytes.
 	maxRemembered = 16 << 20

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// WholeGPU is one GPU. A Scalar counts thousandths.
+// WholeGPU is one GPU, expressed in thousandths like any Scalar.
 const WholeGPU resource.Scalar = 1000
 
 // HolderAmounts returns the resources of the task that holds a shared GPU.

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// cost ranks a candidate; lower is better. In order, it prefers agents that match affinities, improve the spread, have
-// no replica of the service, have no GPUs if the task needs none, and run few of the job's instances. Gangs skip that
-// last test, as do batch jobs on GPU machines. Ties go to an agent that has pulled the images for this update.
+// cost ranks a candidate; lower is better. From most to least important, it prefers agents that match the affinities,
+// improve the spread, have no replica of the service, have no GPUs if the task needs none, and (for most jobs) run few
+// of the job's instances. Ties go to an agent that has pulled the images for this update.
 func (p *Placer) cost(at *Candidate) int64 {
 	cost := -int64(at.affinity) << 44
 	if !p.batch && *at.own > 0 {
@@ -64,8 +64,7 @@ func (p *Placer) objector(at *Candidate) *tally {
 	return nil
 }
 
-// best returns where the next instance should go, or nil. Ties go to the candidate that has the preferred ports, then
-// to the candidate where the instance packs best, then to one that has the images, and then to the one with the most CPUs left.
+// best returns the candidate that should get the next instance, or nil. See prefers for how candidates are compared.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best, but considers only the given candidates. If the job has volume claims, the allowed function filters them further.

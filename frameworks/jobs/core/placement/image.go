@@ -13,7 +13,7 @@ type Images map[imageOn]bool
 
 type imageOn struct{ image, agent string }
 
-// Add notes the images of those of a job's instances that have started.
+// Add records which images the given instances use on their agents. It skips instances that haven't started.
 func (im Images) Add(j *job.Job, instances []*job.Instance) {
 	for _, i := range instances {
 		if v := j.VersionOf(i); v != nil && !i.Started.IsZero() {
@@ -24,7 +24,7 @@ func (im Images) Add(j *job.Job, instances []*job.Instance) {
 	}
 }
 
-// AllHave reports whether all of some agents probably have all images of a task.
+// AllHave reports whether each of the given agents probably has all of a task's images.
 func (im Images) AllHave(agents []string, task *job.Task) bool {
 	return !slices.ContainsFunc(task.WithImages(), func(t *job.Task) bool {
 		return t.ForcePull || slices.ContainsFunc(agents, func(agent string) bool { return !im[imageOn{t.Image, agent}] })
@@ -33,8 +33,8 @@ func (im Images) AllHave(agents []string, task *job.Task) bool {
 
 func compareImages(a, b *Candidate) int { return step.Rank(a.lacksImage) - step.Rank(b.lacksImage) }
 
-// AddPull launches the task of a job.Pull if it belongs on this site and fits. It returns the task's resources, or zero. The task starts
-// no process, so CPUs, memory or disk will do. That way, it also runs if the agent is full, or the team has reached its quota limit.
+// AddPull launches a job.Pull's task on this site, if it belongs here and fits. It returns the task's resources, or zero. The task
+// starts no process, so any one of CPUs, memory and disk is enough. That lets it run even on a full agent, or at the team's quota limit.
 func (s *Site) AddPull(task *job.Instance, v *job.Version) fleet.Amounts {
 	if s.Agent.ID != task.Agent || s.Agent.Refusal != "" || len(s.Launches) >= maxLaunches {
 		return fleet.Amounts{}

@@ -43,7 +43,7 @@ func WithLoans(sites []*Site, place func()) bool {
 	return len(opened) > 0
 }
 
-// OnlyLends reports whether all of the site's CPUs and memory are borrowed. A pull can't run there, because it never borrows.
+// OnlyLends reports whether all of the site's CPUs and memory are borrowed. Image pulls never borrow, so they can't run on such a site.
 func (s *Site) OnlyLends() bool {
 	own := s.Room.Amounts.Minus(s.Loan.Room.Amounts)
 	return s.Loan.open && own[0] == 0 && own[fleet.Mem] == 0

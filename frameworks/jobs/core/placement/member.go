@@ -40,7 +40,7 @@ func (at *Candidate) Members() int {
 	return *at.members
 }
 
-// Homeless reports whether an index has no volume data yet. Such data would tie the index to a machine.
+// Homeless reports whether an index has no volume data yet that would tie it to a machine.
 func (p *Placer) Homeless(index int) bool {
 	for _, cl := range p.claims {
 		if cl.Homed(index) {

@@ -56,8 +56,8 @@ type Awaited struct {
 	cost int64
 }
 
-// Await returns an Awaited for the candidate best. It returns nil if any offer is good enough: no candidate has GPUs, and
-// best saves no pull.
+// Await returns an Awaited for the given candidate. It returns nil if any offer is good enough, which is the case if no
+// candidate has GPUs and waiting wouldn't avoid an image pull.
 func (p *Placer) Await(best *Candidate) *Awaited {
 	matters := func(at *Candidate) bool {
 		return at.hasGPUs || compareImages(best, at) < 0 || best.pulled && !at.pulled

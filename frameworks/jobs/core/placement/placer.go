@@ -18,7 +18,7 @@ type Placers struct {
 
 	// Workload is the mix of GPU tasks for which placers minimize fragmentation.
 	Workload packing.Workload
-	// GPUUsers helps keep borrowers on separate machines. It still counts an ended instance until the next agent list arrives.
+	// GPUUsers helps keep borrowing and non-borrowing instances apart. An ended instance counts until the next agent list arrives.
 	GPUUsers GPUUsers
 	Images   Images
 
@@ -37,7 +37,7 @@ type Placer struct {
 	pools  []fleet.Pool
 	system bool
 	listed bool
-	// If gang is set, candidates are filled in order.
+	// For a gang, the placer fills the candidates in order.
 	gang, batch bool
 	// size and workload are the inputs for GPU packing. If awaited is set, the placer skips offers that are worse than the awaited agent.
 	size     packing.Size
@@ -65,7 +65,7 @@ type Placer struct {
 	// take instances that can't run elsewhere. rejected maps each of the other machines to the reason why it was excluded.
 	byMachine map[fleet.Machine][]*Candidate
 	rejected  map[fleet.Machine]string
-	// exhausted is set when an index that isn't tied to a machine fits nowhere, because other such indexes won't fit either.
+	// exhausted is set once an index that isn't tied to a machine fails to fit. Other such indexes won't fit either.
 	exhausted, explained bool
 }
 
@@ -88,7 +88,7 @@ type Candidate struct {
 	taken int
 	// misses counts the preferred ports that the candidate lacks.
 	misses int
-	// lacksImage is set unless Placers.Images has all of the job's images on the agent. pulled is the agent's entry in Demand.Pulled.
+	// lacksImage is true if the agent probably has to pull one of the job's images. pulled is the agent's entry in Demand.Pulled.
 	lacksImage, pulled bool
 	// growth is nil until Placer.growthOn needs it.
 	growth *float64
@@ -112,7 +112,7 @@ func (ps *Placers) ForSpec(s *job.Spec, sites []*Site, peers []*job.Instance) *P
 	return ps.placerFor(s, sites, peers, nil, nil)
 }
 
-// Alone returns a placer that treats the peers as the only instances of the job. For max_per, it also counts those in the present slice.
+// Alone returns a placer that treats the peers as the job's only instances. Instances in the present slice still count toward max_per.
 func (ps *Placers) Alone(v *job.Version, sites []*Site, peers, present []*job.Instance) *Placer {
 	return ps.placerFor(&v.Spec, sites, peers, present, ps.volumes.ClaimsOf(v, peers, true))
 }
@@ -182,7 +182,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	return p
 }
 
-// reject records why an agent isn't a candidate. The arguments many and one give the same reason in plural and singular wording.
+// reject records why an agent isn't a candidate. The reason comes in two wordings: one for many agents, and one for a single agent.
 func (p *Placer) reject(a *fleet.Agent, many, one string) {
 	if p.excluded[many]++; len(p.claims) > 0 {
 		p.rejected[a.Machine()] = one

@@ -17,7 +17,7 @@ type portRules struct {
 }
 
 // portRulesOf returns a job's port rules. It counts the ports of unavailable agents too, so that an outage doesn't change the job's
-// port numbers. For a system job, portRules.offered stays empty, because an instance can't move to another agent to get a port.
+// port numbers. A system job's instances can't move to another agent to get a port, so no ports are collected for such a job.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -87,7 +87,7 @@ type TakenPort struct {
 }
 
 // missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port's preferred
-// number counts as required if the candidate or another agent has that port. The elsewhere argument lists the other agents' ports.
+// number counts as required if the candidate has that number, or if it's in the list of numbers that are available elsewhere.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {

@@ -79,7 +79,7 @@ func (a *Allowance) Take(agent string, n *fleet.Need) {
 
 // Fit is the result of a simulated placement, which works on copies of the sites.
 type Fit struct {
-	// Sites lists the original sites whose copies the placement used.
+	// Sites lists the sites that the placement used. They're the originals, not the copies.
 	Sites []*Site
 	// Missing has the indexes that didn't fit. Explain uses placer to say why.
 	Missing []int

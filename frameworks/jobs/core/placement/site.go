@@ -27,7 +27,7 @@ type Demand struct {
 	Returns map[int]Return
 	// Pulled has the agents that have pulled images for these instances.
 	Pulled map[string]bool
-	// Admissibility is only for gangs.
+	// Admissibility says what a gang is waiting for. Other jobs don't use it.
 	Admissibility admissibility
 }
 
@@ -43,7 +43,7 @@ const (
 // Acceptable filters out the offers whose agents rank above Tolerated in Suspects.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
-// Ranked returns the sites whose agents' rank in Suspects doesn't exceed the given limit.
+// Ranked filters out the sites whose agents rank above the given limit in Suspects.
 func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	if len(d.Suspects) == 0 {
 		return sites
@@ -68,7 +68,7 @@ type Answer struct {
 	Again bool
 }
 
-// Launch is a new instance.
+// Launch describes a new instance to start on an offer.
 type Launch struct {
 	Instance job.Instance
 	Version  *job.Version
@@ -78,7 +78,7 @@ type Launch struct {
 	Pool fleet.Pool
 	// Peers has all instances of a gang, by index.
 	Peers []job.Instance
-	// HasPort53 is the agent's fleet.Agent.HasPort53.
+	// HasPort53 is set if the agent's resources include port 53 (DNS).
 	HasPort53 bool
 	// VolumeIDs maps each local volume that must already exist on the agent to its ID, or to "" if the ID is unknown.
 	VolumeIDs map[string]string

@@ -93,7 +93,7 @@ func (ps *Placers) tallies(s *job.Spec, rules []fleet.Rule, byAgent map[string]*
 	return all
 }
 
-// findOpen fills t.open with the attribute values that can take instances. It must check all agents, even to place on a single offer.
+// findOpen fills t.open with the attribute values that can take instances. It must check all agents, not just those with offers.
 func (ps *Placers) findOpen(t *tally, rules []fleet.Rule) {
 	looks := len(ps.fleet.Agents)
 	for _, a := range ps.fleet.Agents {

@@ -1,5 +1,5 @@
-// Package pull has agents pull images before the instances that need them are launched. Each pull is a small task. Pulls aren't
-// stored: the next leader launches its own, and those of earlier leaders end by themselves.
+// Package pull makes agents pull images ahead of the instances that need them. Each pull is a small task. Pulls aren't
+// stored, so a new leader launches its own pulls. Those of earlier leaders end by themselves.
 package pull
 
 import (
@@ -15,14 +15,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// patience is how long a pull waits for an offer before it's skipped. There may be no room until the old instance has stopped.
+// patience is how long a pull waits for an offer before it's skipped. It can't wait forever, because the agent may have
+// no room until the old instance has stopped.
 const patience = 15 * time.Second
 
 // gangPatience is how long a gang waits for a pull. Other teams can't use the offers that the gang holds meanwhile.
 const gangPatience = 10 * time.Minute
 
-// pull is the download of one image to one agent. Its task is described like an instance. Phase is Pending until the task is
-// launched, then Running, and finally Stopped.
+// pull is the download of one image to one agent. The embedded Instance describes the pull's task. Its Phase is Pending
+// until the task is launched, then Running, and finally Stopped.
 type pull struct {
 	job.Instance
 
@@ -48,7 +49,7 @@ func New(s *step.State, fl *fleet.Fleet, c *cache.Cache) *Pulls {
 	return &Pulls{State: s, fleet: fl, cache: c, byJob: map[string][]*pull{}}
 }
 
-// mayPull reports whether a job has an active deployment or run. A failed deployment may still be trying.
+// mayPull reports whether a job has an active deployment or run. A failed deployment counts too, because it may still be retrying.
 func mayPull(e *cache.Entry) bool {
 	return !e.Stopped && (e.Deployment.Phase.Active() || e.Deployment.Phase == job.Failed || e.LastRun().Phase.Active())
 }
@@ -70,7 +71,7 @@ func (ps *Pulls) of(e *cache.Entry) []*pull {
 
 func (ps *Pulls) all() []*pull { return slices.Concat(step.Sorted(ps.byJob)...) }
 
-// Ensure has some agents pull the images of some of v's tasks. It reports whether all of these pulls have ended.
+// Ensure makes each of the given agents pull the images of the given tasks. It reports whether all of these pulls have ended.
 func (ps *Pulls) Ensure(e *cache.Entry, v *job.Version, tasks []*job.Task, agents ...string) (done bool) {
 	done = true
 	for _, agent := range agents {
@@ -121,7 +122,8 @@ func (ps *Pulls) Place(offers []*placement.Site) {
 	}
 }
 
-// AddUsage adds, by agent, the resources of the pulls that the latest agent list may count.
+// AddUsage adds the resources of active pulls to the per-agent totals. It includes pulls that ended recently, because
+// the latest agent list may still count them.
 func (ps *Pulls) AddUsage(used map[string]fleet.Amounts) {
 	for _, p := range ps.all() {
 		if active(p) || ps.Now.Sub(p.Since) < patience {
@@ -130,8 +132,8 @@ func (ps *Pulls) AddUsage(used map[string]fleet.Amounts) {
 	}
 }
 
-// Ended handles the end of a pull's task. A Lost pull is tried again. Failed means that the agent couldn't get the image, which
-// counts as a failure of the update. After any other end, the job goes on, with or without the image.
+// Ended handles the end of a pull's task. A Lost pull is retried. Failed means that the agent couldn't get the image,
+// which counts as a failure of the update. In any other phase, the job's instances can start, with or without the image.
 func (ps *Pulls) Ended(id string, phase job.Phase, cause string) {
 	all := ps.all()
 	n := slices.IndexFunc(all, func(p *pull) bool { return p.ID == id && active(p) })
@@ -188,8 +190,8 @@ func (ps *Pulls) Running(e *cache.Entry) bool {
 	return slices.ContainsFunc(ps.of(e), active) && !slices.ContainsFunc(ps.of(e), pending)
 }
 
-// Chosen keeps only the sites on which a gang has pulls, until the gang is launched or its patience runs out. The offers of
-// other agents often come first, and the gang would pull again there.
+// Chosen narrows the sites to those on which a gang has pulls. Other agents' offers often arrive first, and the gang
+// would have to pull again there. The restriction ends when the gang is launched, or shortly after its pulls have ended.
 func (ps *Pulls) Chosen(e *cache.Entry, sites []*placement.Site) []*placement.Site {
 	attempt := step.Last(e.Ended, 1)
 	recent := func(p *pull) bool {

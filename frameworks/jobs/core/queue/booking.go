@@ -92,8 +92,8 @@ func starves(e *cache.Entry, now time.Time) bool {
 	return !e.FirstSince.IsZero() && now.Sub(e.FirstSince) >= starvationTime
 }
 
-// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. A job keeps its
-// FirstSince when it's overtaken, because an older array job briefly moves ahead each time one of the array's instances ends.
+// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. An older
+// array job briefly moves ahead whenever one of its instances ends, so a job keeps its FirstSince when it's overtaken.
 func (q *Queue) noteFirst() {
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool { return !e.Spec().CanQueue() })
 	if len(waiting) == 0 {
@@ -131,7 +131,6 @@ func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
 	return true
 }
 
-// workerJobsIn returns the names of the jobs that other active jobs dispatch as their workers.
 func workerJobsIn(c *cache.Cache) map[string]bool {
 	names := map[string]bool{}
 	for _, e := range c.Jobs {
@@ -300,8 +299,7 @@ func (b *booking) leaves(u unit) bool {
 	return true
 }
 
-// Head returns the name of the job that has the booking, or "". It also returns the latest time at which the booked
-// resources will be free, or zero if that's unknown.
+// Head returns the job that has the booking, or "", and the latest time at which its resources will be free (zero if unknown).
 func (q *Queue) Head() (name string, start time.Time) {
 	if q.booking == nil {
 		return "", time.Time{}

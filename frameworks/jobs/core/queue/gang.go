@@ -124,7 +124,7 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	return true
 }
 
-// pullGangsImages pulls a gang's images on the agents that it fits on, where that helps. It reports whether the gang can start.
+// pullGangsImages pulls a gang's images on the gang's agents ahead of the launch, if that helps. It reports whether the gang can start.
 func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit) bool {
 	counts := f.Counts()
 	agents := slices.Sorted(maps.Keys(counts))
@@ -166,8 +166,7 @@ var gangTransitions = map[gangState][]gangState{
 	delivering: {idle},
 }
 
-// admission collects the offers that a gang needs. It isn't persisted, because after a failover the new leader ends any
-// partly started gang.
+// admission collects the offers that a gang needs. It isn't persisted, because a new leader ends any partly started gang anyway.
 type admission struct {
 	state gangState
 	// next is the first gang that has room, or nil. The queue can switch to another gang in any state.
@@ -176,7 +175,7 @@ type admission struct {
 	hold gang.Hold
 	// offers lists the held offers. Unless the state is holding, the queue takes them back on its next pass.
 	offers []*placement.Site
-	// launches maps an agent to the launches that wait for its offer in the delivering state. They're abandoned at the deadline.
+	// launches has the launches that wait for each agent's offer in the delivering state. They're abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
 	// expired counts consecutive abandoned deliveries.
@@ -225,9 +224,9 @@ func (q *Queue) watchHold() (again bool) {
 	return g.state != holding
 }
 
-// placeAhead places the next gang from the agent list if holding offers hasn't worked. Each instance then launches on
-// its agent's next offer. A team with a quota needs this, because offers count toward the quota. One large offer can
-// use up the whole quota, so the team may never hold enough offers at once.
+// placeAhead is the fallback if holding offers hasn't worked. It places the next gang based on the agent list, and each
+// instance then launches on its agent's next offer. A team with a quota needs this, because offers count toward the
+// quota. One large offer can use up the whole quota, so the team may never hold enough offers at once.
 func (q *Queue) placeAhead() {
 	g := &q.admission
 	if q.limit == fleet.Unlimited() || len(g.offers) == 0 {
@@ -326,7 +325,7 @@ func (q *Queue) takeHeld() {
 }
 
 // worthJoining reports, for each agent, whether merging its offers would fit more instances. It skips agents with borrowed offers.
-// Avoid needless merges, because merging means declining the offers, and the allocator repeats an offer only twice per request.
+// Needless merges are costly: a merge requires declining the offers, and the allocator repeats an offer only twice per request.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	sums, best, worth := map[string]fleet.Amounts{}, map[string]int{}, map[string]bool{}
 	for _, s := range offers {

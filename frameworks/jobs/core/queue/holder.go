@@ -49,8 +49,8 @@ func usedBy(instances []occupant) (used fleet.Amounts) {
 	return used.Plus(fleet.HolderAmounts().Times(len(holders)))
 }
 
-// piecesOn returns the pieces to request for the given number of instances on a site. If an instance needs a new shared
-// GPU, its piece includes the resources of that GPU's holder. piecesOn subtracts those holders from the site and the quota.
+// piecesOn returns the Pieces to request for the given number of instances on a site. An instance that needs a new shared GPU must
+// also request resources for the GPU's holder. As a side effect, piecesOn subtracts these holders from the site and the quota.
 func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.Allowance) []Piece {
 	holders := 0
 	for range count {

@@ -45,7 +45,7 @@ func (l *Limiter) Set(personLimit map[string]float64, budgets []job.Budget) {
 	}
 }
 
-// count adds n instances of a job to its owner's usage. Usage is clamped at 0, since n can be negative and the owner may have changed.
+// count adds n instances to the usage of a job's owner; n can be negative. The owner may have changed, so usage is clamped at 0.
 func (l *Limiter) count(e *cache.Entry, t *job.Task, n int) {
 	if l.used != nil && isLimited(e.Spec()) {
 		l.used[e.Owner()] = l.used[e.Owner()].Plus(amountsOf(t).Times(n)).Minus(fleet.Amounts{})
@@ -73,8 +73,8 @@ func (l *Limiter) admits(e *cache.Entry, d *placement.Demand) int {
 	return min(wanted, max(n, l.established(e, s)-len(d.Peers)))
 }
 
-// established returns how many instances a service has already reached. The service may replace that many even if its
-// owner is over the limit. The result is 0 if the next spec needs more of a limited resource than the stable spec does.
+// established returns how many instances a service has already had running. The service may replace that many even if its
+// owner is over the limit. The result is 0 if the new spec needs more of a limited resource than the stable spec does.
 func (l *Limiter) established(e *cache.Entry, next *job.Spec) int {
 	stable := e.Version(e.Stable)
 	if stable == nil || !stable.Time.After(e.StopTime) {

@@ -17,7 +17,7 @@ import (
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
 
-// debt is what a notice asks the team to give back, and by when. Queue.debts keeps the debt of each agent's last answered notice.
+// debt is what a notice asks the team to give back, and by when. Queue.debts remembers the last accepted debt for each agent.
 type debt struct {
 	deadline time.Time
 	amounts  fleet.Amounts
@@ -36,7 +36,7 @@ type notices struct {
 	open []notice
 	// fresh is set if a notice has arrived since the last step.
 	fresh bool
-	// settled is the time by which the allocator should have noticed that the idle instances we stopped have ended.
+	// settled is when the allocator should know that the idle instances we stopped are gone.
 	settled time.Time
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxLaunched limits the total size in bytes of the tasks that haven't reached the master yet. That includes tasks placed on the
-// current offers and earlier tasks that are waiting to be sent. The size adds up because each task carries a copy of its job.
+// maxLaunched limits the total bytes of the tasks that haven't reached the master yet, whether they're on the current
+// offers or still waiting to be sent. Each task carries a copy of its job, so the total can get large.
 const maxLaunched = 16 << 20
 
 // minLaunches is how many instances Queue.place may launch even after it has used up the step's budget. In a large

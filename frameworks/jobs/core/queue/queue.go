@@ -36,7 +36,7 @@ type Queue struct {
 	answers []placement.Answer
 	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
 	turns *job.FairQueue
-	// launched counts the bytes of the launches on the current offers. unsent counts the bytes of earlier launches not yet at the master.
+	// launched is the size in bytes of the launches on the current offers. For unsent, see SetUnsent.
 	launched, unsent int
 
 	// limit is the team's quota. others maps each agent to what other frameworks use there. freed maps each agent to
@@ -218,7 +218,7 @@ func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]i
 	return ranks
 }
 
-// awaitsOthers reports whether a retry should keep waiting for a better agent, since the agent where it failed is often offered first.
+// awaitsOthers reports whether a retry should keep waiting for another agent. The agent where the job failed is often offered first.
 func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	if len(d.Suspects) == 0 || d.Version.Spec.Type == job.System {
 		return false
@@ -226,7 +226,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a retry skip offers from agents that are more suspect than the best candidate with room. The candidate can be nil.
+// awaitBetter makes a retry skip agents that rank worse in d.Suspects than the best candidate with room. The candidate can be nil.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

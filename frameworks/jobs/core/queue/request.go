@@ -210,7 +210,7 @@ func (q *Queue) roomBeside(staying []occupant) potentialRoom {
 	return potentialRoom{sites, quota}
 }
 
-// fit simulates placing up to n instances of a job, or a whole gang. It deducts their resources from the room and returns their pieces.
+// fit simulates placing up to n instances of a job, or a whole gang. It deducts them from the room, and returns the Pieces to request.
 func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) {
 	d := firstDemand(e)
 	indexes, need := d.Indexes, fleet.NeedOf(&d.Version.Spec.Task)

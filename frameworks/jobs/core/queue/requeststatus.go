@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// requestPatience is how long the team waits for the allocator to reclaim something before the team halves a
-	// divisible request. A smaller request can help, because the allocator reclaims nothing unless all the requested
-	// instances fit. Other teams' tasks can be in the way, since only those that borrow can be stopped.
+	// requestPatience is how long the team waits for the allocator to reclaim something. After that, the team halves a
+	// divisible request, because the allocator reclaims nothing unless all the requested instances would fit. Other
+	// teams' tasks can be in the way, since the allocator can stop only tasks that are borrowing.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
@@ -105,8 +105,9 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds unused offers for the gang in the request, even offers that are too small for one instance. That's needed because the
-// allocator sets aside at most the team's fair share, and offers that share only once the team holds everything else that the gang needs.
+// collect holds unused offers for the gang in the request, even offers that are too small for one instance. The
+// allocator sets aside at most the team's fair share, so the gang must collect the rest itself. The allocator offers
+// the resources that it has set aside only once the team holds everything else that the gang needs.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {
@@ -128,7 +129,6 @@ func (q *Queue) collect() {
 	})
 }
 
-// collector returns the gang that may collect offers now, or nil.
 func (q *Queue) collector() *cache.Entry {
 	if e := q.request.gang(); e != nil && (q.status.Offered || q.collectsBeyondShare() || q.gathers(e)) {
 		return e

@@ -16,7 +16,7 @@ func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }
 
-// vacant returns those of an at_most_one job's given indexes that certainly have no task. It sets e.Waiting if it drops an index.
+// vacant keeps only the indexes that certainly have no task, as at_most_one requires. It sets e.Waiting if it drops an index.
 func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
 	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // the unknown task could have any index
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(stranger))

@@ -130,7 +130,7 @@ func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 	})
 }
 
-// dismissTwins keeps one instance per agent and revision of a system job, and dismisses any duplicates, which Mezzo 0.2.0 could start.
+// dismissTwins dismisses a system job's duplicate instances, keeping one per agent and revision. Mezzo 0.2.0 could start duplicates.
 func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	type place struct {
 		agent    string
@@ -227,8 +227,8 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 	}
 }
 
-// stopFirst dismisses an old instance whose replacement isn't running yet. If the instance is running, it stays until the
-// replacement's agent has pulled the new images. staying has the new version's instances.
+// stopFirst dismisses an old instance whose replacement isn't running yet. If the old instance is running, it's kept
+// until the replacement's agent has pulled the new images. The "staying" argument lists the new version's instances.
 func (ro *Rollouts) stopFirst(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) {
 	var tasks []*job.Task
 	if i.Phase == job.Running && i.Revision != g.version.Revision && !g.mixed {
@@ -239,14 +239,14 @@ func (ro *Rollouts) stopFirst(e *cache.Entry, i *job.Instance, g goal, staying [
 	}
 }
 
-// withNewImages returns the tasks of next whose images may differ from all of old's.
+// withNewImages returns the tasks in the next version that use a new image, or that force a pull.
 func withNewImages(old, next *job.Task) []*job.Task {
 	return slices.DeleteFunc(next.WithImages(), func(t *job.Task) bool {
 		return !t.ForcePull && slices.ContainsFunc(old.WithImages(), func(o *job.Task) bool { return o.Image == t.Image })
 	})
 }
 
-// nextAgent returns the agent for an instance's replacement. If possible, that's the instance's own agent, where room will be free.
+// nextAgent picks the agent for an instance's replacement. It prefers the instance's own agent, where room is about to become free.
 func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
 	s := &g.version.Spec
 	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // so that one choice starts only one pull
@@ -281,7 +281,7 @@ func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job
 	}
 }
 
-// unblock dismisses the old instances that write to a volume that an index in vacant needs for its new instance.
+// unblock dismisses the old instances that still write to a volume that's needed to start one of the vacant indexes.
 func (ro *Rollouts) unblock(e *cache.Entry, g goal, old, staying []*job.Instance, vacant []int, p *placement.Placer) {
 	wanted := map[fleet.Machine]bool{}
 	for _, index := range vacant {

@@ -41,8 +41,8 @@ type drain struct {
 	active bool
 	// moving is set while the agent has movable instances. Immovable instances are stopped last, since movable ones may depend on them.
 	moving bool
-	// stuck records, by job name, since when a job has had no room on other agents. stopped records, by job name, why
-	// an instance was stopped before it was replaced.
+	// stuck maps each job that has no room on other agents to the time when that began. stopped maps a job to the
+	// reason why one of its instances was stopped before it was replaced.
 	stuck   map[string]time.Time
 	stopped map[string]string
 	// held maps a job's name to the reason why its member can't leave the agent yet.
@@ -202,7 +202,7 @@ func whyStays(e *cache.Entry, i *job.Instance) string {
 	return why + "; " + e.MoveAdvice(i)
 }
 
-// stopIfStuck stops the instances that wait for replacements if those can't start. It stops only one instance if that makes enough room.
+// stopIfStuck stops the waiting instances if their replacements can't start. If stopping one makes enough room, it stops only that one.
 func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	d := ro.drainOf(waiting[0])
 	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })
@@ -224,8 +224,8 @@ func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	}
 }
 
-// stuck reports whether a job lacks room or quota and that isn't about to change. For example, a job isn't stuck while
-// one of its instances is ending, or while a replacement has yet to become healthy.
+// stuck reports whether a job lacks room or quota, with no change in sight. For example, a job isn't stuck while one of
+// its instances is ending, or while a replacement has yet to become healthy.
 func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) (why string, _ bool) {
 	if !e.Wanting() && !e.Stalled || !ro.fleet.Listed || ro.fleet.Connected.IsZero() {
 		return "", false

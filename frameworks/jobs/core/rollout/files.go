@@ -39,7 +39,7 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 		return
 	}
 	needed := e.Templating(e.Instances)
-	// Keep all renderings until the current version is rendered, because it may need the last good files from an earlier rendering.
+	// Keep all renderings until the current version is rendered, because that version may need an earlier version's last good files.
 	if e.Stopped || e.Rendering(e.Current().Revision) != nil || len(e.Spec().Task.Templates()) == 0 {
 		e.Renderings = slices.DeleteFunc(slices.Clone(e.Renderings), func(r *job.Rendering) bool {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })

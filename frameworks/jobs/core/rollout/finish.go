@@ -5,7 +5,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// finished returns a placeholder instance for each of the goal's indexes that restart.when won't start again. An
+// finished returns a placeholder instance for each index that won't be restarted, according to restart.when. An
 // instance that is being killed during its last attempt already counts as failed.
 func (g goal) finished(e *cache.Entry, staying, ending []*job.Instance) (all []*job.Instance) {
 	if g.version.Spec.Restart.When != job.OnFailure {

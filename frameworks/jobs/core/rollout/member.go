@@ -53,8 +53,8 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 }
 
 // holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even
-// past the deadline, which makes the drain fail. If the peer's data is on the same agent, waiting is pointless, so the member may
-// leave. But a job with member_env or peers certainly needs a quorum, so its member stays, and the operator must decide.
+// past the deadline, which makes the drain fail. If the peer's data is on the same agent, the peer can't start, so the member
+// normally leaves. The exception is a job with member_env or peers: such a job certainly needs a quorum, so the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

@@ -223,7 +223,7 @@ func whyUnhealthy(e *cache.Entry) string {
 }
 
 // rollBackFailed deploys the stable version after a failed update. The rollback may use newer secrets than the stable
-// version did. If it does and also fails, one last rollback restores the old secrets.
+// version did. If a rollback with newer secrets fails too, one last rollback restores the old secrets.
 func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	stable := e.Version(e.Stable)
 	v := *stable

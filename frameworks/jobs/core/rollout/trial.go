@@ -47,7 +47,7 @@ func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	})
 }
 
-// reviewTrial runs the trial instances alongside all old instances. If InPlace is true, they replace the first few old instances instead.
+// reviewTrial runs the trial instances alongside the old ones. If InPlace is true, the trial takes over the lowest indexes instead.
 func (ro *Rollouts) reviewTrial(e *cache.Entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), ro.TrialSize(e.Spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0

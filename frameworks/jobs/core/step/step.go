@@ -100,7 +100,7 @@ func Union[T any](a, b map[string]T) map[string]T {
 // Last returns the last n items.
 func Last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
 
-// WithoutFirst is like list[1:], but clears the first item. Otherwise, the backing array would keep a purged job in memory.
+// WithoutFirst is like list[1:], but also clears the first item, so that the backing array doesn't keep it in memory.
 func WithoutFirst[T any](list []*T) []*T {
 	list[0] = nil
 	return list[1:]

@@ -181,7 +181,7 @@ func (ts *Transfers) start(run *Run, group []*job.LocalVolume, at job.Home) {
 	ts.begun = append(ts.begun, *run)
 }
 
-// place stores the first record of a new volume, so that the volume's jobs wait for the operation.
+// place stores the record of a volume that an operation is about to create. The record makes the volume's jobs wait for the operation.
 func (ts *Transfers) place(r *job.LocalVolume, at job.Home) *job.LocalVolume {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(at)); leftover != nil && leftover.State == job.VolumeNew {
 		ts.records.Drop(leftover)

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// failureLife is how long to keep a volume's record after the operation to create the volume has failed, so that users can see why.
+// failureLife is how long to keep the record of a volume that couldn't be created, so that users can see why.
 const failureLife = time.Hour
 
 // Series describes the backups of one volume.

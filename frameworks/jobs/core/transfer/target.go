@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// companions returns a volume and the others that must move with it. Two volumes on a machine move together if one instance uses both.
+// companions returns a volume plus the volumes that must move with it, because an instance uses them together on the same machine.
 func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	group, m := []*job.LocalVolume{r}, ts.fleet.Locate(r.At)
 	for n := 0; n < len(group); n++ {
@@ -48,7 +48,7 @@ func (ts *Transfers) usersOf(group []*job.LocalVolume) (users []volume.User) {
 // target returns the agent where an operation makes its copies.
 func (ts *Transfers) target(group []*job.LocalVolume, request job.VolumeRequest) (*fleet.Agent, error) {
 	own := ts.records.Reachable(group[0].At)
-	// If the volume's instance also uses other volumes on this machine, the new copy must stay here so that they're all together.
+	// If the instance has other volumes on this volume's machine, the new copy must stay on that machine, too.
 	tied := own != nil && request.Kind != job.MoveVolume && !ts.records.Lost(group[0]) && len(ts.companions(group[0])) > 1
 	switch {
 	case !request.Kind.Replaces():
@@ -87,8 +87,8 @@ func (ts *Transfers) named(group []*job.LocalVolume, request job.VolumeRequest) 
 	return nil, err
 }
 
-// besideOthers returns a usable agent that already has another volume of the instance that uses r, or nil. This matters
-// after a machine dies, because an instance's volumes are restored one by one, and they must all end up on the same machine.
+// besideOthers returns a usable agent that has one of the other volumes of r's instance, or nil. After a machine dies,
+// an instance's volumes are restored one by one, and they must all end up on the same machine.
 func (ts *Transfers) besideOthers(r *job.LocalVolume) *fleet.Agent {
 	for _, u := range ts.usersOf([]*job.LocalVolume{r}) {
 		e := ts.cache.Jobs[u.Job]

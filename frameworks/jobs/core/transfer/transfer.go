@@ -277,7 +277,7 @@ type Result struct {
 	// Err is nil if the operation succeeded. In that case, Note may have details for the user.
 	Err  error
 	Note string
-	// Taken is when the data in the new or restored backup was captured. Snapshots lists what's in the repository after a backup.
+	// Taken is when the backup's data was captured, also for a restore. After a backup, Snapshots lists what's in the repository.
 	Taken     time.Time
 	Snapshots []job.Snapshot
 }

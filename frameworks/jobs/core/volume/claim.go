@@ -16,7 +16,7 @@ type Claim struct {
 	job.Volume
 
 	job string
-	// alone is set if only one new instance at a time may write to the volume. reserve is set if each index also needs its own copy.
+	// alone is set if only one new instance at a time may write to the volume. If reserve is set too, each index needs its own copy.
 	alone, reserve bool
 	// blockers maps each machine to an instance that writes to the volume there. The zero machine stands for all machines.
 	blockers map[fleet.Machine]*job.Instance
@@ -24,16 +24,15 @@ type Claim struct {
 	holders map[fleet.Machine]string
 	// busy maps an index to the instance that is writing to that index's anonymous volume.
 	busy map[int]*job.Instance
-	// hindrances maps each unusable copy of the volume to the reason. unchecked maps a copy to the reason why a launch
-	// must first wait for the copy's agent to list its volumes.
+	// hindrances says why each unusable copy of the volume can't be used. unchecked has the copies that can't be used
+	// until their agent has listed its volumes, also with a reason.
 	hindrances, unchecked map[place]string
 	// survey says why a launch must wait for the volume lists of all agents.
 	survey string
 	// homes maps each index to its machine. owners is the reverse map.
 	homes  map[int]fleet.Machine
 	owners map[fleet.Machine]int
-	// Found lists the machines where another job has a local volume with this name, and maps each machine to that job's
-	// name. New indexes go to these machines.
+	// Found maps a machine to another job that has a local volume with this name there. New indexes go to these machines.
 	Found map[fleet.Machine]string
 	// Planned is set if the volume doesn't exist yet. Found then holds the machines that a plan has chosen for it.
 	Planned bool
@@ -173,7 +172,7 @@ func (cl *Claim) Explain(index int, m fleet.Machine) string {
 	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at])
 }
 
-// isPredecessor reports whether a writer is the index's own running instance. It's true only if each index has its own machine.
+// isPredecessor reports whether a writer is the index's own live instance. It's always false unless each index has its own machine.
 func (cl *Claim) isPredecessor(writer *job.Instance, index int) bool {
 	apart := len(cl.homes) > 1 && len(cl.homes) == len(cl.owners)
 	return apart && writer.Job == cl.job && writer.Index == index && job.Live(writer) && !job.OutOfTouch(writer)

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxCohort limits the size of a cohort (the jobs that share local volumes), because cohortOf runs for each waiting job in the cohort.
+// maxCohort limits how many jobs a cohort can have, because cohortOf runs again for each of the cohort's waiting jobs.
 const maxCohort = 64
 
 // maxAmount caps each job's need, so that a cohort's total can't overflow. It's more than any agent has.
@@ -133,5 +133,5 @@ func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	return matching
 }
 
-// Suits reports whether a machine suits all jobs in the cohort. A cohort's jobs share local volumes, so they must run on one machine.
+// Suits reports whether a machine suits the job and all jobs that share local volumes with it, since they must run on one machine.
 func (cl *Claim) Suits(m fleet.Machine) bool { return len(cl.suitable) == 0 || cl.suitable[m] }

@@ -28,7 +28,7 @@ type Volumes struct {
 	writers   map[volumeID]map[*job.Instance]writer
 	// users maps a local volume's Stem to the jobs whose current versions use the volume. The inner map is keyed by job name.
 	users map[string]map[string]*job.Job
-	// planned holds the Stem of each volume that so far has only planned homes, from AssumeHomes.
+	// planned has the Stem of each volume whose only homes come from a plan; see AssumeHomes.
 	planned map[string]bool
 	// strangers maps a job to its unknown tasks. These tasks are being killed, but they may still write to the job's volumes.
 	strangers map[string][]string

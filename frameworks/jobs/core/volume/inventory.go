@@ -29,7 +29,7 @@ type Visit struct {
 	Agent  string
 	Chores []Chore
 
-	// records has the agent's volume records as of the start of the visit. The visit's volume list says nothing about newer records.
+	// records has the agent's volume records from when the visit began. The visit's result doesn't apply to records added later.
 	records []*job.LocalVolume
 	// awaited is set if a launch was waiting for this visit's volume list.
 	awaited bool
@@ -180,7 +180,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a fresh volume list. Once an instance has ended, its volumes could be deleted at any time.
+// NoteEnded makes the next launch wait for a fresh volume list, because an ended instance's volumes can be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]

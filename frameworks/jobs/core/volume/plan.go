@@ -4,9 +4,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A plan is a dry run that applies a submission to a copy of the state. This lets the plan place jobs that share a local volume together.
+// A plan is a dry run on a copy of the state. It records its own placements there, so that jobs that share a local volume stay together.
 
-// AssumeUser acts as if v had been submitted. stored is the existing job, or nil for a new job.
+// AssumeUser registers v's job as a user of v's local volumes, as if v had been submitted. The stored job is nil if the job is new.
 func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
 	if stored != nil {
 		vs.RemoveUser(stored)

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. The reservation's ID
-// is stored as a home before that launch, so the store knows every reservation. When the job no longer needs a reservation,
-// the home moves to the placeholder job name in the released constant. The home stays there until the agent stops listing the
+// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. The
+// reservation's ID is stored as a home before that launch, so the store knows every reservation. When the job no longer
+// needs a reservation, the home moves to a placeholder job (the constant "released") until the agent stops listing the
 // reservation. Only released reservations are ever destroyed, so restoring a backup of the store deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.

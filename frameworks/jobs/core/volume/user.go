@@ -114,9 +114,9 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the other jobs that must give up a volume when the named job does. It always includes purged jobs,
-// because their homes would send the named job back to the old copy. If the named job is the last writer, it also
-// includes the readers, because they would otherwise keep using the old copy.
+// followers returns the other jobs that must give up a volume when the given job abandons it. Purged jobs always must,
+// because their homes would send the given job back to the old copy. If the given job is the last writer, the readers
+// must give up the volume too, or they would keep using the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -136,7 +136,7 @@ func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Jo
 	return purged
 }
 
-// abandonLost retires a system job's lost volumes on a host. The job keeps its other volumes, because a system job can't move.
+// abandonLost retires a system job's lost volumes on a host. A system job can't move, so it keeps the volumes that aren't lost.
 func (vs *Volumes) abandonLost(s *job.Spec, host string) (found bool) {
 	for _, stem := range localNames(s) {
 		for _, r := range step.Sorted(vs.Records.byStem[stem]) {
@@ -180,7 +180,7 @@ func (vs *Volumes) Forget(j *job.Job) {
 	}
 }
 
-// DeletedWith returns the anonymous and preview volumes that Forget will delete once all purged jobs have ended.
+// DeletedWith returns a purged job's anonymous and preview volumes that Forget will delete once all purged jobs have ended.
 func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {
@@ -240,9 +240,9 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 	}
 }
 
-// LostAnonymous returns the records of an index's lost anonymous volumes. If a machine was drained before it left the
-// cluster, it's expected to return, so its volumes aren't lost. They also aren't lost if the index has a named volume
-// on the absent machine, because the index must then wait for that machine anyway.
+// LostAnonymous returns the records of an index's lost anonymous volumes. The volumes on an absent machine don't count
+// as lost in two cases. If the machine was drained before it left the cluster, it's expected to return. And if the
+// index also has a named volume on that machine, the index must wait for the machine anyway.
 func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
 	kept := map[fleet.Machine]bool{}
 	for _, v := range s.Task.Volumes {

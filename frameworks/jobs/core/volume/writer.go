@@ -41,7 +41,7 @@ func (vs *Volumes) RemoveWriter(i *job.Instance, t *job.Task) {
 	}
 }
 
-// admits reports whether the two writers may write to a volume at the same time. peer means that w is live and next doesn't replace w.
+// admits reports whether w and next may write to a volume at the same time. Set peer if w is live, and next isn't its replacement.
 func (w writer) admits(next writer, sameJob, peer bool) bool {
 	if !sameJob {
 		return w.shared && next.shared || w.Jobs && next.Jobs && peer
@@ -90,5 +90,5 @@ func (vs *Volumes) SetStranger(name, id string, running bool) {
 	}
 }
 
-// Stranger returns the ID of a task that SetStranger has noted as running, or "".
+// Stranger returns the ID of a running task that isn't among the job's instances, or "". See SetStranger.
 func (vs *Volumes) Stranger(name string) string { return cmp.Or(vs.strangers[name]...) }

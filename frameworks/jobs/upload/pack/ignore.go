@@ -23,8 +23,8 @@ type ignorer struct {
 	prefix string
 }
 
-// newIgnorer reads the ignore files in the folders above root, starting at the top of the repository, as Git does. If those files
-// exclude root itself (build output, for example), they aren't applied, because the user clearly wants to upload that folder.
+// newIgnorer reads the ignore files in root's parent folders, from the top of the repository down, as Git does. It doesn't
+// apply them if they exclude root itself, as with build output, because the user clearly wants to upload that folder.
 func newIgnorer(root string, all bool) (*ignorer, error) {
 	alone := &ignorer{all: all, patterns: gitignore.New("")}
 	top := repositoryOf(root)
@@ -60,7 +60,7 @@ func repositoryOf(folder string) string {
 	}
 }
 
-// enter reads the ignore files in a folder. local is the folder's path on this machine, and name is its path in the archive.
+// enter reads the ignore files in a folder. It takes the folder's path on this machine, and its path in the archive.
 func (i *ignorer) enter(local, name string) error {
 	files := []string{".gitignore", ownIgnoreFile}
 	if i.all {

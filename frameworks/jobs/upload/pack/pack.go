@@ -1,5 +1,5 @@
-// Package pack makes the archive of an upload. The same files give the same bytes on every machine: the archive has their names, their
-// contents and whether they're executable, but no times and no owners. Only the command imports it.
+// Package pack creates an upload's archive. The same files give the same bytes on every machine, because the archive has
+// only names, contents and executable bits, and no times or owners. Only the mezzo-jobs command imports this package.
 package pack
 
 import (

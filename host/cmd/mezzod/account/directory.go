@@ -106,13 +106,13 @@ func mentions(name string, teams team.Document) (places []string) {
 	return places
 }
 
-// isUnused reports whether the masters are known not to use the user database for authentication.
+// isUnused reports whether the masters ignore the user database when they authenticate. If it can't tell, it returns false.
 func (d directory) isUnused(ctx context.Context) bool {
 	_, err := d.client().Get(ctx, nil, remoteauth.LoginsPath+"?known=none")
 	return leader.IsStatus(err, http.StatusNotFound)
 }
 
-// hasCredentialsFile reports whether the leading master is known to also accept users from a credentials file.
+// hasCredentialsFile reports whether the leading master also accepts users from a credentials file. If it can't tell, it returns false.
 func (d directory) hasCredentialsFile(ctx context.Context) bool {
 	var answer struct {
 		Flags map[string]string `json:"flags"`

@@ -100,7 +100,7 @@ func choose(allowed []string, preferred string) string {
 	return allowed[0]
 }
 
-// issue writes the login's files to l.Folder. It generates a new secret, unless the folder has the current one and replace is false.
+// issue writes the login's files to l.Folder. It generates a new secret if the folder has no secret yet, or if replace is true.
 func (l *frameworkLogin) issue(ctx context.Context, d directory, replace bool) error {
 	logins, err := fetch[user.Logins](ctx, d, replica.Logins)
 	if err != nil {

@@ -83,7 +83,7 @@ func (c *loginCommand) run(cmd *cobra.Command, args []string) error {
 	return c.options.Print(cmd.OutOrStdout(), cli.Rows{Notes: []string{done}, Value: describe(l, true)})
 }
 
-// target returns a login without credentials for the cluster to log in to. If given an HTTPS address, it finds the CA to trust.
+// target returns a login that identifies the cluster, but has no credentials yet. For an HTTPS address, it also finds the CA to trust.
 func (c *loginCommand) target(ctx context.Context, args []string) (l savedlogin.Login, err error) {
 	if len(args) == 0 {
 		return c.savedTarget()

@@ -71,7 +71,7 @@ func askTwice(ctx context.Context) (string, error) {
 	return first, err
 }
 
-// show prints the result. Without -o json, stdout gets nothing but a generated secret, so that scripts can capture the secret.
+// show prints the result. Without -o json, only a generated secret goes to stdout, so that scripts can capture it.
 func (s newSecret) show(cmd *cobra.Command, o *cli.Options, name, done string) error {
 	shown := ""
 	if s.random {

@@ -72,7 +72,7 @@ func explainHandshake(address string, err error) error {
 	return fmt.Errorf("no master answers at %s (%w); check the address, or try another master", address, err)
 }
 
-// fetchCA downloads a server's CA certificate, and returns it in PEM. It fails if accept returns an error for the certificate.
+// fetchCA downloads a server's CA certificate, and returns it in PEM. It fails if the callback rejects the certificate.
 func fetchCA(ctx context.Context, address string, accept func(*x509.Certificate) error) (string, error) {
 	ca, err := clusterca.Fetch(ctx, address)
 	if err != nil {

@@ -167,7 +167,7 @@ func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 
 func (c *Cluster) path(name string) cty.Value { return cty.StringVal(filepath.Join(c.Dir, name)) }
 
-// has reports whether a part of the cluster is available, which is when whyNot is empty. Otherwise, it prints whyNot for the user.
+// has reports whether a part of the cluster is available. If whyNot isn't empty, the part is unavailable, and whyNot is printed.
 func (c *Cluster) has(part, whyNot string) bool {
 	if whyNot != "" {
 		fmt.Fprintf(c.out, "mezzo: leaving out %s: %s\n", part, whyNot)

@@ -28,7 +28,7 @@ const (
 	poll        = 200 * time.Millisecond
 )
 
-// checkAddress fails if the master's port is in use, so that the job scheduler can't join another cluster that listens there.
+// checkAddress fails if the master's port is in use. Without this check, the job scheduler could join another cluster on that port.
 func checkAddress() error {
 	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster can block the port
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Cluster) await(ctx context.Context, program string, args ...string) boo
 	return true
 }
 
-// schedule runs the job scheduler until ctx ends or the scheduler fails. If somebody stops the scheduler, schedule restarts it.
+// schedule runs the job scheduler until ctx ends or the scheduler fails. The scheduler is restarted if somebody stops it.
 func (c *Cluster) schedule(ctx context.Context, master string) {
 	path := filepath.Join(c.Dir, "jobs.log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

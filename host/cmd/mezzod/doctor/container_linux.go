@@ -27,7 +27,7 @@ import (
 const (
 	// roomTime is how long a trial's job waits for resources.
 	roomTime = 5 * time.Second
-	// runTime is how long the trial's containers may run on a very busy machine. cleanupTime is how long removing them may take.
+	// runTime limits how long the trial's containers run, and allows for a very busy machine. cleanupTime limits their removal.
 	runTime, cleanupTime = 45 * time.Second, 20 * time.Second
 	volumePath           = "/data"
 )
@@ -189,7 +189,7 @@ func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	return plan
 }
 
-// job returns the probe's job. Only a service's volumes are deleted with the job, so the probe is a service that runs once.
+// job returns the probe's job. It's a service that runs once, because only services have volumes that are deleted with the job.
 func (c *containerTrial) job(image string, plan probe.Plan) object {
 	task := object{"image": image, "cpus": 0.01, "mem": 64, "env": object{probe.PlanVariable: string(encode(plan))},
 		"networks": []string{"host"}}

@@ -33,7 +33,7 @@ type Finding struct {
 	Check  string `json:"check"`
 	State  State  `json:"state"`
 	Detail string `json:"detail"`
-	// Fix is a shell command to run as root. If no command can fix the problem, this one helps diagnose it, and Detail says what to do.
+	// Fix is a shell command to run as root. If no command can fix the problem, Fix helps to diagnose it, and Detail says what to do.
 	Fix string `json:"fix,omitempty"`
 }
 

@@ -24,7 +24,7 @@ import (
 
 const imageName = "/mezzo-doctor"
 
-// serveImage builds an image that runs the probe, and serves it on loopback, where agents accept a registry without TLS.
+// serveImage builds an image that runs the probe. It serves the image on loopback, because agents don't require TLS there.
 func serveImage(ctx context.Context) (name string, stop func() error, _ error) {
 	layer, err := layerWith(program("mezzo-fetch"))
 	if err != nil {

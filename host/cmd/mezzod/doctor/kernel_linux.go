@@ -119,7 +119,7 @@ func remount(option, folder string) string {
 	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, quote(folder))
 }
 
-// checkOverlay checks that overlay mounts work in the agent's work folder, or in its nearest parent if it doesn't exist yet.
+// checkOverlay checks that overlay mounts work in workDir. If that folder doesn't exist yet, it checks the nearest parent instead.
 func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Finding {
 	folder := workDir
 	for !m.has(folder) {
@@ -153,7 +153,7 @@ func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Fi
 	return orOK(append(found, m.checkMappedOverlay(ctx, folder, backend)...), "works in %s", folder)
 }
 
-// checkMappedOverlay tries an ID-mapped overlay, which teams' images need because they run in user namespaces.
+// checkMappedOverlay tries an ID-mapped overlay. Teams' containers need one for their images, because they run in user namespaces.
 func (m machine) checkMappedOverlay(ctx context.Context, folder, backend string) []Finding {
 	err := tryOverlay(ctx, m.path(folder), "mapped-overlay")
 	switch {

@@ -73,8 +73,8 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 		always)
 }
 
-// isolatorsOf returns each configured isolator's settings, including defaults, keyed by the name that the plugin
-// reports. If a plugin or its block has errors, its settings are empty, and checkConfiguration reports the errors.
+// isolatorsOf returns each configured isolator's settings, including defaults. The keys are the names that the plugins
+// report. If a plugin or its config block is broken, its settings are empty, and checkConfiguration reports the error.
 func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
 	specs, _ := admin.AllSpecs(s)

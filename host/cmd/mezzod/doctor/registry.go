@@ -29,8 +29,8 @@ func checkRegistries(ctx context.Context, i *config.Images, more []string) []Fin
 	return orOK(found, "the configuration names none; check one with --registry HOST")
 }
 
-// registriesOf returns the registries named in the settings, plus the given extra ones. Docker Hub isn't included just
-// because it's the default registry, since many sites never use it.
+// registriesOf returns the registries named in the settings, plus the given extra ones. The default registry is skipped
+// if it's Docker Hub, because many sites never use Docker Hub.
 func registriesOf(i *config.Images, more []string) []string {
 	names := slices.Concat(more, slices.Collect(maps.Values(i.Mirrors)), slices.Collect(maps.Keys(i.AllowedRedirects)))
 	for _, name := range append([]string{i.Registry}, i.InsecureRegistries...) {

@@ -17,8 +17,8 @@ type Trial struct {
 	Login *client.Client
 	// Schedulers lists the job schedulers' addresses, for a Trial without a login. It can be empty.
 	Schedulers []string
-	// New is set for a machine that was just set up, and that doctor.Run hasn't checked. The trial then also warns
-	// about firewalls and missing kernel features.
+	// New is true if the machine was just set up, so doctor.Run hasn't checked it yet. In that case, the trial also
+	// warns about firewalls and missing kernel features.
 	New bool
 }
 

@@ -30,7 +30,7 @@ type trial struct {
 	hostname string
 }
 
-// Run runs the trial. It needs root, and a file that configures an agent with containers. Otherwise, it does nothing.
+// Run runs the trial. It does nothing unless the caller is root and o.File configures an agent that uses containers.
 func (o Trial) Run(ctx context.Context) []Finding {
 	s, err := config.Load(o.File)
 	if err != nil || s.Agent == nil || s.Agent.Launcher == "posix" || os.Geteuid() != 0 {
@@ -146,7 +146,7 @@ func notTried(why error) []Finding {
 	return named("container", []Finding{warning("", "no container was tried: %v", why)})
 }
 
-// firstToAnswer returns the first of some addresses that accepts a connection.
+// firstToAnswer dials all addresses concurrently, and returns the first one to accept a connection.
 func firstToAnswer(ctx context.Context, addresses []string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience/2)
 	defer cancel()

@@ -1,5 +1,5 @@
-// Package jobsconfig lets `mezzo config` and `mezzo doctor` accept the job scheduler's configuration file. It runs
-// mezzo-jobs, because the host doesn't import the scheduler. Only the command line imports it.
+// Package jobsconfig lets `mezzo config` and `mezzo doctor` accept the job scheduler's configuration file. The host doesn't
+// import the scheduler, so this package runs mezzo-jobs to check the file. Only the command line imports this package.
 package jobsconfig
 
 import (

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
-// chooseAddress sets the daemons' listen address, using the operator's --address if possible. If the flag is a name that
-// doesn't work on this machine, or a public address behind NAT, it picks one of the machine's own addresses instead.
+// chooseAddress sets the daemons' listen address, normally to the operator's --address. It picks one of the machine's
+// own addresses if the flag is missing, is a public address behind NAT, or is a name that doesn't work on this machine.
 func (m *Machine) chooseAddress(ctx context.Context, r *record) {
 	given, found := r.Address, lookUp(ctx, r.Address)
 	switch {
@@ -54,8 +54,8 @@ func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	return slices.ContainsFunc(found, netip.Addr.IsLoopback) || len(found) == 0 && strings.EqualFold(host, hostname)
 }
 
-// isTranslated reports whether all the addresses are public and not on this machine, as with a cloud's NAT. A private
-// address that isn't on this machine is more likely a mistake than NAT.
+// isTranslated guesses whether the addresses reach this machine through NAT, as in a cloud. That's the case if they're all public
+// and none is on this machine. Private addresses don't count, because an unknown private address is more likely a mistake.
 func isTranslated(found []netip.Addr) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return a.IsPrivate() || !a.IsGlobalUnicast() || isOwn(a) })
 }
@@ -137,7 +137,7 @@ func defaultInterface() string {
 	return ""
 }
 
-// checkAddress returns an error unless the address belongs to this machine, and the masters could connect to it.
+// checkAddress checks that r.Address belongs to this machine. It rejects a loopback address if the masters are on other machines.
 func checkAddress(r *record) error {
 	l, err := net.Listen("tcp", net.JoinHostPort(r.Address, "0"))
 	if err != nil {

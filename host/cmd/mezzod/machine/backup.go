@@ -115,7 +115,7 @@ func (s *Saved) count(p backupfile.Part) {
 	}
 }
 
-// openJobs asks the leading job scheduler for its parts of a backup.
+// openJobs asks the leading job scheduler for a backup of its data, and returns the response body.
 func openJobs(ctx context.Context, c *client.Client) (io.ReadCloser, error) {
 	api, err := findLeadingScheduler(ctx, group.Client{Login: c.Client})
 	if err != nil {

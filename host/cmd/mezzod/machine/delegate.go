@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// delegate controls the daemons when their supervisor runs in another process. It has that supervisor start the
-// daemons, so that they all still stop when the supervisor's process is stopped.
+// delegate controls the daemons when their supervisor runs in another process. It asks that supervisor to start each
+// daemon, instead of starting the daemon itself. That way, stopping the supervisor still stops all daemons.
 type delegate struct{ *supervisor }
 
 // requestFile returns the path of the file that exists while a delegate waits for the supervisor to start d.
@@ -38,7 +38,7 @@ func (s delegate) start(ctx context.Context, d daemon) error {
 	return nil
 }
 
-// serveRequest starts a daemon if a delegate has asked for it. It skips a failed daemon, because supervisor.keep restarts those.
+// serveRequest starts d if a delegate has asked for that. If d has failed, serveRequest leaves the restart to supervisor.keep.
 func (s *supervisor) serveRequest(ctx context.Context, d daemon) {
 	if !exists(s.requestFile(d)) || s.keeps(d) && !s.running(ctx, d) {
 		return

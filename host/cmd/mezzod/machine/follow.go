@@ -124,7 +124,7 @@ func (m *Machine) moveResolvers(ctx context.Context, r *record, masters []string
 	return nil
 }
 
-// switchMasters stops the daemons, and makes them start with other masters next time.
+// switchMasters stops the daemons, and configures them to use the given masters the next time they start.
 func (m *Machine) switchMasters(ctx context.Context, r *record, masters []string, foreground bool) error {
 	if r.Masters = masters; r.Kind == MasterKind {
 		r.Masters = append(r.Masters, r.at(masterPort))

@@ -101,7 +101,7 @@ func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string,
 	return strings.Join(append(lines, "Nothing is deleted: its configuration, data and volumes move into folders named "+asideMark+"DATE."), "\n"), nil
 }
 
-// majorityAdvice warns against resetting a master that has a vote. It returns "" if the machine knows of no other master.
+// majorityAdvice returns a warning that a forced reset may cost the other masters their majority, or "" if that doesn't apply.
 func (m *Machine) majorityAdvice(r *record) string {
 	if r.Kind != MasterKind || r.State == preparing || len(m.knownMasters(r)) < 2 {
 		return ""
@@ -163,7 +163,7 @@ func (m *Machine) withdraw(ctx context.Context, r *record, force bool) error {
 	return m.advance(r, left)
 }
 
-// endTasks makes the agent end its tasks and exit. Tasks outlive their agent, so a stopped agent is started first.
+// endTasks makes the agent end its tasks and exit. Tasks keep running while their agent is stopped, so it starts the agent if needed.
 func (m *Machine) endTasks(ctx context.Context, r *record) error {
 	if !m.services.running(ctx, agent) {
 		if err := m.services.start(ctx, agent); err != nil {

@@ -87,7 +87,6 @@ func (m *Machine) identity(r *record) bootstrap.Machine {
 	return bootstrap.Machine{WorkDir: m.dataDir(agent), TLSDir: m.tlsDir(), KeyFile: m.keyFile(), Hosts: r.hosts()}
 }
 
-// caFile returns the file with the cluster's CA.
 func (m *Machine) caFile(r *record) string {
 	if r.Kind == MasterKind {
 		return filepath.Join(m.tlsDir(), bootstrap.CAFile)
@@ -95,7 +94,7 @@ func (m *Machine) caFile(r *record) string {
 	return bootstrap.AgentCAFile(m.dataDir(agent))
 }
 
-// command returns a command line for messages, with --dir if the machine needs it.
+// command formats a `mezzo cluster` command to suggest in a message. It adds --dir and --foreground if this machine needs them.
 func (m *Machine) command(arguments string) string {
 	if !m.installed() {
 		if arguments == "init" || arguments == "join" || strings.HasPrefix(arguments, "follow") {

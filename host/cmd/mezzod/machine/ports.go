@@ -72,7 +72,7 @@ func namesPorts(resources string) bool {
 	})
 }
 
-// resources returns the agent's resources setting: the operator's value plus OfferedPorts, in the same notation.
+// resources returns the agent's resources setting. It appends OfferedPorts to the operator's value, which may be JSON or plain text.
 func (r *record) resources() string {
 	if len(r.OfferedPorts) == 0 {
 		return r.Resources

@@ -34,8 +34,8 @@ func isShipped(d daemon, text []byte) bool {
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// checkUnused returns an error if setting up this machine would overwrite an operator's files or interrupt work. The package's
-// default configuration files don't count. Neither does the data of daemons that used those files, if the daemons are idle.
+// checkUnused returns an error if setting up this machine would overwrite an operator's files or interrupt work. It ignores the
+// default configuration files that the OS package installed. It also ignores the data of idle daemons that ran with those files.
 func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	var own []string
 	for _, d := range allDaemons() {

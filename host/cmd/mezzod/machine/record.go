@@ -95,7 +95,7 @@ type record struct {
 	Fingerprint string `json:"fingerprint"`
 	// AgentOnNetwork is set if the agent is on the cluster network.
 	AgentOnNetwork bool `json:"agent_on_network,omitempty"`
-	// OfferedPorts are chosen once, because an agent that loses resources can't keep its tasks. They are empty if Resources names ports.
+	// OfferedPorts is chosen only once, because an agent that loses resources can't keep its tasks. It's empty if Resources lists ports.
 	OfferedPorts []portRange `json:"offered_ports,omitempty"`
 	// Restored is the time of the backup that init restored the cluster from, if any.
 	Restored time.Time `json:"restored,omitzero"`

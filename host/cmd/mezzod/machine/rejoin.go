@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// formerAgent is the folder that the agent had until the machine left a cluster.
+// formerAgent describes an old agent folder that was set aside when the machine left a cluster.
 type formerAgent struct {
 	dir  string
 	date string
@@ -38,7 +38,7 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 		}
 	}
 	slices.SortFunc(all, func(a, b formerAgent) int { return cmp.Compare(b.date, a.date) })
-	// If setAside was interrupted, the CA can be in one folder and the plugins in the next. In that case, use the earlier folder's CA.
+	// An interrupted setAside can leave the CA in one folder and the plugins in a newer one. The newer folder then inherits the CA.
 	for n := len(all) - 2; n >= 0; n-- {
 		if earlier := all[n+1]; all[n].cas == nil && !exists(filepath.Join(earlier.dir, "plugins")) {
 			all[n].cas = earlier.cas
@@ -52,8 +52,8 @@ func (f formerAgent) belongedTo(fingerprint string) bool {
 }
 
 // returnVolumes restores the local volumes that the agent used to have in this cluster. It skips volumes from other
-// clusters, because a team here with the same name as their owner would get the data. Volumes are renamed, not copied,
-// because their IDs are stored in extended attributes.
+// clusters, because a team in this cluster might have the same name as their owner, and would get the data. Volumes are
+// renamed, not copied, because their IDs are stored in extended attributes.
 func (m *Machine) returnVolumes(r *record) error {
 	for _, former := range m.formerAgents() {
 		folder := volumeFolder(former.dir)

@@ -23,7 +23,7 @@ import (
 
 const byHostname = "The masters know an unreachable agent only by its host name and its ID, not by its address."
 
-// target lists the daemons that the cluster knows on one machine. A machine that rejoined under new agent IDs has several agents.
+// target lists the cluster's daemons on the machine being removed. It has several agents if the machine rejoined under new agent IDs.
 type target struct {
 	masters    []raftstore.Member
 	schedulers []team.Address
@@ -177,8 +177,8 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 		}
 		return bootstrap.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
 	}
-	// The order matters. If the agent may be running, mark it gone first, so that it finds out and ends its tasks.
-	// Otherwise, revoke first, because the registry forgets the certificate of an agent that is gone.
+	// The order matters. If the agent may be running, mark it as gone first, so that the agent is told and ends its tasks.
+	// Otherwise, revoke the certificate first, because the registry forgets an agent's certificate once the agent is gone.
 	steps := []func() error{revoke, markGone}
 	if a.Address != "" {
 		slices.Reverse(steps)
@@ -194,7 +194,7 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 func leavePath(raft string) string { return "/masters/leave?master=" + url.QueryEscape(raft) }
 
 // planMasterRemoval explains how removing the master at the given Raft address would affect the quorum. It fails if the
-// leader would refuse, because this master is the last one or is needed for a majority.
+// leader would refuse the removal, which happens if that master is the last one or is needed for a majority.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
 	// A leader that just lost its majority would still approve the removal, so check the quorum first. The check is
 	// skipped if the masters can't be listed, as when the policies hide them.

@@ -156,7 +156,7 @@ func (s restoring) retireFormerAgents(r *record) error {
 	return nil
 }
 
-// runProgram runs another of Mezzo's programs, and returns that program's error message as the error.
+// runProgram runs one of Mezzo's programs. If the program fails, the returned error holds the message that it printed.
 func (m *Machine) runProgram(ctx context.Context, name string, arguments ...string) error {
 	cmd := exec.CommandContext(ctx, config.Program(m.programs, name), arguments...)
 	cmd.Env, cmd.SysProcAttr = withoutLogin(os.Environ()), childAttributes() // dies if this process is killed

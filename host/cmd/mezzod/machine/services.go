@@ -11,7 +11,7 @@ import (
 
 const poll = 200 * time.Millisecond
 
-// daemon is the name of a daemon's configuration file, folder and unit, without prefix or suffix.
+// daemon identifies one of a machine's daemons. The names of its configuration file, folder and systemd unit derive from this string.
 type daemon string
 
 const (

@@ -24,7 +24,7 @@ type Options struct {
 	// Report is called once the machine is ready.
 	Report func(Result) error
 
-	// brought lists the files that the operator may have copied to a new machine. The check that the machine is unused ignores them.
+	// brought lists the files that the operator may have copied to a new machine for a restore. checkUnused ignores them.
 	brought []string
 }
 
@@ -103,7 +103,7 @@ func (m *Machine) setUp(ctx context.Context, o Options, p procedure) (err error)
 	return nil
 }
 
-// begin returns the machine's record, and locks the machine. For a new machine, it makes all checks before it changes anything.
+// begin locks the machine and returns its record. On a new machine, nothing is changed until all checks have passed.
 func (m *Machine) begin(ctx context.Context, o Options, p procedure) (r *record, unlock func(), err error) {
 	var planned *record
 	if !exists(m.recordFile()) {
@@ -199,7 +199,7 @@ func (m *Machine) resume(ctx context.Context, o Options, p procedure, r *record)
 	return checkUnits(ctx, r.Kind)
 }
 
-// bringUp takes a machine from any state to ready, and then unlocks it.
+// bringUp finishes any remaining setup, starts the daemons, and waits until they're ready. It calls unlock before it returns.
 func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record, unlock func()) (Result, error) {
 	defer unlock()
 	m.adviseOnFirewalls(ctx, r)

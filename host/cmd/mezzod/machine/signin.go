@@ -37,7 +37,7 @@ func (m *Machine) reportSignIn(who string, err error) {
 	}
 }
 
-// ownsLogins reports whether this user owns the folder for saved logins, or its parent if the folder doesn't exist yet.
+// ownsLogins reports whether this user owns the folder for saved logins. If the folder doesn't exist, it checks the nearest parent.
 func ownsLogins() bool {
 	dir, err := savedlogin.Folder()
 	if err != nil {

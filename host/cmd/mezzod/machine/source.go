@@ -73,7 +73,7 @@ type opened struct {
 	ca  certificate.CA
 }
 
-// open reads a source, and changes nothing.
+// open checks the backup and decrypts its registry. It doesn't change any files.
 func (s Source) open() (*opened, error) {
 	text, err := os.ReadFile(s.KeyFile)
 	if err != nil {
@@ -157,7 +157,7 @@ func (o *opened) port() int {
 	return 0
 }
 
-// moveTo makes a machine the only master and job scheduler in the registry.
+// moveTo edits the backup's registry, so that the machine in r will run the cluster's only master and job scheduler.
 func (o *opened) moveTo(r *record, now time.Time) {
 	documents := &o.State.Documents
 	documents.SkipVersions(now)

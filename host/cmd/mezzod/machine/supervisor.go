@@ -199,7 +199,7 @@ func (s *supervisor) whyEnded(_ context.Context, d daemon) string {
 	return lastError(log[max(0, len(log)-tail):]) + "see " + s.logFile(d)
 }
 
-// wait starts the daemons that other commands ask for. It returns when ctx ends, or when all daemons have stopped.
+// wait blocks until ctx ends or all daemons have stopped. Meanwhile, it serves other commands' requests to start a daemon.
 func (s *supervisor) wait(ctx context.Context) {
 	for slices.ContainsFunc(allDaemons(), s.keeps) && backoff.Sleep(ctx, poll) == nil {
 		for _, d := range allDaemons() {

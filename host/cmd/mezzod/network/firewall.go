@@ -28,7 +28,7 @@ type Blockage struct {
 	Command string `json:"command"`
 }
 
-// FindBlockages reads this machine's firewalls. It needs root on Linux, and changes nothing. programs is the folder with Mezzo's programs.
+// FindBlockages returns this machine's firewalls that don't meet the given needs. It requires root on Linux, and changes nothing.
 func FindBlockages(ctx context.Context, programs string, needs Needs) (found []Blockage, _ error) {
 	argument, _ := json.Marshal(needs) // can't fail: only numbers and addresses
 	out, err := runIsolator(ctx, programs, "firewall", string(argument))

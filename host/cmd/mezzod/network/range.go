@@ -62,7 +62,7 @@ type Route struct {
 	Interface string
 }
 
-// nowhere is the Interface of a route that drops or refuses packets.
+// nowhere is the value of Route.Interface for a route that drops or rejects packets.
 const nowhere = "blackhole"
 
 // Routes are a machine's routes.
@@ -82,7 +82,7 @@ func ReadRoutes() (all Routes) {
 	return append(all, kernelRoutes()...)
 }
 
-// Foreign returns the routes that the agent's network didn't add.
+// Foreign returns all routes except those that the agent added for the cluster network.
 func (rs Routes) Foreign() (foreign Routes) {
 	for _, r := range rs {
 		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != nowhere { // the agent adds a blackhole route for the range

@@ -24,9 +24,9 @@ type policyCluster struct {
 	policystore.State
 
 	documents replica.Client
-	// recovering is set with --recover, whose token is only valid for documents.
+	// recovering is true if the user passed --recover. The command's token is then only valid for documents.
 	recovering bool
-	// config is the path of a configuration file, whose authorizer provides the policy tools. If it's empty, authorizer-opa is used.
+	// config is the path of a configuration file. The policy tools come from that file's authorizer, or by default from authorizer-opa.
 	config string
 }
 
@@ -75,7 +75,7 @@ func (c *policyCluster) authorizerName(ctx context.Context) (policystore.Authori
 
 func (c *policyCluster) client() *client.Client { return &client.Client{Client: c.documents.Masters} }
 
-// withTools calls f with the tools of an authorizer that has loaded these policies and teams. teams may be empty.
+// withTools starts an authorizer with the given policy files and teams document, and calls f with its tools. The document may be empty.
 func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, teams []byte, f func(*policytools.Tools) error) error {
 	spec, _, err := toolsOf(c.config, true)
 	if err != nil {

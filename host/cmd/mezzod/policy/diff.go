@@ -132,7 +132,7 @@ func (p *policies) reportLines(r policydiff.Report, logs, tasks bool) (lines []s
 	return lines
 }
 
-// compared prints a report. If the report calls for a nonzero exit code, the code is returned as a cli.ExitError.
+// compared prints a report. It returns a cli.ExitError if the report shows changed decisions or is incomplete.
 func (p *policies) compared(w io.Writer, r policydiff.Report, logs, tasks bool) error {
 	lines := p.reportLines(r, logs, tasks)
 	if r.TasksError != "" && !logs {

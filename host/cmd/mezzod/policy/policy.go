@@ -44,8 +44,8 @@ policies of an existing configuration. In a cluster with shared policies, push a
 	return cmd
 }
 
-// use starts the authorizer, and calls f with the authorizer's tools and the absolute form of the paths. If the work
-// takes more than a second, it prints the doing argument as a progress message.
+// use starts the authorizer, and calls f with the authorizer's tools and the paths made absolute. The doing argument is
+// a progress message, which is printed if the work takes more than a second.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}

@@ -22,8 +22,8 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// toolSetup returns the authorizer that provides the tools, and the shared documents to give it. With --shared, the documents
-// come from the cluster. Otherwise, --config names a daemon's configuration, and they come from that daemon's local copy.
+// toolSetup returns the authorizer that provides the policy tools, and the shared documents that it should load. With --shared,
+// the documents come from the cluster. Otherwise, they come from the local copy kept by the daemon whose file --config names.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {
@@ -84,7 +84,7 @@ func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	return stored.All(), err
 }
 
-// clusterDocuments returns the cluster's teams. It adds the pushed policies if the authorizer uses them and paths is empty.
+// clusterDocuments returns the cluster's teams. If no paths are given and the authorizer uses pushed policies, it returns those too.
 func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, paths []string) ([]document.Document, error) {
 	c, err := p.Client()
 	if err != nil {

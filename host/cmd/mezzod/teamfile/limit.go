@@ -10,8 +10,8 @@ import (
 // impliedLimits returns the limits that the default policies assume for a team whose Limits field is nil.
 func impliedLimits() []string { return []string{"cpus"} }
 
-// limitsOf returns the limits to store for a team. If the team's block declares none, an existing team keeps its current limits. A
-// team from an earlier release may have fewer rights than a new team gets, and applying an unchanged file must not grant it more.
+// limitsOf returns the limits to store for a team. An existing team keeps its current limits if its block declares none. That's because
+// a team from an earlier release may have fewer rights than a new team gets, and applying an unchanged file must not add rights.
 func (c Cluster) limitsOf(name string, declared []string) []string {
 	before, exists := c.Teams.Teams[name]
 	switch {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// anyNetwork is how a file allows all networks. The teams document stores it as a nil list, which all versions of
-	// the policies understand.
+	// anyNetwork is the value in a teams file that allows all networks. The teams document uses a nil list instead,
+	// because all versions of the policies understand that.
 	anyNetwork = "*"
 	// hostNetwork is the network of the machine itself.
 	hostNetwork = "host"
@@ -64,8 +64,8 @@ func (c Cluster) newTeam(name string) team.Team {
 	return team.Team{Networks: []string{clusternet.Name}, DefaultNetwork: clusternet.Name, LowPorts: new(false)}
 }
 
-// defaultNetworkOf returns the default network of a team whose block names none. The team keeps its old default, unless
-// it loses the right to use that network.
+// defaultNetworkOf picks a team's default network when its block doesn't set one. The team keeps its old default,
+// unless it loses the right to use that network.
 func (c Cluster) defaultNetworkOf(t, before team.Team) string {
 	earlier := cmp.Or(before.DefaultNetwork, hostNetwork)
 	switch {

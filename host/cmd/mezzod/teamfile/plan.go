@@ -199,7 +199,7 @@ func (p *Plan) usesRole(role string) bool {
 	return false
 }
 
-// ChangesTeams reports whether the document changes, and not only quotas.
+// ChangesTeams reports whether the plan changes the teams document. It's false if only quotas change.
 func (p *Plan) ChangesTeams() bool {
 	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Kind != "quota" })
 }

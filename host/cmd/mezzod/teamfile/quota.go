@@ -65,7 +65,7 @@ func (p *parser) readQuota(role string, block *hcl.Block) {
 	p.file.Quotas[role] = q
 }
 
-// readAmounts decodes resource amounts. It rounds them to three decimals as the master does, so that a file can match the cluster.
+// readAmounts decodes resource amounts. Like the master, it rounds them to three decimals, so that a plan shows no false changes.
 func (p *parser) readAmounts(a *hcl.Attribute) (amounts Amounts) {
 	if a == nil {
 		return nil

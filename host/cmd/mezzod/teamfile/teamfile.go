@@ -18,7 +18,7 @@ import (
 
 // File is what a teams.hcl declares.
 type File struct {
-	// Admins, AdminGroups and Monitors are nil if the file leaves them as they are.
+	// Admins, AdminGroups and Monitors are nil if the file omits them. The cluster then keeps its current lists.
 	Admins, AdminGroups, Monitors []string
 	// Teams holds the teams with their defaults filled in. A team has an ID only if the file sets it. Plan adds the
 	// networks, which depend on the cluster.

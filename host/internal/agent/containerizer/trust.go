@@ -1,6 +1,6 @@
 package containerizer
 
-// Trust is how much policy trusts a container with an image. Don't renumber the values: they're in records and in messages between daemons.
+// Trust is how much the policies trust a container with an image. Don't renumber the values: daemons store and exchange them.
 type Trust uint8
 
 const (

@@ -101,8 +101,8 @@ func (k *keepsError) Read(p []byte) (n int, _ error) {
 	return n, k.err
 }
 
-// startsLikeTar reports whether r has tar's magic number. Check this before other formats, because a tar archive starts
-// with a file name, which can look like their magic numbers.
+// startsLikeTar reports whether r has tar's magic number. Test for tar first, because a tar archive starts with a file
+// name, and that name could be mistaken for another format's magic number.
 func startsLikeTar(r *bufio.Reader) bool {
 	const magicAt, blockSize = 257, 512
 	block, err := r.Peek(blockSize)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// uploadScheme is copied from package uploaduri, because only mezzo-fetch imports that package.
+// uploadScheme duplicates uploaduri.Scheme, so that the agent doesn't have to import that package.
 const uploadScheme = "mezzo-upload"
 
 // IsUpload reports whether a URI refers to a job's upload. For such a URI, OutputFile is the folder to unpack the upload into.

@@ -23,7 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// Inventory is what an agent has. Call OpenIsolators and AskHooks first, in this order.
+// Inventory tracks an agent's resources and attributes. Before using it, call OpenIsolators and then AskHooks.
 type Inventory struct {
 	Conf  *config.Agent
 	Store *durable.Store

@@ -38,7 +38,7 @@ func (f folder) refusal(factor uint64) agent.Refusal {
 	return agent.Refusal{}
 }
 
-// filledBy reports whether a sandbox uses at least as many bytes or inodes as the folder must have free.
+// filledBy reports whether a sandbox is large enough to be blamed for a full disk: at least f.least bytes, or minInodes inodes.
 func (f folder) filledBy(sandbox string) (filled bool) {
 	var bytes, inodes uint64
 	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // what can't be read doesn't count
@@ -62,8 +62,8 @@ func (f folder) filledBy(sandbox string) (filled bool) {
 const diskGlance = 250 * time.Millisecond
 
 // WatchDisk periodically tells the state machine how full the sandboxes' disk is, until ctx ends. While free space is below
-// GCDiskHeadroom and shrinking, it reports every diskGlance, and calls dropCache. Reports make the agent delete sandboxes, so a disk
-// that's full but stable stays on the normal schedule. Otherwise, a short task's output would be gone before anyone could read it.
+// GCDiskHeadroom and shrinking, it reports more often, and calls dropCache. A disk that's full but stable gets no extra
+// reports. Each report deletes sandboxes, so extra reports would remove a short task's output before anyone could read it.
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)

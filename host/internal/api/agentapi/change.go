@@ -45,7 +45,7 @@ type need struct {
 	object auth.Object
 }
 
-// permitChange returns an error unless the caller may change something that holds tenants' data. It completes and writes the audit record.
+// permitChange checks that the caller may change something that holds tenants' data. It writes the decision to the audit log.
 func (e *Endpoints) permitChange(r *http.Request, who auth.Principal, entry auth.Entry, needs ...need) error {
 	entry.Principal, entry.Address = who, r.RemoteAddr
 	err := e.checkRoute(r, who, needs[0].action)

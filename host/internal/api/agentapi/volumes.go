@@ -99,7 +99,7 @@ type permittedVolume struct {
 
 // permitVolume authorizes a request and returns the volume that it names. The parameters are the query keys that hold
 // volume names. The caller needs permission for the action on the first volume, and write permission on any others. On
-// success, the request gives up its seat at the gate, because the plugin does the work.
+// success, the request stops counting against the gate's concurrency limit, because the plugin does the rest of the work.
 func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action authorizer.Action, parameters ...string) (v permittedVolume, _ error) {
 	query := r.URL.Query()
 	v.ref = containerizer.VolumeRef{Driver: query.Get("driver"), Name: query.Get("name"), ID: query.Get("id"), Principal: who.Name}

@@ -124,8 +124,7 @@ func (c *Calls) Decode(ctx context.Context, _ auth.Principal, media Media, body 
 	return done, err
 }
 
-// decodeHeld decodes body into call, and charges the request for the memory that call needs. That charge replaces booked, the number of
-// bytes already charged for the body. done releases the charge.
+// decodeHeld decodes body into call. It replaces the request's earlier memory charge (booked) with the size of the decoded call.
 func decodeHeld(ctx context.Context, media Media, body []byte, call proto.Message, booked int64) (size int64, done func(), err error) {
 	if size, err = decodedSize(media, body, call); err != nil {
 		return 0, nil, err
@@ -140,7 +139,7 @@ func decodeHeld(ctx context.Context, media Media, body []byte, call proto.Messag
 	return size, done, nil
 }
 
-// holdDecoded changes the request's memory charge from booked bytes to size bytes. done releases the charge.
+// holdDecoded replaces the request's earlier memory charge (booked) with a charge of size bytes. Call done to release it.
 func holdDecoded(ctx context.Context, size, booked int64) (done func(), err error) {
 	if size > maxDecoded {
 		return nil, Errorf(http.StatusRequestEntityTooLarge, "The request needs more than %d bytes of memory, the limit for each call", maxDecoded)
@@ -164,7 +163,7 @@ func decodeCall(media Media, body []byte, call proto.Message, floats int) error 
 	return checkStrings(call.ProtoReflect(), false)
 }
 
-// decode decodes a body into m. Errors use Mesos's wording. The floats argument limits floats in JSON: pass maxFloats or noFloats.
+// decode decodes a body into m. Errors use Mesos's wording. For the limit on floats in a JSON body, pass maxFloats or noFloats.
 func decode(media Media, body []byte, m proto.Message, floats int) error {
 	name := m.ProtoReflect().Descriptor().Name()
 	if media == Protobuf {
@@ -189,8 +188,8 @@ func decode(media Media, body []byte, m proto.Message, floats int) error {
 const (
 	// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
 	maxExtremes = 8
-	// maxFloats is how many floats a call may have, because a float such as 9007199254740993 takes about 1 µs to parse.
-	// The limit doesn't affect an ACCEPT, which would exceed maxDecoded before it had that many resources.
+	// maxFloats is how many floats a call may have. It's limited because a float such as 9007199254740993 takes about 1
+	// µs to parse. An ACCEPT call never hits this limit, because that many resources would exceed maxDecoded first.
 	maxFloats = 100_000
 	noFloats  = -1
 )

@@ -74,7 +74,7 @@ func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, sto
 // recheck is how often the credentials of an open request are checked again.
 const recheck = 10 * time.Second
 
-// outlives blocks until the request ends (false), or until the principal loses its credentials or its permission (true).
+// outlives blocks until the request ends, or the principal loses its credentials or permission. It returns false if the request ended.
 func outlives(ctx context.Context, who auth.Principal, right *lostRight) bool {
 	var expired <-chan time.Time
 	if !who.Expires.IsZero() {

@@ -17,8 +17,8 @@ func In(c admit.Class) func(*http.Request) admit.Class {
 	return func(*http.Request) admit.Class { return c }
 }
 
-// ByType is the Route.Class for calls whose class depends on their type, so the handler must call Enter after decoding. Short calls start
-// in the Agents class, because they may be acknowledgements, which shouldn't wait behind the principal's requests in the Changes class.
+// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter after decoding the call. Short
+// calls may be acknowledgements, so they start in the Agents class, where they don't wait behind the principal's Changes requests.
 func ByType(r *http.Request) admit.Class {
 	if r.ContentLength <= shortBody && r.ContentLength >= 0 || isRecords(r) {
 		return admit.Agents
@@ -26,7 +26,7 @@ func ByType(r *http.Request) admit.Class {
 	return admit.Changes
 }
 
-// Enter moves a request to a class, unless it's already seated in that class. It returns an error only if the request's context ends.
+// Enter waits until the gate admits the request to class c, unless it already has. It fails only if the request's context ends.
 func Enter(ctx context.Context, c admit.Class) error {
 	t := admit.From(ctx)
 	if now, seated := t.Seated(); seated && now == c {

@@ -24,7 +24,7 @@ type longResponse struct {
 	written int
 	largest int // size of the largest piece
 	held    int
-	// borrowed counts the piece buffers that the response holds, and own counts the buffers charged to its ticket.
+	// borrowed counts the pieces that the response holds from the shared pool. The own field counts the pieces charged to its ticket.
 	borrowed, own int
 }
 
@@ -71,8 +71,8 @@ func (l *longResponse) hold(bytes int) error {
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created charges for the buffers that were needed to build a piece. Buffers never shrink, so the charge depends only on the largest
-// piece so far. A piece above LargeObject costs several times its size, because its object is decoded and encoded all at once.
+// created charges the request for the memory used to build a piece of the response. Buffers never shrink, so only the largest piece
+// so far counts. A piece above LargeObject costs several times its size, because its object is decoded and encoded all at once.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil

@@ -33,8 +33,7 @@ type Route struct {
 	// Also is an optional authenticator for credentials that only this route accepts. It must return
 	// auth.ErrNoCredentials for other kinds of credentials, and an *Error for wrong credentials.
 	Also func(*http.Request) (auth.Principal, error)
-	// Exact restricts the route to Path itself. Without Exact, the route also gets requests for paths below Path, unless a
-	// longer route matches.
+	// Exact restricts the route to Path itself. By default, a route also gets the paths below Path, unless a longer route matches.
 	Exact bool
 	// Body says whether the body of a request may be a stream.
 	Body Body
@@ -157,7 +156,7 @@ func forbiddenText(err error) string {
 	return ""
 }
 
-// isPlain reports whether the request's route has no Class function. AllowHalfClose takes that to mean it isn't a stream.
+// isPlain reports whether a request's route has no Class function. AllowHalfClose assumes that such a request isn't a stream.
 func (m *Mux) isPlain(r *http.Request) bool {
 	route, _ := m.find(r.URL.Path)
 	return route.Class == nil

@@ -35,7 +35,7 @@ type Pending struct {
 // Source provides one subscriber's view of a daemon. S is the type of the daemon's state, and C is the type of a change.
 type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
-	// Snapshot returns the get_state field. After writing it, call the failed function, which returns an error if it's incomplete.
+	// Snapshot returns the get_state field as a part. After writing the part, call failed() to find out whether it was incomplete.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)
@@ -49,7 +49,7 @@ type follower[S any, C feed.Change] struct {
 	out  *stream.Stream
 }
 
-// Serve answers a SUBSCRIBE until the client leaves or stalls, the request is shed, or the feed ends.
+// Serve answers a SUBSCRIBE call. It runs until the client leaves or stalls, the gate drops the request, or the feed ends.
 func (src Source[S, C]) Serve(w http.ResponseWriter, r *http.Request, who auth.Principal, media endpoint.Media, all *Subscribers) error {
 	ctx, leave := all.join(r.Context(), who)
 	defer leave()
@@ -72,7 +72,7 @@ func (src Source[S, C]) Serve(w http.ResponseWriter, r *http.Request, who auth.P
 	return nil
 }
 
-// begin sends SUBSCRIBED, as fast as the client reads it.
+// begin sends the SUBSCRIBED event, which holds the snapshot. It writes only as fast as the client reads.
 func (s *follower[S, C]) begin(ctx context.Context, w http.ResponseWriter, media endpoint.Media, state *S) error {
 	defer s.Feed.Keep(ctx, s.who.Name)()
 	part, failed, err := s.Snapshot(ctx, state)
@@ -110,7 +110,7 @@ func (s *follower[S, C]) start(ctx context.Context, sub *feed.Subscription[S, C]
 	}
 }
 
-// follow sends changes and heartbeats. While the authorizer is down, changes wait.
+// follow sends changes and heartbeats. While the authorizer is down, it holds back the changes and retries.
 func (s *follower[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C]) error {
 	heartbeat := &operator.Event{Type: operator.Event_HEARTBEAT.Enum()}
 	ticker := time.NewTicker(heartbeatInterval)

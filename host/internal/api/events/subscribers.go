@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns an empty set with the given size limit. Subscribers pass through the gate whenever they create events.
+// NewSubscribers returns an empty set with the given size limit. A subscriber waits for the gate each time its events are built.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

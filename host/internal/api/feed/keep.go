@@ -21,9 +21,9 @@ type reader struct {
 	held     int64 // bytes charged to ticket
 }
 
-// Keep charges a request for keeping the current state in memory, which pins the old versions of objects that change
-// later. A principal's oldest reader is free, because it pins at most one copy of the state. Its second-oldest reader
-// pays for all changes since that reader began, which also covers whatever newer readers pin. The Feed may be nil.
+// Keep charges a request for keeping the current state in memory. Such a request, called a reader, pins the old versions of
+// objects that change later. A principal's oldest reader is free, because it pins at most one copy of the state. The second-oldest
+// reader is charged for all changes since it began. That charge also covers whatever the newer readers pin. The Feed may be nil.
 func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()) {
 	if f == nil {
 		return func() {}

@@ -58,8 +58,8 @@ func Usage(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter
 // hidden replaces the names of principals and frameworks that a caller may not see.
 const hidden = "(hidden)"
 
-// visibleUsage returns the records of the roles that the caller may see. The records of hidden frameworks are added up
-// for each role and period, so that a role's sum is the same for everybody.
+// visibleUsage returns the records of the roles that the caller may see. Frameworks that the caller may not see are
+// merged into one record per role and period, so that every caller gets the same total for a role.
 func visibleUsage(ctx context.Context, v *view.Viewer, all []allocator.UsageRecord) []allocator.UsageRecord {
 	type framework struct{ name, principal, role string }
 	type period struct {

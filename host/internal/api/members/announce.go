@@ -34,7 +34,7 @@ func (a *API) Problems() []string {
 // mastersHeader lists all masters' addresses, if there are several, so that clients can find the next leader.
 const mastersHeader = "Mezzo-Masters"
 
-// Announce lists the masters in the given header, if there are several. The address function picks each master's address.
+// Announce sets the given header to all masters' addresses, if there are several masters. The callback picks each master's address.
 func (a *API) Announce(w http.ResponseWriter, header string, address func(registry.Member) string) {
 	var all []string
 	for _, member := range a.Store.Addresses() {

@@ -52,7 +52,7 @@ func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
 	}
 }
 
-// pendingRecord is a request's only audit record. The agent can fill it in, but can't choose the principal or write a second record.
+// pendingRecord is a proxied request's audit record. The agent can fill it in, but can't choose the principal or add a second record.
 type pendingRecord struct {
 	// name is a random key for the record. Only the agent that serves the request is told the key.
 	name  string
@@ -98,7 +98,7 @@ func (p *Proxy) keepReport(pending *pendingRecord, encoded []byte) error {
 	return nil
 }
 
-// settle writes the master's own audit record if the agent changed or refused something without reporting it. resp may be nil.
+// settle writes the audit record if the agent changed or refused something, but didn't report it. The response may be nil.
 func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	e, changes, ok := p.take(pending)
 	switch {
@@ -117,8 +117,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	}
 }
 
-// note updates the record with one of the agent's authorization requests. The first request about a change sets the
-// record's action. If any change is denied, the whole record is marked as denied.
+// note updates the record when the agent asks the master for an authorization decision. The first change that the agent
+// asks about becomes the record's action. If any change is denied, the whole record is marked as denied.
 func (pending *pendingRecord) note(q auth.Question, o auth.Opinion) {
 	if !isChange(q) {
 		return

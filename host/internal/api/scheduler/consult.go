@@ -103,7 +103,7 @@ func deeperThan(levels int, value any) bool {
 	return levels < 0 || slices.ContainsFunc(inner, func(v any) bool { return deeperThan(levels-1, v) })
 }
 
-// couldLaunch authorizes a question's tasks as an ACCEPT call would.
+// couldLaunch reports for each task in q whether the policies would allow it to be launched in an ACCEPT call.
 func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *remoteauth.EncodedQuestion) (auth.Ruling, error) {
 	tasks, err := intended(who, q)
 	if err != nil {
@@ -143,7 +143,7 @@ func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
 	return nil
 }
 
-// intended builds the launches that a question describes, assuming a Linux agent. Tasks default to the framework's first role.
+// intended builds the launches that q asks about. It assumes a Linux agent. A task's role defaults to the framework's first role.
 func intended(who auth.Principal, q *remoteauth.EncodedQuestion) (launchParts, error) {
 	info := &mesos.FrameworkInfo{}
 	if err := endpoint.DecodeJSON(q.Framework, info); err != nil {

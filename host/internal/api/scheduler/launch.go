@@ -43,7 +43,7 @@ func eachLaunch(accept *scheduler.Call_Accept, do func(op, index int, info *meso
 	}
 }
 
-// trustAll allows every possible trust level. It computes master.Call.Trusted when the master has no authorizer.
+// trustAll computes master.Call.Trusted for a master without an authorizer. Each task gets all trust levels that are possible for it.
 func trustAll(accept *scheduler.Call_Accept) map[*mesos.TaskInfo]runas.Trusts {
 	trusted := map[*mesos.TaskInfo]runas.Trusts{}
 	eachLaunch(accept, func(_, _ int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
@@ -83,7 +83,7 @@ func (parts launchParts) objects() (objects []auth.Object) {
 	return objects
 }
 
-// judge records the denied tasks and the allowed trust levels in event. The decisions slice has an entry for each element of objects().
+// judge records in the event which tasks are denied, and which trust levels are allowed. It needs one decision per element of objects().
 func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Call) {
 	event.Trusted = map[*mesos.TaskInfo]runas.Trusts{}
 	explained := -1 // the last group whose Denial has a reason
@@ -117,7 +117,7 @@ func (p *launchPart) refusal() string {
 	return fmt.Sprintf("Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), task.Framework.User, task.AgentUser))
 }
 
-// launchCache holds the auth.Task of only the last launchPart used, because keeping them all could double the call's memory.
+// launchCache caches the auth.Task of the most recently used launchPart. Caching all of them could double the call's memory.
 type launchCache struct {
 	describe func(*mesos.TaskInfo) *auth.Task
 	last     *launchPart

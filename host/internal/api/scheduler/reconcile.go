@@ -18,7 +18,7 @@ import (
 const pageSize = 200
 
 // reconciler answers one subscription's large RECONCILE calls. It sends the answers a page at a time, as fast as the
-// framework reads them. The call itself returns at once, because a framework might not read events until then. The
+// framework reads them. A framework might not read events until its call has returned, so the call returns at once. The
 // framework's other calls don't wait for the pages. A reconciler is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint

@@ -66,8 +66,8 @@ func (s *Streams) end(id master.StreamID) (framework string) {
 	return sub.framework
 }
 
-// Send queues an event for a framework's stream. If the stream is no longer open, Send drops the event: the state machine already
-// knows about the closed stream, or soon will. If mayLose is set, the event may also be dropped as in stream.Stream.SendLosable.
+// Send queues an event for a framework's stream. It silently drops events for a closed stream, because the state machine finds
+// out about the closed stream anyway. With mayLose, it may also drop an event for an open stream; see stream.Stream.SendLosable.
 func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Event, mayLose bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

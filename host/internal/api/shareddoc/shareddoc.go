@@ -64,8 +64,8 @@ func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
 	return auth.Principal{Name: recoveryName}, nil
 }
 
-// authorize checks a path against the policies, unless the request has the recovery token. It checks the token itself
-// rather than the principal's name, because a login can have any name.
+// authorize checks a path against the policies, unless the request has the recovery token. A login can have any name,
+// even recoveryName, so authorize looks for the token itself and doesn't rely on the principal's name.
 func (a *API) authorize(r *http.Request, who auth.Principal, method, path string) (revision string, err error) {
 	if _, err := a.recoverer(r); err == nil {
 		return "", nil
@@ -144,7 +144,7 @@ func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d doc
 	return d, nil
 }
 
-// await waits up to longPoll for a document to change. The request gives up its seat at the gate while it waits.
+// await waits up to longPoll for a document to change. A waiting request doesn't count against the server's concurrency limit.
 func (a *API) await(ctx context.Context, known document.Document) error {
 	ticket := admit.From(ctx)
 	ticket.Pause()

@@ -30,7 +30,7 @@ const codePage = `Paste this code into the terminal where you have run 'mezzo lo
 Don't give it to anybody else. If you haven't just run that command, close this page.
 `
 
-// terminalAttempt derives the nonce from the PKCE verifier, so the token is tied to the terminal even if the provider ignores PKCE.
+// terminalAttempt derives the nonce from the PKCE verifier. This ties the ID token to the terminal even if the provider ignores PKCE.
 func terminalAttempt(verifier string) bearer.Attempt {
 	nonce := sha256.Sum256([]byte(terminalState + verifier))
 	return bearer.Attempt{State: terminalState, Nonce: hex.EncodeToString(nonce[:]), Verifier: verifier}

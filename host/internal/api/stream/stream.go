@@ -62,8 +62,8 @@ func Open(ctx context.Context) *Stream {
 // full, the gate may shed the request, which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
-// SendLosable is like Send, but drops the event if the client is behind and the gate's memory ledger would be more than
-// half full. That way, a flood of such events can't make the gate shed the stream.
+// SendLosable is like Send, but drops the event if the client is behind and the admission gate's memory budget would be
+// more than half used. That way, a flood of these events can't use up the budget and make the gate end the stream.
 func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
 // SendOnce is like SendLosable, but also drops the event if one with the same key is still queued. Use it for events that
@@ -245,7 +245,7 @@ func (s *Stream) render(media endpoint.Media, piece []queued, size int) (records
 	return records, ends, nil
 }
 
-// written releases the memory charge for written events and their buffer.
+// written releases the memory that was charged to the request's ticket for the written events and their buffer.
 func (s *Stream) written(size, buffer int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

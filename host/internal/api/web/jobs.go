@@ -17,8 +17,8 @@ import (
 // schedulerTime is the timeout for a request to a job scheduler. It's shorter than a page's own timeout.
 const schedulerTime = 15 * time.Second
 
-// jobs proxies /ui/jobs/v1/PATH to a job scheduler with the viewer's credentials. The job pages thus share the master's
-// origin, so people sign in only once. A tenant can choose a framework's URL, so the proxy contacts only u.Schedulers.
+// jobs proxies /ui/jobs/v1/PATH to a job scheduler with the viewer's credentials. This gives the job pages the master's origin,
+// so people sign in only once. The proxy contacts only u.Schedulers, never a framework's URL, because a tenant can set that URL.
 func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	listed, _ := u.Schedulers.Get() // an invalid list is empty
 	path, found := strings.CutPrefix(r.URL.RequestURI(), "/ui/jobs/v1/")

@@ -42,7 +42,7 @@ type Config struct {
 	Feed       *feed.Feed[master.State, master.Change]
 	Leadership endpoint.Leadership
 	Control    *auth.Control
-	// Audit has the recent denials.
+	// Audit provides the list of recently denied requests.
 	Audit *auth.Auditor
 	// Realm is the authentication realm for the UI's data. The static files are open to everybody.
 	Realm string
@@ -68,7 +68,7 @@ type UI struct {
 	shared sharedViews
 	limits limits
 	demand demand
-	// scheduler selects one of Schedulers. It's incremented when the selected scheduler fails.
+	// scheduler is the index of the job scheduler in use, modulo the number of schedulers. It's incremented when that scheduler fails.
 	scheduler atomic.Uint32
 }
 

@@ -60,7 +60,7 @@ func (o TokenOptions) Validate() error {
 	return nil
 }
 
-// CreateToken makes a token, and stores its hash in the cluster. Its expiry is based on the leader's clock.
+// CreateToken makes a token, and stores the token's hash in the cluster. The expiration time is based on the leader's clock.
 func CreateToken(ctx context.Context, c replica.Client, o TokenOptions) (*Token, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func random(size int) []byte {
 	return b
 }
 
-// describe returns what a master says about its cluster, and the master's time.
+// describe asks a master for a description of the cluster. It also returns the master's current time.
 func describe(ctx context.Context, masters *leader.Client) (cluster join.Cluster, now time.Time, err error) {
 	resp, err := masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: join.ClusterPath})
 	if err != nil {

@@ -32,13 +32,13 @@ const (
 type Cluster struct {
 	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
-	// CA is a pending write of the document that holds the CA's private key. The key exists nowhere else, so the caller
-	// must store this change.
+	// CA is a change that stores the CA's private key in a document. The caller must write this change, because the key
+	// exists nowhere else.
 	CA document.Change
 }
 
-// Found sets up a new cluster's first machine. It creates a CA, certificates for the master and the agent, and the cluster
-// key if m.KeyFile doesn't exist. Each call makes a new CA, so don't call Found again once the CA is in the registry.
+// Found sets up the first machine of a new cluster. It creates a CA, and certificates for the master and the agent. If m.KeyFile
+// doesn't exist, it also creates the cluster key. Each call makes a new CA, so don't call Found again once the CA is in the registry.
 func Found(m Machine) (Cluster, error) {
 	if err := certificate.Machine(m.Hosts).Check(); err != nil {
 		return Cluster{}, err

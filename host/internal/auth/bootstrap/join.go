@@ -23,7 +23,7 @@ type Joined struct {
 	Masters []string
 	// CA has the cluster's CAs, in PEM.
 	CA []byte
-	// Network is the same as join.Cluster.Network.
+	// Network is the document that describes the cluster network, if the masters have one.
 	Network []byte
 }
 
@@ -49,7 +49,7 @@ func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	return joinedTo(e.Cluster, "")
 }
 
-// Join trades a token for the certificate of the machine's agent. With a master's token, Join also stores the cluster key and the
+// Join exchanges a token for an agent certificate. If the token is for a master, Join also stores the cluster key and the
 // master's certificate. The token isn't stored. Joining again with the same folders doesn't count as another use of the token.
 func Join(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	s, err := m.connect(ctx, t)

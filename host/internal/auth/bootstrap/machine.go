@@ -116,8 +116,8 @@ func (m Machine) saveAgent(key *ecdsa.PrivateKey, cert, cas []byte) error {
 	return os.RemoveAll(m.pendingKey())
 }
 
-// saveMaster stores a master's files. It refuses to replace an existing cluster key file unless the old and new files
-// have a key in common, as they do during a key rotation.
+// saveMaster stores a master's files. A cluster key file can hold several keys during a rotation. saveMaster refuses to
+// replace an existing key file unless the old and new files have at least one key in common.
 func (m Machine) saveMaster(e join.Enrollment, cas []byte) error {
 	old, err := os.ReadFile(m.KeyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -91,8 +91,8 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 	return verified, err
 }
 
-// verify finds the CA with the given fingerprint, and checks that it signed the responding master's certificate. It
-// ignores validity dates so that a wrong clock can be reported as such. The verified session checks the dates later.
+// verify finds the CA with the given fingerprint, and checks that this CA signed the responding master's certificate. It ignores
+// validity dates, so that the caller can report a wrong clock instead of a certificate error. Later connections do check the dates.
 func verify(resp *http.Response, cluster join.Cluster, fingerprint string) (*x509.Certificate, error) {
 	cas, _ := x509.ParseCertificates(cluster.CAs) // on error, no CA matches
 	i := slices.IndexFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// CA is a cluster's own CA, which it uses to renew its masters' certificates. Both fields are in DER.
+// CA is the certificate authority that a cluster uses to renew its masters' certificates. Both fields are in DER.
 type CA struct {
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`
@@ -67,8 +67,8 @@ func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration
 	return true, Save(f.Cert, chain)
 }
 
-// fresh reports whether a certificate has more than half of the configured lifetime left, but no more than all of it.
-// The upper bound matters if the lifetime setting was shortened or the clock was set back.
+// fresh reports whether the time left on a certificate is more than half of the given lifetime, and at most the whole
+// lifetime. A certificate can have more time left than that if the lifetime setting was shortened or the clock was set back.
 func fresh(c *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	left := c.NotAfter.Sub(now)
 	return left > lifetime/2 && left <= lifetime

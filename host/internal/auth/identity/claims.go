@@ -55,8 +55,8 @@ func (c *claims) subject() string {
 	return whole[:maxSubject-len(hash)] + hash
 }
 
-// jobOf returns the team and job from a task's labels, if any. It fails unless that team's scheduler set the labels. It
-// identifies the scheduler by its principal, because after a failover any agent can supply the framework's description.
+// jobOf returns the team and job from a task's labels, if any. It fails unless that team's scheduler set the labels. The scheduler
+// is identified by its principal. The framework's description can't be trusted, because after a failover it may come from any agent.
 func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job string, err error) {
 	teamName, job = label(info, team.TeamLabel), label(info, team.JobLabel)
 	if teamName == "" && job == "" {

@@ -66,7 +66,7 @@ func New(c Config) *Issuer {
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
 // Maintain creates and rotates the keys until ctx ends. Call it only on the leader. Older releases can't open a
-// registry that contains documents, so Maintain never writes a cluster's first document. If there are no documents yet,
+// registry that contains documents, so Maintain does nothing until the cluster has at least one document. Before then,
 // the keys are created by the first token request or by an operator's command.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
@@ -104,7 +104,7 @@ func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time
 	return r, nil
 }
 
-// signingKeys returns a keyring whose Current key may sign tokens with the configured lifetime.
+// signingKeys returns the keyring. It first updates the keyring if there's no Current key or that key's TokenLifetime is too short.
 func (i *Issuer) signingKeys(ctx context.Context) (keyring, error) {
 	r, _ := i.keys.Get() // edit reports an invalid document
 	if current := r.find(Current); current != nil && current.TokenLifetime >= i.TokenLifetime {

@@ -67,8 +67,8 @@ func (i *Issuer) Routes() []endpoint.Route {
 	}
 }
 
-// discovery responds with the OpenID Connect Discovery metadata. Unless an issuer is configured, jwks_uri points to
-// this master. That's because the default issuer is the URL of one particular master, which may be down.
+// discovery responds with the OpenID Connect Discovery metadata. The default issuer is the URL of one particular
+// master, which may be down. So if no issuer is configured, jwks_uri points to the master that answers the request.
 func (i *Issuer) discovery(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	keys, _ := i.keys.Get() // an invalid document has no keys
 	if i.name(keys) == "" {

@@ -51,7 +51,7 @@ func describe(agent string, r link.TokenRequest) string {
 
 func refuse(reason any) error { return fmt.Errorf("%w: %v", link.ErrTokenRefused, reason) }
 
-// decide checks that the agent may have the requested token, and returns its claims. It also fills in the audit entry.
+// decide checks that the agent may have the requested token, and returns the token's claims. It also fills in the audit entry.
 func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r link.TokenRequest, entry *auth.Entry) (*claims, error) {
 	f := s.Framework(r.Framework)
 	size, decode := s.Launched(a.ID, r.Framework, r.Task, r.Executor, time.Now())

@@ -24,15 +24,15 @@ import (
 const (
 	// patience is the timeout for one master's answer.
 	patience = 30 * time.Second
-	// renewal is the longest time between renewals. Because renewals are frequent, an agent can be offline for nearly a
-	// certificate's whole lifetime. It also takes at most a day for agents to move to a new join key.
+	// renewal is the longest time between renewals. It's short so that a certificate is always fresh, which lets an agent be
+	// offline for nearly the certificate's whole lifetime. It also means that agents move to a new join key within a day.
 	renewal = 24 * time.Hour
 )
 
 // Agent gets and renews an agent's certificate.
 type Agent struct {
 	Store Store
-	// Token is the join token. If TokenFile is set, the token is reread from there for each request, so it can be replaced.
+	// Token is the join token. If TokenFile is set, that file is read for each request instead, so the token can be replaced.
 	Token, TokenFile string
 	// Masters are the host:port addresses of the masters' HTTP APIs.
 	Masters []string
@@ -165,8 +165,8 @@ func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	return nil, err
 }
 
-// prepare loads the agent's identity and builds a certificate request. An agent that has already joined still sends its token, in
-// case the masters reject its certificate. If that token has expired, its CAs aren't trusted, because they may have been retired.
+// prepare loads the agent's identity and builds a certificate request. An agent that has already joined still sends its token, in case
+// the masters reject its certificate. Such an agent doesn't trust the CAs in an expired token, because they may have been retired.
 func (a *Agent) prepare() (id identity, req request, err error) {
 	if id, err = a.Store.load(); err != nil {
 		return id, req, err
@@ -188,7 +188,7 @@ func (a *Agent) prepare() (id identity, req request, err error) {
 	return id, req, err
 }
 
-// ask sends a request to a master, which it verifies against the given CAs. It returns the master's time.
+// ask sends a request to a master, and returns the master's current time. The master's certificate must come from one of the given CAs.
 func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req request, into *response) (date time.Time, err error) {
 	body, _ := json.Marshal(req) // can't fail: only strings and bytes
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))

@@ -19,9 +19,9 @@ import (
 var (
 	// CAKey names the private document with a certificate.CA.
 	CAKey = document.Key{Owner: document.Host, Name: "ca"}
-	// TokensKey names the masters' document with the Tokens.
+	// TokensKey names the document that holds the Tokens. It's never sent to agents.
 	TokensKey = document.Key{Owner: document.Host, Name: "tokens"}
-	// RevokedKey names the masters' document with the Revocations.
+	// RevokedKey names the document that holds the Revocations. It's never sent to agents.
 	RevokedKey = document.Key{Owner: document.Host, Name: "revoked"}
 )
 
@@ -29,9 +29,9 @@ var (
 type Role string
 
 const (
-	// AgentRole gets a certificate for an agent.
+	// AgentRole marks a token that can be exchanged for an agent certificate.
 	AgentRole Role = "agent"
-	// MasterRole also gets the cluster key, and a certificate for a master.
+	// MasterRole marks a token that can be exchanged for an agent certificate, a master certificate and the cluster key.
 	MasterRole Role = "master"
 )
 

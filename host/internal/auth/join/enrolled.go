@@ -11,7 +11,7 @@ import (
 const (
 	// enrolledUnit is the organizational unit (OU) that marks the certificates of enrolled agents.
 	enrolledUnit = "enrolled"
-	// renewalGrace is how long after expiry an enrolled agent can still renew its certificate. Such an agent has no token to fall back on.
+	// renewalGrace is how long after expiry an enrolled agent can renew its certificate. Such an agent has no token to rejoin with.
 	renewalGrace = 90 * 24 * time.Hour
 	// joinAgain is the advice for an enrolled agent whose certificate is no longer usable.
 	joinAgain = "on that machine, run `mezzo cluster leave`, and then `mezzo cluster join` with a new token"

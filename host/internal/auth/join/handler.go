@@ -21,7 +21,7 @@ const Path = "/agent-certificate"
 // maxMessage is the maximum length of a request or a response, in bytes.
 const maxMessage = 64 << 10
 
-// request asks for a certificate. It needs a token, or a valid certificate for the same key. Certificates are in DER.
+// request is a request for a certificate. It must include a token, or a valid certificate for the CSR's key. Certificates are in DER.
 type request struct {
 	Token       string `json:"token,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"`
@@ -107,7 +107,8 @@ func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, t
 	return renewing, old, fmt.Errorf("%w, and %w", oldErr, err)
 }
 
-// previous checks that a certificate may be renewed. If it's authentic, previous returns its token ID, even along with an error.
+// previous checks that an agent's old certificate may be renewed. If the certificate is authentic, previous returns the
+// ID of the token that the agent joined with, even when it also returns an error.
 func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token string, err error) {
 	cert, err := a.authentic(der, csr)
 	if err != nil {
@@ -129,7 +130,7 @@ func (a *Authority) authentic(der []byte, csr *x509.CertificateRequest) (*x509.C
 	return cert, nil
 }
 
-// checkToken checks that a token may be used to join. If the token is authentic, its ID is returned even along with an error.
+// checkToken checks that a token may be used to join. It returns the ID of an authentic token even when it also returns an error.
 func (a *Authority) checkToken(text string) (id string, err error) {
 	if text == "" {
 		return "", errors.New("the agent has no valid join token")

@@ -37,7 +37,7 @@ type Cluster struct {
 	Network []byte `json:"network,omitempty"`
 }
 
-// Application asks to enroll a machine with a token from `mezzo cluster token`. Certificate requests are in DER.
+// Application is a request to enroll a machine with a token from `mezzo cluster token`. Its CSRs are in DER.
 type Application struct {
 	Token  string `json:"token"` // the ID
 	Secret []byte `json:"secret"`
@@ -61,7 +61,7 @@ type Enrollment struct {
 	ClusterKey  []byte `json:"cluster_key,omitempty"`
 }
 
-// Departure asks to revoke an enrolled agent's certificate. CSR proves that the sender has the certificate's key.
+// Departure is a request to revoke an enrolled agent's certificate. CSR proves that the sender has the certificate's key.
 type Departure struct {
 	Certificate []byte `json:"certificate"`
 	CSR         []byte `json:"csr"`

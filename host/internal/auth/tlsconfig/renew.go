@@ -45,8 +45,8 @@ func NewRenewer(m *config.Master, documents *replica.Replica, log *slog.Logger) 
 	}
 }
 
-// Prepare renews the certificate if it's due, or creates it if it's missing (after a restore, for example). It fails only if
-// the master has no usable certificate files, because a joining master must be able to start before its registry has the CA.
+// Prepare renews the certificate if it's due, or creates it if it's missing (after a restore, for example). A joining master must be able
+// to start before its registry has the CA, so Prepare ignores a failed renewal as long as the existing certificate files are usable.
 func (r *Renewer) Prepare() error {
 	for deadline := time.Now().Add(caWait); ; time.Sleep(caWait / 100) {
 		err := r.renew()

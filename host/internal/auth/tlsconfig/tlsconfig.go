@@ -53,8 +53,8 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 }
 
 // ForAgents returns the TLS handshake for agents' connections, or nil without a tls block. It uses Mutual's settings,
-// logs failures, and reloads the files when they change. The optional key lets agents resume sessions that they began
-// with other masters. The optional join authority also admits agents that joined with a token.
+// logs failures, and reloads the files when they change. If a key is given, agents can resume sessions that they began
+// with other masters. If a join authority is given, agents that joined with a token are accepted too.
 func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
 	if c == nil {
 		return nil, nil
@@ -99,8 +99,8 @@ func forAgents(c *config.TLS, key *peer.Key, joined *join.Authority) (*listener.
 	return &listener.TLS{Config: conf}, nil
 }
 
-// ForHTTP returns the HTTP listener's TLS settings, or nil without a tls block. The files are reloaded when they change.
-// Requesting a client certificate makes browsers prompt the user, so the listener requests one only if it can use it.
+// ForHTTP returns the HTTP listener's TLS settings, or nil without a tls block. The files are reloaded when they change. Asking for
+// a client certificate makes browsers prompt the user, so the listener asks only if the configuration uses client certificates.
 func ForHTTP(c *config.TLS, auth []*config.Authentication, log *slog.Logger) (*listener.TLS, error) {
 	if c == nil {
 		return nil, nil

@@ -17,8 +17,8 @@ const ClusterImages = "cluster-images"
 const OmittedDescriptions = "omitted-descriptions"
 
 // Credits is a master capability, sent in Welcome: the master answers CreditRequest at once. Only older agents send
-// that request, to learn that the master has read their earlier messages. Without this capability, those agents would
-// drop executors' messages instead of slowing the executors down.
+// that request. They use it to learn that the master has read their earlier messages. If the master lacked this
+// capability, those agents would drop executors' messages instead of slowing the executors down.
 const Credits = "credits"
 
 // NewAddresses is a master capability, sent in Welcome: an agent may reconnect with a new address. A master without

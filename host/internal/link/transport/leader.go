@@ -21,7 +21,7 @@ type leaderListener struct {
 	leads func() bool
 	// heard returns when this master last heard from a leader or voted for a candidate.
 	heard func() time.Time
-	// patience is how long to wait for an election, counted from the last contact with a leader or candidate.
+	// patience is how long to wait for an election to end. It's counted from the last contact with a leader or candidate.
 	patience time.Duration
 	// following is the time until which we assume that another master is the leader.
 	following time.Time
@@ -42,7 +42,8 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 }
 
 // awaitElection waits for any election to end, and reports whether this master is the leader. Agents notice a dead
-// leader before the masters do, so a follower waits to hear from its leader again before it turns agents away.
+// leader before the masters do, so a connecting agent may mean that an election is coming. A follower therefore waits
+// to hear from its leader again before it turns the agent away.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

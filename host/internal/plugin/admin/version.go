@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Guard rejects a request that would bypass the master's authentication or policies. Otherwise, it returns the agent's ID.
+// Guard returns the agent's ID, or an error if the request would bypass the master's authentication or policies.
 type Guard func(*http.Request, auth.Principal, authorizer.Action) (agent string, err error)
 
 // VersionRoute returns the agent endpoint that rollouts use to change a plugin's version. The query parameters are

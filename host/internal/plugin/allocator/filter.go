@@ -12,8 +12,8 @@ import (
 
 // filters counts the offer filters that the allocator has been asked to keep, for a metric. It's safe for concurrent use.
 //
-// There can be a filter for each pair of framework and agent, which is too many to store. So this type keeps only a
-// count per approximate expiry time, and doesn't notice when a filter ends because its agent is removed.
+// There can be a filter for each pair of framework and agent, which is too many to store. So this type groups filters by
+// approximate expiry time, and stores only each group's size. If an agent is removed, its filters still count until they expire.
 type filters struct {
 	mu   sync.Mutex
 	ends map[string]map[string]endCounts // by framework and role

@@ -79,7 +79,7 @@ func (i *Isolator) wrapStream(method string, err error) error {
 	return i.plugin.Wrap(err)
 }
 
-// Inspect returns the users of a running container.
+// Inspect returns a running container's /etc/passwd and /etc/group, and the memo that it was launched with.
 func (i *Isolator) Inspect(ctx context.Context, r contract.InspectRequest) (contract.Inspection, error) {
 	response, err := i.runtime.Inspect(ctx, isolatorconv.InspectRequestToProto(r))
 	return isolatorconv.InspectionFromProto(response.GetInspection()), i.plugin.Wrap(err)
@@ -105,7 +105,7 @@ func (i *Isolator) ChangeMount(ctx context.Context, r contract.ChangeMountReques
 	return i.plugin.Wrap(err)
 }
 
-// ReplaceFiles replaces secret volumes of a running container, and signals it.
+// ReplaceFiles replaces files in a running container's secret volumes, and then signals the container.
 func (i *Isolator) ReplaceFiles(ctx context.Context, r contract.ReplaceFilesRequest) (unhandled string, err error) {
 	discovery := isolatorv1.NewDiscoveryServiceClient(i.plugin.WaitingConn())
 	response, err := discovery.ReplaceFiles(ctx, isolatorconv.ReplaceFilesRequestToProto(operation(), r))

@@ -15,8 +15,8 @@ import (
 // Copies reports whether the plugin has CopyService. It's false for a plugin that has never been up.
 func (d *Driver) Copies() bool { return d.serves(volumev1.CopyService_ServiceDesc.ServiceName) }
 
-// copier returns a client for CopyService. Its calls fail at once if the plugin is down, because they have no deadline
-// and could otherwise wait forever.
+// copier returns a client for CopyService. That service's calls have no deadline, so they could wait forever for a
+// plugin that is down. This client makes them fail at once instead.
 func (d *Driver) copier() (client volumev1.CopyServiceClient, instance string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

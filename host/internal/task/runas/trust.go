@@ -17,7 +17,7 @@ const Label = "image_user"
 // levels to the agent. The agent removes the levels that its own policy denies, and uses the best remaining one.
 type Trusts uint32
 
-// OnlyAsUser is the set for tasks that follow Mesos's rule for users.
+// OnlyAsUser is the set for a task whose image can't choose the user. As in Mesos, such a task runs as one of the machine's users.
 const OnlyAsUser Trusts = 1 << containerizer.AsUser
 
 // Has reports whether t is in the set.
@@ -40,8 +40,8 @@ func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	return s &^ (1 << t)
 }
 
-// Best returns the trust level to run a task at. AsRoot always wins. Otherwise, a task that names a user prefers
-// AsUser, and a task that doesn't prefers InNamespace, because most images don't work as the framework's user.
+// Best returns the trust level to run a task at. The first choice is AsRoot. If the task names a user, the next choice
+// is AsUser. If it doesn't, the next choice is InNamespace, because most images don't work as the framework's user.
 func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	switch {
 	case s.Has(containerizer.AsRoot):
@@ -95,7 +95,7 @@ func Named(info *mesos.TaskInfo) string {
 	return cmp.Or(info.GetCommand().GetUser(), info.GetExecutor().GetCommand().GetUser())
 }
 
-// Choice is a container's trust level and the source of its user. The zero value is Mesos's rule.
+// Choice is a container's trust level and the source of its user. The zero value ignores the image's user, as Mesos does.
 type Choice struct {
 	Trust containerizer.Trust
 	// ImageUser is set if the image decides the user.
@@ -107,8 +107,8 @@ func Choose(t containerizer.Trust, info *mesos.TaskInfo) Choice {
 	return Choice{Trust: t, ImageUser: t != containerizer.AsUser && Named(info) == ""}
 }
 
-// User returns the user that policies should see for the container. Normally that's the task argument, which is the
-// result of [Task]. But an image can choose any user, so User returns root if the image decides.
+// User returns the user that policies should see for the container. Pass it the result of [Task], which it normally
+// returns unchanged. If the image decides the user, User returns root instead, because an image can choose any user.
 func (c Choice) User(task string) string {
 	if c.ImageUser {
 		return Root

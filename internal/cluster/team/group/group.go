@@ -77,7 +77,7 @@ type About struct {
 	CannotRun string `json:"cannot_run,omitempty"`
 }
 
-// Client calls the schedulers. To list the members, Login must sign in as an administrator, or as team.Scheduler.
+// Client calls the schedulers. Listing the members requires the credentials of an administrator or of team.Scheduler.
 type Client struct{ Login *leader.Client }
 
 // Listed returns the API addresses in the shared list of schedulers. There are none in a cluster without that list.

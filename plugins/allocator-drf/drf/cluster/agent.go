@@ -25,7 +25,7 @@ type Agent struct {
 	charges []*charge          // for refused, one for each principal
 	Loans   []*Loan            // the parts of the uses that are borrowed
 	Spare   vector.Vector      // unreserved total minus use, if there are guarantees
-	// Passed has a bit for each client that has declined resources here in this round. A round ends once every client has been asked.
+	// Passed has a bit for each client that has declined this agent in the current round. A round ends when all clients have been asked.
 	Passed   bits
 	Restarts int              // how often Passed was cleared before all had been asked
 	Index    int              // in State.AgentList
@@ -118,9 +118,9 @@ func (a *Agent) release(c *Client, r resource.Resources) error {
 	if err != nil {
 		return fmt.Errorf("free resources on agent %s for framework %s: %w", a.ID, c.Framework.ID, err)
 	}
-	// Sub could fail here, so use Minus. If two frameworks were given the same port by mistake, a.Used contains that port only once.
+	// Use Minus, because Sub could fail here: if two frameworks were given the same port by mistake, a.Used has that port only once.
 	a.Used, a.Fresh = a.Used.Minus(r), false
-	// Forget offers that are no longer part of this use. They can be large, and one tiny task would keep them in memory.
+	// Forget offers that are no longer part of this Use. Otherwise, one tiny task would keep large offers in memory.
 	a.Uses[i].offers = slices.DeleteFunc(a.Uses[i].offers, func(o resource.Resources) bool { return !rest.Contains(o) })
 	if a.Uses[i].Resources = rest; rest.IsEmpty() {
 		a.Uses = vector.Shrunk(slices.Delete(a.Uses, i, i+1))

@@ -11,16 +11,16 @@ import (
 // would delay everybody else's offers, so the allocator limits its work for each principal. A principal that reaches the
 // limit is "throttled" until the next interval. Any agents that its clients missed are visited again in the next cycle.
 //
-// If there is only one principal, it doesn't have to wait. Reaching the limit just makes Allocate return, so that the
+// If there is only one principal, it isn't made to wait. Reaching the limit just makes Allocate return, so that the
 // allocator can learn of new frameworks.
 //
-// A throttled principal's clients are left out of the tree's sort order, because even skipping thousands on each agent takes seconds.
+// Even skipping thousands of clients on each agent takes seconds, so a throttled principal's clients are left out of the tree's sort order.
 
 const (
 	// MaxEffort is a principal's budget of work units per allocation interval. It amounts to a few tens of
 	// milliseconds, which is enough for 200,000 checks of whether a client can be offered an agent.
 	MaxEffort = 5_000_000
-	// FitEffort is the cost of one check of whether an agent can be offered to a client that has no constraints.
+	// FitEffort is the cost of checking whether one agent can be offered to one client, if the client has no constraints.
 	FitEffort = 25
 	// A check costs another FitEffort for every fitResources resources on the agent. Reservations and volumes can add hundreds.
 	fitResources = 8
@@ -42,7 +42,7 @@ const (
 	CompareBytes = 64
 )
 
-// effortOf returns the cost of checking an agent against a client that has the given minimums.
+// effortOf returns the cost of checking an agent against a client that requires the given minimum resources.
 func effortOf(minimums []resource.Quantities) int {
 	return FitEffort * (1 + len(minimums)/4)
 }

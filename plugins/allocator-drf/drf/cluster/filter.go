@@ -23,7 +23,7 @@ func (f *Filter) Holds(now time.Time) bool {
 	return f.generation == f.Client.Generation && now.Before(f.Until)
 }
 
-// filtersOf returns the range of the client's filters in a.Filters. If it has none, the empty range is where to insert them.
+// filtersOf returns the range of the client's filters in a.Filters. If there are none, both indexes are the insertion point.
 func (a *Agent) filtersOf(c *Client) (from, to int) {
 	from = sort.Search(len(a.Filters), func(i int) bool { return a.Filters[i].Client.Number >= c.Number })
 	for to = from; to < len(a.Filters) && a.Filters[to].Client == c; {
@@ -54,8 +54,8 @@ func (a *Agent) Filtered(now time.Time, c *Client, r resource.Resources) (until 
 	return until, filtered
 }
 
-// unfilter removes the agent's filters that are no longer in effect, and reports whether it removed any. A principal can end
-// thousands of filters at once, and deleting them one by one would take seconds, so unfilter handles all clients in one pass.
+// unfilter removes the agent's filters that are no longer in effect, and reports whether it removed any. It handles all clients
+// in one pass, because a principal can clear thousands of filters at once, and deleting them one by one would take seconds.
 func (a *Agent) unfilter(now time.Time) bool {
 	before := len(a.Filters)
 	a.Filters = vector.Shrunk(slices.DeleteFunc(a.Filters, func(f Filter) bool { return !f.Holds(now) }))
@@ -139,8 +139,8 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	}
 }
 
-// recountInterval is the minimum time between the Compact calls that FilterFor makes for a principal over its limit.
-// Those calls help because cleared filters count against the limit until Compact removes them.
+// recountInterval limits how often FilterFor calls Compact when a principal is over its filter limit. Compact can bring
+// the principal back under the limit, because cleared filters still count until Compact removes them.
 const recountInterval = 10 * time.Second
 
 // LeastCompact is the number of expiries below which Compact isn't worth calling.
@@ -176,19 +176,19 @@ const (
 	// MaxFilters limits how many of a principal's filters may last longer than one interval. Each filter takes over 100
 	// bytes, not counting its resources.
 	MaxFilters = 125_000
-	// MaxRefused limits the memory for the resources in a principal's filters, in bytes. Large clusters allow
-	// maxRefusedEach bytes per agent instead, which is enough for five different filters of ordinary size.
+	// MaxRefused limits the memory for the resources in a principal's filters, in bytes. In a large cluster, the limit
+	// is maxRefusedEach bytes per agent instead, which is enough for five different filters of ordinary size.
 	MaxRefused     = 16 << 20
 	maxRefusedEach = 4 << 10
 )
 
-// Refusal holds a filter's resources, without an allocation role. Consecutive filters on an agent share it if their resources are equal.
+// Refusal holds a filter's resources, without an allocation role. An agent's consecutive filters share a Refusal if the resources match.
 type Refusal struct {
 	resource.Resources
 	Bytes int
 }
 
-// memoryOf estimates how many bytes a Refusal for r takes.
+// memoryOf estimates the size in bytes of a Refusal that holds the given resources.
 func memoryOf(r resource.Resources) int {
 	bytes := 64 + r.Size() // the rest is what structures take beyond their encoding
 	for x := range r.All() {

@@ -132,7 +132,7 @@ func (st *State) forgetIfUnused(f *Framework) {
 }
 
 // SetFramework replaces a framework's description, and runs the callback for each role that the framework has left. If
-// the framework may now be offered more than before, all agents are marked for the next cycle.
+// the change may allow more offers to the framework, it marks all agents for the next cycle.
 func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)) {
 	f := st.framework(in.ID)
 	if !st.FilterGPU {
@@ -190,7 +190,7 @@ func SetOf(names []string) map[string]bool {
 	return set
 }
 
-// sameRequirements reports whether a and b can be offered the same resources, ignoring roles, constraints and suppression.
+// sameRequirements reports whether two frameworks have the same capabilities and the same minimum offer sizes.
 func sameRequirements(a, b *allocator.Framework) bool {
 	return a.Capabilities == b.Capabilities &&
 		maps.EqualFunc(a.MinAllocatable, b.MinAllocatable, sameMinimum)

@@ -6,7 +6,7 @@ import "cmp"
 // two kinds onto separate agents, because a single ordinary task keeps a lender from getting the whole agent back.
 type GPUUse struct{ Borrowed, Ordinary int64 }
 
-// GPUUse returns how the agent's GPUs are used. The argument is the number that vector.Names assigned to "gpus".
+// GPUUse returns how the agent's GPUs are used. The argument is the index of "gpus" in vector.Names.
 func (a *Agent) GPUUse(gpus int) (use GPUUse) {
 	for _, l := range a.Loans {
 		if l.Task != "" {

@@ -137,8 +137,8 @@ type Preemption struct {
 	Needed   vector.Vector // the part of the task's resources that the owner needs
 }
 
-// activity counts the signs that a client wants resources: subscribing, reviving and launching tasks. If there has been
-// no such sign since the client last declined an offer, it doesn't need its guaranteed resources back from borrowers.
+// activity counts the signs that a client wants resources: subscribing, reviving and launching tasks. If the counts haven't
+// changed since the client last declined an offer, the client doesn't need its guaranteed resources back from borrowers.
 type activity struct {
 	known      bool
 	generation uint64
@@ -156,9 +156,9 @@ func (c *Client) activity() activity {
 // HasDeclined reports whether the client has left an offer unused since it last subscribed, revived or launched a task.
 func (c *Client) HasDeclined() bool { return c.lastDecline == c.activity() }
 
-// noteDeclined records that a client has declined a whole offer, which shows that it doesn't need its guaranteed
-// resources back. Small offers prove nothing, because a busy cluster always has leftovers, and preempting a task would
-// free more than that. An offer is small if it has less of a needed resource than the average borrowing task uses.
+// noteDeclined records that a client declined a whole offer, and so doesn't need its guaranteed resources back from
+// borrowers. Small offers are ignored: a busy cluster always has leftovers, and the client might accept the larger offer
+// that a preemption would allow. An offer is small if it has less of a needed resource than the average borrowing task uses.
 func (st *State) noteDeclined(c *Client, offer resource.Resources) {
 	if c.Node.Quota != nil && st.lacksEssentials(c.Node.Quota, offer) {
 		return

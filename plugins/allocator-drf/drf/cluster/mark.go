@@ -11,9 +11,9 @@ import (
 // for the allocation interval. Otherwise, idle frameworks would pass every agent around as fast as they can answer.
 
 const (
-	// PromptInterval is the minimum time between prompt cycles. The delay combines tasks that end together into one offer.
+	// PromptInterval is the minimum time between cycles for prompt offers, so that tasks that end together result in one offer.
 	PromptInterval = 10 * time.Millisecond
-	// PromptDeclines is how many clients may decline an agent's prompt offers. After that, its next offer waits for the interval.
+	// PromptDeclines is how many clients may decline an agent's prompt offers before the agent has to wait for the allocation interval.
 	PromptDeclines = 3
 	// maxRemembered limits the length of Use.offers.
 	maxRemembered = 8
@@ -73,7 +73,7 @@ func (st *State) MarkAll() {
 	}
 }
 
-// Hold remembers that a quota keeps some of the agent's resources from being offered.
+// Hold records that a quota is holding back some of the agent's resources, so that ReleaseHeld can mark the agent later.
 func (st *State) Hold(ag *Agent) {
 	if !ag.Held {
 		ag.Held = true
@@ -81,7 +81,7 @@ func (st *State) Hold(ag *Agent) {
 	}
 }
 
-// ReleaseHeld marks the agents that were passed to Hold. Call it when quotas may allow more offers.
+// ReleaseHeld makes the next cycle look at the agents that were passed to Hold. Call it when quotas may allow more offers.
 func (st *State) ReleaseHeld() {
 	for _, ag := range st.held {
 		ag.Held = false

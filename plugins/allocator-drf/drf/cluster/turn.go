@@ -7,7 +7,7 @@ import "time"
 // their weights. So the order restarts whenever a task starts or ends on the agent. But a busy agent could restart so
 // often that it never reaches the last frameworks, so after too many restarts it must "go around" to all of them.
 
-// An agent's order may restart restartsEach times per framework. After that, the agent must go around to all frameworks.
+// restartsEach limits how often an agent's order may restart. The limit is this number multiplied by the number of frameworks.
 const restartsEach = 16
 
 // slots assigns small numbers to the clients that have passed, so that an agent needs only one bit per client. That
@@ -68,7 +68,7 @@ func (st *State) startOver(now time.Time, ag *Agent) {
 // last on the agent. Frameworks that answer promptly never reach the limit, so only their shares decide their order.
 
 const (
-	// TurnCost is added to the time for which an unused offer was held, because the next offer may have to wait for the interval.
+	// TurnCost is the extra time charged for each unused offer, because the agent's next offer may have to wait for the interval.
 	TurnCost = time.Second
 	// MaxRound is how long a principal's offers may hold an agent. After that, all other principals are asked first.
 	MaxRound = 16 * TurnCost
@@ -77,7 +77,7 @@ const (
 	grace = 10 * time.Second
 )
 
-// waste is how long a principal has been offered resources of an agent without using them.
+// waste tracks how long a principal has held offers on an agent without using them.
 type waste struct {
 	round time.Duration // since all others were asked, or a task started or ended
 	// until is when the principal's wasted time drops back to zero. Each second without offers cancels one second of
@@ -95,7 +95,7 @@ func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 		a.wastes = make(map[string]waste)
 	}
 	w := a.wastes[principal]
-	// Carry over at most grace from earlier offers. Otherwise, the time would pile up on an agent that nobody else wants.
+	// Cap the time carried over from earlier offers. Otherwise, it would pile up on an agent that nobody else wants.
 	left := min(max(w.until.Sub(now.Add(-offered)), 0), grace)
 	w.round += offered + TurnCost
 	if until := now.Add(left + offered); !w.last || until.After(w.until) { // a quick answer doesn't shorten the time in last place
@@ -104,7 +104,7 @@ func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 	a.wastes[principal] = w
 }
 
-// Wasters returns the principals that come last on the agent.
+// Wasters returns the principals that have held the agent's offers for too long without using them, and so are asked last.
 func (a *Agent) Wasters(now time.Time) (principals []string) {
 	for principal, w := range a.wastes {
 		if w.round >= MaxRound || w.last && w.until.After(now) {
@@ -114,7 +114,7 @@ func (a *Agent) Wasters(now time.Time) (principals []string) {
 	return principals
 }
 
-// Forgive starts a new round for all principals.
+// Forgive resets the time that counts toward MaxRound, for all principals.
 func (a *Agent) Forgive(now time.Time) {
 	for principal, w := range a.wastes {
 		if w.until.After(now.Add(-grace)) { // it may still count for an offer that is out

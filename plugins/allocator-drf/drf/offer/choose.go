@@ -16,8 +16,8 @@ type search struct {
 	*Offerer
 	now   time.Time
 	agent *cluster.Agent
-	// plain is set if the free resources include cpus and mem, and no free resource is reserved or revocable. The
-	// search can then skip any role that has reached its limit of cpus or mem. It's never set while a client takes offers of only disk.
+	// plain lets the search skip any role that has reached its cpus or mem limit. It's set if the free resources
+	// include cpus and mem, none of them are reserved or revocable, and no client accepts disk-only offers.
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
@@ -33,7 +33,7 @@ type search struct {
 }
 
 // choose returns the next client that can be offered something on the agent, along with the offer. Clients that have
-// already declined the agent come last. The caller sets first to true until the current visit has made an offer.
+// already declined the agent come last. The first flag is true if the current visit to the agent hasn't made an offer yet.
 func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
 	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
 	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
@@ -151,7 +151,7 @@ func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
 	}
 }
 
-// runInOrder is like run, but asks the principals that come last only if nobody else wants the agent.
+// runInOrder is like run, but asks the principals that have wasted offers (see Agent.Wasters) only if nobody else wants the agent.
 func (s *search) runInOrder() {
 	s.last = s.agent.Wasters(s.now)
 	if s.run(); s.client == nil && s.skippedLast && s.skipped {

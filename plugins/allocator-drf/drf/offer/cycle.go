@@ -49,7 +49,7 @@ func (o *Offerer) Prepare(now time.Time) {
 // InCycle reports whether a cycle is in progress.
 func (o *Offerer) InCycle() bool { return o.cycle != nil }
 
-// Run continues the cycle, and appends its proposals to out. It stops early once len(out) >= most.
+// Run continues the cycle, and appends its proposals to the given slice. It stops early once the slice reaches the given length.
 func (o *Offerer) Run(ctx context.Context, now time.Time, out []allocator.Allocation, most int) (_ []allocator.Allocation, err error) {
 	for err == nil && o.cycle != nil && len(out) < most && o.cluster.Asked < cluster.MaxAsked && ctx.Err() == nil {
 		out, err = o.work(now, out, most)

@@ -62,7 +62,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 	if !reused {
 		rest, reason, err := o.cluster.Quotas.Reduce(o.cluster.Names, c.Node.Quota, usable, false)
 		if err != nil {
-			// Can't happen: a part of valid resources is valid.
+			// This can't happen, because a subset of valid resources is also valid.
 			return refuse(allocator.ReasonNothingFree)
 		}
 		*last = Reduction{c.Node.Quota, rest, reason}

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A framework has only one notice per agent, but its tasks there can have different deadlines, and each deadline must be kept
-// exactly. So the notice asks for all of the resources, but lists only the next deadline and the tasks that are due by then.
+// A framework has only one notice per agent, but its tasks there can have different deadlines, and each must be kept exactly. So
+// the notice asks for the resources needed from all of the tasks, but lists only the next deadline and the tasks due by then.
 
 // deadlineSlack is how long a notice stays after its deadline, so that the host acts on it before the next notice replaces it.
 const deadlineSlack = time.Second

@@ -43,7 +43,7 @@ func New(c *cluster.State, requests *request.Queue) *Preemptor {
 // NoteUpdate tells the preemptor that the cluster has changed.
 func (p *Preemptor) NoteUpdate() { p.changed, p.sweep.active = true, !p.cluster.Quotas.IsEmpty() }
 
-// QuotasChanged forces a new plan in the next Run, because new quotas start without a record of what owners are waiting for.
+// QuotasChanged forces a new plan in the next Run, because replacing the quotas loses the amounts that owners are waiting for.
 func (p *Preemptor) QuotasChanged(now time.Time) {
 	p.planned = time.Time{}
 	p.sweep.restart(now)
@@ -62,7 +62,7 @@ const (
 	planInterval = 100 * time.Millisecond
 	// planPause limits the CPU time spent on planning. After a plan, the Preemptor waits this long per agent or loan examined.
 	planPause = 10 * time.Microsecond
-	// maxOwnersEach is how many owners of one tenant a plan considers. Each owner takes a pass over all agents.
+	// maxOwnersEach limits how many owners a plan considers per tenant, because each owner requires a pass over all agents.
 	maxOwnersEach = 16
 )
 

@@ -82,8 +82,8 @@ func (p *Preemptor) sweepOffers(now time.Time) {
 	}
 }
 
-// inTheWay reports whether u holds resources that should be given back, because they exceed a limit or other guarantees need
-// them. Only resources beyond the role's guarantee count. It subtracts what other guarantees would get from the lacking slice.
+// inTheWay reports whether u holds resources that exceed a quota limit, or that other roles need for their guarantees. Resources
+// within the role's own guarantee don't count. The amounts that other roles would gain are subtracted from the given shortages.
 func (p *Preemptor) inTheWay(u *cluster.Use, lacking []float64) (yes bool) {
 	for x := range u.Resources.All() {
 		if !vector.Counted(&x) || vector.ReservedFor(&x) != "" {

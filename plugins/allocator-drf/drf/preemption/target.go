@@ -158,8 +158,8 @@ func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims
 	return cand
 }
 
-// include merges another agent into the combined candidate of an owner that has no request. Rescinding ordinary offers wouldn't
-// help such an owner, because no room is kept for it. But it's first in line when those offers come back, so they count as free.
+// include merges another agent into the combined candidate of an owner that has no request. No room is held for such an owner, so
+// rescinding ordinary offers wouldn't help. Those offers count as free instead, because the owner is first in line when they come back.
 func (cand *candidate) include(one *candidate) {
 	for _, v := range one.victims {
 		if v.kind == ordinaryOffers {
@@ -255,8 +255,8 @@ func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *p
 	return p
 }
 
-// compare orders costs by the resources taken per piece, then by GPU packing, and then by the tasks ended per piece. In a tie,
-// it prefers younger victims. The left argument is how many pieces remain to be placed; room for more than that doesn't count.
+// compare orders costs by the resources taken per piece, then by GPU packing, and then by the tasks ended per piece. In a tie, it
+// prefers younger victims. The last argument is the number of pieces still to be placed. Room for any more pieces doesn't count.
 func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	const rounding = 1e-9
 	mine, theirs := float64(min(p.pieces, left)), float64(min(o.pieces, left))

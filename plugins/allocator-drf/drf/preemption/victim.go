@@ -120,8 +120,8 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 }
 
 // mayTake reports whether a victim may be freed for the owner. A victim in another role qualifies if that role is over
-// its guarantee for a resource that the owner needs and is guaranteed. It also qualifies if no guarantee covers any of
-// its resources, so that an owner can get the CPUs it needs along with its GPUs.
+// its guarantee for a resource that the owner needs and has a guarantee for. A victim also qualifies if it's entirely
+// outside its role's guarantee, so that an owner can get CPUs to go with its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
 	if v.role == o.Client.Role { // only offers are taken: borrowed ones, and those of frameworks that have no request
 		if v.task != nil || o.request == nil {
@@ -174,7 +174,7 @@ func (sim *simulation) takeUntil(o *Owner, victims []*victim, lacking func() vec
 	return taken
 }
 
-// fillBack puts back the victims that turn out to be unnecessary, starting with those whose loss hurts most. It returns the rest.
+// fillBack puts back the victims that turn out to be unnecessary, the most costly first. It returns the victims that are still needed.
 func (sim *simulation) fillBack(victims []*victim, lacking func(*victim) vector.Vector) []*victim {
 	sortVictims(victims)
 	for _, v := range slices.Backward(victims) {

@@ -104,7 +104,7 @@ func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (i
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
-// roomBelow returns how much a role can get within top's limit. top is the role itself, an ancestor, or nil for the whole cluster.
+// roomBelow returns how much a role can get within the limit of top, which is the role, an ancestor, or nil for the whole cluster.
 //
 // A role uses its own guarantee first, and then those of its ancestors. It can always have the part of a guarantee that isn't lent.
 // It gets the lent part only once borrowers have returned it, because the remaining free resources must stay free for other roles.
@@ -176,7 +176,7 @@ type AwaitedAmount struct {
 	amount int64
 }
 
-// Shrank reports whether the role is now waiting for less than the amount recorded in n.
+// Shrank reports whether the amount that the role is waiting for has dropped since it was recorded.
 func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
 
 // NoteAwaited records how much an owner's role and its ancestors must stop lending, so that the owner's need fits into
@@ -251,7 +251,7 @@ func (b *balance) lentFraction(name int, slack int64) float64 {
 	return float64(lent) / float64(b.Lendable.Get(name))
 }
 
-// HasLent reports whether others use a part of the guarantee of the role or one of its ancestors.
+// HasLent reports whether other roles are using part of this role's guarantee, or part of an ancestor's.
 func (q *Set) HasLent(one *Role) bool {
 	return one != nil && (!q.Lent(one).IsZero() || q.HasLent(one.Parent))
 }

@@ -99,7 +99,7 @@ func (q *Role) Excess(name int) int64 {
 // missing returns how much has to stay free for the role and its descendants.
 func (q *Role) missing(name int) int64 { return q.Below.Get(name) + max(-q.Excess(name), 0) }
 
-// passUp updates a role's ancestors after the role's missing amount has changed. The before argument is the old amount.
+// passUp updates a role's ancestors after the result of Role.missing has changed. The last argument is the previous result.
 func (q *Set) passUp(one *Role, name int, before int64) {
 	for change := one.missing(name) - before; change != 0; change = one.missing(name) - before {
 		if one = one.Parent; one == nil {
@@ -111,8 +111,8 @@ func (q *Set) passUp(one *Role, name int, before int64) {
 	}
 }
 
-// Consume adds an amount to what a role and its ancestors consume. For a reserved resource, owner is the reservation's
-// role. That role and its ancestors are skipped, because the reservation always counts for them.
+// Consume adds an amount to the consumption of a role and its ancestors. If the resource is reserved, the owner argument names the
+// role that it's reserved for. Consume skips that role and its ancestors, because they're already charged for the whole reservation.
 func (q *Set) Consume(one *Role, owner string, name int, amount int64) {
 	for at := one; at != nil && len(at.Path) > len(owner); at = at.Parent {
 		before := at.missing(name)

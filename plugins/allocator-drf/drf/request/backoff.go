@@ -9,15 +9,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// Room that is kept for a request sits idle, so a tenant that doesn't use its room has to back off: no room is kept for
-// it for twice as long as the room was idle. The tenant still gets ordinary offers. If a request failed only because it
-// exceeded the fair share, the back-off applies only to requests that exceed the fair share.
+// Room that is kept for a request sits idle, so a tenant that doesn't use its room has to back off. During a back-off, the
+// tenant still gets ordinary offers, but no room is kept for it. The back-off lasts twice as long as the room was idle. If a
+// request failed only because it exceeded the fair share, the back-off applies only to requests that exceed the fair share.
 
 const (
 	// useWithin is how long a framework has to launch tasks on the room that it was offered.
 	useWithin = 10 * time.Second
-	// leastAtShare is the minimum time that a request may stay stuck at its fair share before its tenant backs off. If
-	// the request took longer than this to reach its share, that longer time is the limit.
+	// leastAtShare is how long a request may stay stuck at its fair share before its tenant backs off. A request that
+	// took longer than this to reach its share may stay stuck for as long as it took.
 	leastAtShare = time.Minute
 	// maxPause is the longest back-off.
 	maxPause = 10 * time.Minute
@@ -159,7 +159,7 @@ func (q *Queue) runChecks(now time.Time) {
 	})
 }
 
-// finishCheck lets the checked request get in line again. If the request was an owner's, it also updates the tenant's preemptionPause.
+// finishCheck lets the checked request get in line again. If the request may have caused preemptions, it calls updatePreemptionPause.
 func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	check.finished = true
 	if r := q.byClient[check.client]; r != nil && r.State == offered {
@@ -197,10 +197,10 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	return true
 }
 
-// leastPreemptionPause is how long preemption stops for a tenant that first leaves its room unused. Repeats double it, up to maxPause.
+// leastPreemptionPause is the length of a tenant's first preemptionPause. Each repeat doubles the length, up to maxPause.
 const leastPreemptionPause = time.Minute
 
-// preemptionPause is the time in which nothing is taken back for a tenant.
+// preemptionPause is a period in which nothing is preempted for a tenant, because the tenant left its room unused.
 type preemptionPause struct {
 	until  time.Time
 	length time.Duration

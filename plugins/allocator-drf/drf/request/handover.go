@@ -100,9 +100,9 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	return nil
 }
 
-// awaitRest reports whether to delay a repeated offer, and keeps the room meanwhile. Offers that are declined together
-// can come back one by one, and repeating each right away would never merge them. So the delay lasts while the
-// framework holds other offers on the same agent, for up to one interval.
+// awaitRest reports whether to delay a repeated offer, and if so, keeps the room. Offers that are declined together can
+// come back one by one, and would never be merged if each were repeated right away. So the repeat waits, for up to one
+// interval, until the framework has returned its other offers on the same agent.
 func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
 	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
 	if split && r.joinUntil.IsZero() {
@@ -137,7 +137,7 @@ func (pr *allocationProgress) holdsPiece(r *Request) bool {
 	})
 }
 
-// offerTaken proposes what was set aside on an agent, unless the framework has declined that. It reports whether it made a proposal.
+// offerTaken proposes the resources set aside on an agent, unless the framework has declined them. It reports whether it did so.
 func (q *Queue) offerTaken(now time.Time, r *Request, pr *allocationProgress) (bool, error) {
 	offer, err := q.buildOffer(now, r, pr)
 	if err != nil {
@@ -174,9 +174,9 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 	}))
 }
 
-// offerByBorrowing offers a request its room right away if the request fits by borrowing, and reports whether it made
-// the offer. The allowed argument is what the client can get without borrowing. The framework may be unable to use a
-// loan for this work, so its filters still apply and the request stays in line.
+// offerByBorrowing offers a request its room right away if borrowing makes the request fit, and reports whether it did
+// so. The last argument is what the client can get without borrowing. The framework may be unable to run this work on
+// borrowed resources, so its filters still apply and the request stays in line.
 //
 // The normal cycle can't do this, because its borrowed offers of GPUs would lack the CPUs that are kept for the request.
 func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {

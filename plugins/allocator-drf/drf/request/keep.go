@@ -24,8 +24,8 @@ func (pr *allocationProgress) missing() vector.Vector {
 	return pr.want.Beyond(pr.offered).Beyond(pr.taken)
 }
 
-// collect offers a request its room if all pieces fit, and otherwise keeps as much as the fair share and the quotas
-// allow. It records what is still missing in the ahead map, so that later requests don't count on those resources.
+// collect offers a request its room if all pieces fit. Otherwise, it keeps as much as the fair share and the quotas allow, and
+// adds the amounts that are still missing to the given map. That stops later requests from counting on the same resources.
 func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) error {
 	if r.position == 0 {
 		q.lastPosition++

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// leastQuiet is the minimum time that a request waits for a task to end on an agent. If none ends, the agent may be
-// full of long-running services, so the request prefers other agents.
+// leastQuiet is the minimum time that must pass without any task ending before an agent counts as quiet. A quiet agent
+// may be full of long-running services, so requests prefer other agents.
 const leastQuiet = 30 * time.Second
 
 // Assignment is the part of a request that is planned on one agent. A request's assignments are its plan.
@@ -141,8 +141,8 @@ func (p *planner) candidateOf(ag *cluster.Agent) *Candidate {
 	return cand
 }
 
-// isQuiet reports whether no task has ended on the agent during the second half of the request's wait. That window grows as the
-// request waits. Once it's longer than a typical task, busy agents no longer look quiet, so the request stops switching agents.
+// isQuiet reports whether no task has ended on the agent during the second half of the request's wait so far. That window keeps growing.
+// Once it's longer than a typical task, agents that run such tasks no longer look quiet, so the request stops switching agents.
 func (p *planner) isQuiet(ag *cluster.Agent) bool {
 	if p.request.position == 0 {
 		return false
@@ -172,7 +172,7 @@ func (cand *Candidate) Add(piece Piece, room vector.Vector, most int) int {
 	return n
 }
 
-// shortfall scores how far one more piece is from fitting, by adding up the missing fraction of each resource. Quiet agents come last.
+// shortfall sums the fraction of each resource that the agent lacks for one more piece. A quiet agent (see isQuiet) gets a penalty.
 func (cand *Candidate) shortfall(piece Piece) (sum float64) {
 	for name, amount := range piece.Amounts {
 		if amount > 0 {

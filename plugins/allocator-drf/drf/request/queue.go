@@ -45,7 +45,7 @@ type Queue struct {
 	backlogs         map[string]*backlog // by principal
 }
 
-// NewQueue returns an empty queue. The Offerer says what else a client can be offered along with its request.
+// NewQueue returns an empty queue. It uses the Offerer to find other resources to offer along with the requested ones.
 func NewQueue(c *cluster.State, offers *offer.Offerer) *Queue {
 	return &Queue{
 		cluster: c, offers: offers, byClient: map[*cluster.Client]*Request{}, backlogs: map[string]*backlog{},

@@ -42,8 +42,8 @@ type Request struct {
 	Pieces []Piece // in the order in which they are placed; nil if they can't be placed at all
 	Sum    vector.Vector
 
-	// position is the request's place in line while room is kept for it, and otherwise 0. An earlier request takes room from later ones, so
-	// two requests never wait for each other.
+	// position is the request's place in line, or 0 if no room is being kept for it. Earlier requests take room from
+	// later ones, so two requests never wait for each other.
 	position    uint64
 	assignments []*Assignment // the plan
 	pinned      bool          // the plan is fixed; see Pin
@@ -150,8 +150,8 @@ func (r *Request) resolve(n *vector.Names) {
 	r.Pieces, r.Sum = pieces, sum
 }
 
-// newPiece converts a piece, or returns false if a resource name is unknown. Unknown names don't get a number, because
-// frameworks could then make every vector longer by inventing names.
+// newPiece converts a piece, or returns false if a resource name is unknown. It doesn't add unknown names to
+// vector.Names, because frameworks could then make every vector longer by inventing names.
 func newPiece(n *vector.Names, in allocator.Piece) (Piece, bool) {
 	p := Piece{Agent: in.Agent, Count: max(in.Count, 1)}
 	for text, amount := range in.Amounts.All() {
@@ -219,7 +219,7 @@ func (q *Queue) remove(r *Request) {
 	}
 }
 
-// These reasons for a waiting request add to the ones that all allocators share.
+// These reason codes explain why a request is waiting. They extend the codes that all allocators share.
 const (
 	ReasonKeeping    allocator.ReasonCode = "keeping"
 	ReasonNeverFits  allocator.ReasonCode = "never_fits"

@@ -22,7 +22,7 @@ type entitlement[C any] struct {
 	kids        []*entitlement[C]
 }
 
-// demandFunc adds what a client could use to a sum.
+// demandFunc adds a client's demand for resources to the given sum.
 type demandFunc[C any] func(client *C, sum *vector.Vector)
 
 // Divide computes the fair share of each role.
@@ -84,12 +84,12 @@ func (p *entitlement[C]) divide() {
 	}
 }
 
-// at returns how much of a resource the node gets: level times its weight, clamped to its bounds.
+// at returns how much of a resource the node gets. It multiplies the node's weight by the given level, and clamps the result.
 func (p *entitlement[C]) at(name int, level float64) int64 {
 	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
 }
 
-// level finds the highest level at which the children together get no more than the given amount; see entitlement.at. It uses bisection.
+// level uses bisection to find the largest amount per unit of weight at which the children's shares fit into the given total.
 func (p *entitlement[C]) level(name int, amount int64) float64 {
 	var low, high float64
 	for _, k := range p.kids {
@@ -122,7 +122,7 @@ type pastUse struct {
 	At     time.Time
 }
 
-// SetPast replaces the past use. byRole has each role's average amounts.
+// SetPast replaces the past use of all roles. The map holds the average amounts by role and resource name.
 func (t *Tree[C]) SetPast(now time.Time, names *vector.Names, byRole map[string]map[string]float64) {
 	past := pastUse{byPath: map[string]vector.Vector{}, At: now}
 	for role, amounts := range byRole {
@@ -160,9 +160,9 @@ func (t *Tree[C]) restorePast(n *Node[C], role string) {
 // leastDiscount is the smallest factor that discountPast applies to a weight, so past use never takes away a role's whole fair share.
 const leastDiscount = 1.0 / 64
 
-// discountPast lowers the weights of siblings with high past use. Past use already moves a role back in the order of offers, but
-// without this discount, a role could avoid that penalty by sending requests. As in Slurm, the factor is 2^(-use/part), where part
-// is the role's fraction of the siblings' total weight. So a role that has used exactly its part competes with half its weight.
+// discountPast lowers the weights of siblings with high past use. Past use already moves a role back in the order of offers,
+// but without this discount, a role could avoid that penalty by sending requests. As in Slurm, the factor is 2^(-use/w), where
+// w is the role's fraction of the siblings' total weight. So if a role's past use equals that fraction, its weight is halved.
 func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
 	sum := 0.0
 	for _, p := range siblings {

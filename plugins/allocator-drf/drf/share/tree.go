@@ -41,7 +41,7 @@ type Tree[C any] struct {
 
 // Node is a role, the group of a role's own frameworks, or a framework in a role.
 type Node[C any] struct {
-	// These fields are together so that they share a cache line, because Walk reads them for each node on each agent.
+	// Walk reads these fields for every node on every agent, so they're kept together to share a cache line.
 	Client *C          // set for a framework in a role
 	order  []*Node[C]  // the active children, the smallest share first
 	Quota  *quota.Role // the nearest one that applies
@@ -148,7 +148,7 @@ func (n *Node[C]) disown(kid *Node[C]) {
 }
 
 // Charge adds delta to the allocation of a framework's node and its ancestors, or subtracts delta if sign is -1. It
-// keeps the nodes sorted. A shared volume counts once, for as long as it has any use.
+// keeps the nodes sorted. A shared volume counts only once, however many times it's used.
 func (t *Tree[C]) Charge(leaf *Node[C], delta vector.Vector, shared []SharedUse, sign int64) {
 	for n := leaf; n.Parent != nil; n = n.Parent {
 		at := n.position()

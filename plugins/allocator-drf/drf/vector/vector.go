@@ -152,7 +152,7 @@ func ReservedFor(x *resource.Resource) string {
 // Counted reports whether quotas apply to a resource.
 func Counted(x *resource.Resource) bool { return x.Kind == resource.KindScalar && !x.Revocable }
 
-// Fungible reports whether the resource is interchangeable, for any task, with an equal amount of the same name.
+// Fungible reports whether a resource is interchangeable, meaning that only its name and amount matter to any task.
 func Fungible(x resource.Resource) bool { return Counted(&x) && x.Disk == nil }
 
 // WholeGPUs rounds the GPUs in v down, because they can't be split. It returns v.

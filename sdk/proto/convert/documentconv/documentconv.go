@@ -59,7 +59,7 @@ func WriteFromProto(p *documentv1.WritesResponse) []document.Change {
 	})
 }
 
-// ResultToProto encodes what document.Writer has returned.
+// ResultToProto encodes the result of a call to document.Writer.Write.
 func ResultToProto(version uint64, err error) *documentv1.WritesRequest {
 	outcome := documentv1.Outcome_OUTCOME_FAILED
 	switch {

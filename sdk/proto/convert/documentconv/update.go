@@ -13,8 +13,8 @@ import (
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 )
 
-// partSize is the amount of document data at which an update message counts as full. The last document may take a
-// message past this size, but the result still fits within the message size limit.
+// partSize is how many bytes of document data go into one update message. The last document may push a message past
+// this size, but never past the connection's message size limit.
 const partSize = 1 << 20
 
 // SendUpdate passes an update of any size to a plugin, and returns when the update is in effect.

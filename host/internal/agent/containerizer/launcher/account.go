@@ -97,9 +97,9 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 	return account{}, fmt.Errorf("user %.100q: %w", name, err)
 }
 
-// findUntrusted resolves a user that policy has allowed by name only. If the machine has no such account, the IDs come
-// from the image. Those IDs must be unused on the machine, or the container could access another account's files
-// through volumes, or through file descriptors that other tasks send it.
+// findUntrusted resolves a user when the policies have approved only the user's name. If the machine has no such
+// account, the IDs come from the image. Those IDs must be unused on the machine. Otherwise, the container could access
+// another account's files through volumes, or through file descriptors that other tasks send it.
 func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
 	ids, err := l.resolve(ctx, name)
 	if !isUnknownUser(err) {
@@ -185,7 +185,7 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 }
 
 // firstOwner returns the user who owns a new sandbox and fetches its files, or nil for the agent's own user. The
-// fetcher sees the machine's files, so it never runs with IDs from an image.
+// fetcher can see the machine's files, so it must never run with IDs that an image has chosen.
 func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
 		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's name,
-// so a non-root user's request is ignored. Failing the task instead would break frameworks that always ask for a group.
+// addGroups adds the extra groups that a task with an image asks for. In AsUser mode, it ignores a non-root user's request,
+// because the policies approved only the user's name. It doesn't fail the task, because some frameworks always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {

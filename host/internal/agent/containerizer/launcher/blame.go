@@ -16,8 +16,8 @@ func (l *Launcher) blameMachine(c *container, err error) error {
 	if fault := l.config.MachineFault(c.spec.Sandbox); fault != "" {
 		return fmt.Errorf("%s%s: %w", containerizer.Refuses, fault, err)
 	}
-	// MachineFault misses a disk that was full for only a moment, so check the error, too. Downloads run in other
-	// processes, so ENOSPC means that one of the agent's own small writes failed.
+	// MachineFault misses a disk that was full for only a moment, so also check for ENOSPC. The task's downloads run in
+	// other processes, so ENOSPC means that one of the agent's own small writes failed.
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%s%w", containerizer.Refuses, err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// wantsDockerDefaults reports whether a container gets Docker's working directory and HOSTNAME. It gets them if it
-// asked to run as its image's user, even if policy denied that request.
+// wantsDockerDefaults reports whether a container gets Docker's working directory and HOSTNAME. That's the case if the
+// task asked to run as its image's user, even if the policies denied that request.
 func wantsDockerDefaults(s *containerizer.Spec) bool {
 	if s.Image == nil || onWindows {
 		return false

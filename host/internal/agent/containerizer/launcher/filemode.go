@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// fileModeLabel starts the key of the label that sets a secret file's mode. The rest of the key is the secret's
+// fileModeLabel is the key prefix of the label that sets a secret file's mode. The rest of the key is the secret's
 // container_path. A label is needed because Mesos's API has no field for the mode.
 const fileModeLabel = "file_mode:"
 

@@ -17,7 +17,7 @@ import (
 
 const hostsFile = "/etc/hosts"
 
-// prepareHosts mounts a copy over the container's /etc/hosts, with the task's add-host entries appended.
+// prepareHosts appends the task's add-host entries to a copy of the container's /etc/hosts, and mounts the copy over the original.
 func (l *Launcher) prepareHosts(_ context.Context, c *container, plan *merged) error {
 	if c.spec.Image == nil || len(c.spec.Image.Hosts) == 0 {
 		return nil

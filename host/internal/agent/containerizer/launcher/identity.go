@@ -45,8 +45,8 @@ func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
 	return out
 }
 
-// identity returns the user for an additional command in a container, or nil to use the container's own user. If the
-// command runs as a different user, it can't get capabilities that the container couldn't have.
+// identity returns the user that an additional command in a running container runs as. A nil result means the container's
+// own user. A command that runs as a different user is still limited to the capabilities that the container could have.
 func (l *Launcher) identity(ctx context.Context, c *container, name string) (*isolator.Identity, error) {
 	r, i := c.recorded(), c.runBy()
 	enterer, ok := as[isolator.Enterer](i, isolator.CanEnter)

@@ -27,15 +27,15 @@ type idRanges struct {
 	ranges map[string]uint32 // the reverse of owners, for ranges within principalIDs
 }
 
-// principalIDs returns the IDs [start, end) that are available for per-principal ranges. These IDs come after the shared range. Each
-// principal's range starts at a multiple of its size, so two such ranges never partly overlap, even if the shared range moves.
+// principalIDs returns the IDs [start, end) from which each principal's range is allocated. These IDs come after the shared
+// range. A principal's range is aligned to its size, so two such ranges never partly overlap, even if the shared range moves.
 func principalIDs(shared uint32) (start, end uint32) {
 	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs treat higher IDs as negative
 	start = min((shared+2*size-1)/size*size, ceiling)
 	return start, min(start+most*size, ceiling)
 }
 
-// firstID returns the machine's ID that root maps to if the container gets a user namespace.
+// firstID returns the UID on the machine that the container's root maps to, if the container gets a user namespace.
 func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
 	if s.Trust != containerizer.InNamespace || s.Principal == "" {
 		return l.config.Privileges.FirstID, nil

@@ -39,7 +39,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	return in, nil
 }
 
-// maxInput is the maximum number of bytes in one call of Input.
+// maxInput is the maximum number of bytes that are sent to the runtime in one Input call.
 const maxInput = 256 << 10
 
 func (l *Launcher) openInput(opening context.Context, c *container, in *input) error {
@@ -125,7 +125,7 @@ func (in *input) End() error {
 // Resize changes the terminal's size.
 func (in *input) Resize(size containerizer.Terminal) error { return in.resize(size) }
 
-// Close lets another client have the input.
+// Close detaches the client from the command's stdin, so that another client can attach.
 func (in *input) Close() error {
 	in.once.Do(func() {
 		in.detach()

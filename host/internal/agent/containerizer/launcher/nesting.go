@@ -92,8 +92,8 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	return h
 }
 
-// nestedPID returns the PID namespace that a nested container may use. In its parent's namespace, a container with an image
-// could reach the machine's files through the parent's processes. So it can only join that namespace if the site allows it.
+// nestedPID picks the PID namespace for a nested container. A container with an image may join its parent's namespace only
+// if the operator allows it, because the container could then reach the machine's files through the parent's processes.
 func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
 	case !m.parentPID && len(m.RootFS) == 0:

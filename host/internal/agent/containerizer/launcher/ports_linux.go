@@ -34,8 +34,8 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	return nil
 }
 
-// offerPorts listens on the socket that isolator.LaunchRequest.Hold names, and sends the file descriptor Config.Ports to
-// each peer. The peer never reads the message, so the kernel keeps the descriptor open until the peer closes the connection.
+// offerPorts listens on the socket named in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports to each peer. A
+// peer never reads that message, so the kernel keeps the descriptor open and the ports reserved until the peer closes its connection.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil

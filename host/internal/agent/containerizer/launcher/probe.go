@@ -135,8 +135,8 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	return found[max(firstV4, 0)].Unmap(), true
 }
 
-// localAddress returns ip if the machine has that address. Otherwise, ip is a NAT address, which often can't be reached
-// from behind the NAT, so localAddress returns the source address of the machine's route to ip.
+// localAddress returns ip if it's one of the machine's addresses. Any other ip is a NAT address, which a machine behind
+// the NAT often can't reach. In that case, localAddress returns the source address of the machine's route to ip.
 func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 	bound, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err == nil {
@@ -176,7 +176,7 @@ const ptrace = 1 << 19
 
 // traces reports whether the container could use ptrace to take over processes with more rights than its own.
 func (m *merged) traces(c *capabilitySets) bool {
-	// Root can set file capabilities on its programs. Other users can too, if the image's setuid programs work.
+	// In an image, root can gain capabilities by setting them on a program's file. So can other users, if setuid programs work.
 	ownsPrograms := (m.owner == nil || m.trust != containerizer.AsUser) && len(m.RootFS) > 0
 	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
@@ -214,9 +214,9 @@ func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, trac
 	return nil, err
 }
 
-// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. Such a
-// container may be a virtual machine, whose host process is in the agent's network. The task could then use its checks
-// to reach other services in that network.
+// checkProbes returns an error if the agent can't safely run the checks of a container that a plugin created. The
+// container may be a virtual machine whose host process is in the agent's network. Checks would then run in the agent's
+// network too, and the task could use them to reach other services there.
 func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
 	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil

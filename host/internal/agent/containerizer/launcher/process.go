@@ -88,8 +88,8 @@ func (p *process) kill() {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
 			}
-			// After SIGKILL, the runtime keeps killing whatever blocks the container's exit. A runtime that restarts
-			// forgets to do so, so resend the signal periodically.
+			// After SIGKILL, the runtime keeps killing whatever blocks the container's exit. If the runtime restarts,
+			// it forgets that it was doing this, so send SIGKILL again periodically.
 			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
 				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}

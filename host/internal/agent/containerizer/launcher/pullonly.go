@@ -21,7 +21,7 @@ func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) err
 	return errPulled
 }
 
-// markPullFailure adds pullonly.Failed to any error that kept a pull from getting its image, such as a missing registry secret.
+// markPullFailure prefixes a pull-only task's launch error with pullonly.Failed, whatever the cause, such as a missing registry secret.
 func markPullFailure(c *container, err error) error {
 	if err == nil || c.spec.Labels[pullonly.Label] != "true" || errors.Is(err, errPulled) {
 		return err

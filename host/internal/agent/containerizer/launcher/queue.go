@@ -25,8 +25,8 @@ const (
 	// launchTurn is the longest that a launch keeps its turn. If a launch takes longer, it's only waiting for a
 	// download or a plugin, so the next launch can begin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time on its containers' own memory.
-	// On top of that, the principal can run one process on memory borrowed from the agent.
+	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time, using its containers' own
+	// memory. The principal can also run one more process that borrows memory from the agent.
 	downloadsAtOnce = 4
 	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. The limit exists because that work competes
 	// with other principals' launches for plugins and kernel locks. Keep it at least as high as launchesAtOnce, or short tasks pile up.

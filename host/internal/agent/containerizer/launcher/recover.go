@@ -96,8 +96,8 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	return c, err
 }
 
-// recoverRuntime returns the states of the built-in runtime's containers, and destroys the containers that have no
-// checkpoint. If the runtime is down, it returns no states, and recovers the runtime in the background once it's back.
+// recoverRuntime returns the states of the built-in runtime's containers, and destroys the containers that have no checkpoint.
+// If the runtime is down, no states are returned, and recovery happens in the background once the runtime is back.
 func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
 	i, known := l.builtIn, l.known(l.builtIn)
 	ctx, stop := l.withTimeout(ctx)

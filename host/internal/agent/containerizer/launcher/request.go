@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// launchRequest builds the request with which a runtime creates a container, adapted to the runtime's abilities. It
-// also saves in the container's record what nested containers and sessions will need.
+// launchRequest builds the request that asks a runtime to create a container. The request is adapted to the runtime's
+// abilities. launchRequest also updates the container's record with the facts that nested containers and sessions will need.
 func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r isolator.LaunchRequest, err error) {
 	if r.Confinement, err = l.confinement(i, &c.spec, m); err != nil {
 		return r, err
@@ -59,7 +59,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	} else {
 		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
 	}
-	// Overlap lets Launch return before volumes are mounted. So leave it off if Launcher.release needs any of the mounts.
+	// With Overlap, Launch may return before the volumes are mounted. So turn it on only if Launcher.release needs none of the mounts.
 	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
 	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
 		return r, err

@@ -206,7 +206,7 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 	return false
 }
 
-// startCommand starts a created container's command. If it returns an error, either the command isn't running, or Cleanup will kill it.
+// startCommand starts a created container's command. After an error, the command either isn't running or will be killed by Cleanup.
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {

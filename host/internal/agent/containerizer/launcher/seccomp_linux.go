@@ -26,9 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that decide which rules of a seccomp profile apply. Normally, that's the
-// bounding set. But if a non-root user merely inherits the agent's bounding set, a smaller set is used. The agent's set
-// includes CAP_SYS_ADMIN, so Docker's profile would let that user create user namespaces without having the capability.
+// profileCapabilities returns the capabilities that decide which rules of a seccomp profile apply. Normally, that's the bounding
+// set. If a non-root user just inherits the agent's bounding set, the result is a smaller set. The agent's set includes
+// CAP_SYS_ADMIN, so Docker's profile would otherwise let the user create user namespaces without holding that capability.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0

@@ -76,8 +76,8 @@ func (l *Launcher) enter(c *container) (err error) {
 	return nil
 }
 
-// runSession asks the runtime to run a command. Once the command has started, runSession attaches its streams to the
-// container, and sends nil or the error from attaching on the started channel.
+// runSession asks the runtime to run a command. Once the command has started, runSession attaches the command's streams
+// to the container. It reports the result of that step on the started channel.
 func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
 	var streams [3]*stream
 	var last string

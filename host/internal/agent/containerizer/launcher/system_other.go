@@ -40,7 +40,7 @@ func hasOwnNetwork(int) bool { return false }
 // awaitExit returns at once, so the runtime's Wait does the waiting.
 func awaitExit(context.Context, int, uint64) {}
 
-// identify always returns zero, so replaced volumes go unnoticed. These agents aren't meant to be shared by tenants.
+// identify always returns zero, so a replaced volume goes unnoticed. Outside Linux, agents aren't meant to be shared by tenants.
 func identify(string) folderID { return folderID{} }
 
 // offerPorts does nothing: only Linux can reserve ports.

@@ -42,8 +42,8 @@ func tokenFiles(s *containerizer.Spec) (all []tokenFile) {
 	return all
 }
 
-// getTokens puts identity tokens into the volumes that ask for them. A launch calls it twice: early, so that a refusal
-// fails the launch at once, and after the downloads, which can outlast a token.
+// getTokens puts identity tokens into the volumes that ask for them. A launch calls it early, so that a refusal fails
+// the launch at once. The launch calls it again after the downloads, because a token can expire while they run.
 func (l *Launcher) getTokens(ctx context.Context, c *container, _ *merged) error {
 	files := c.recorded().Tokens
 	if len(files) == 0 {

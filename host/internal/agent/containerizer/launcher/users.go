@@ -77,7 +77,7 @@ func withRemedy(s *containerizer.Spec, err error) error {
 	return fmt.Errorf("%w; to run without a user namespace, name one of the team's users, or set the task label image_user=false", err)
 }
 
-// isMachineRoot reports whether policy has let the command be root on the machine.
+// isMachineRoot reports whether the policies have allowed the command to run as root on the machine.
 func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != containerizer.InNamespace }
 
 // confineVolumes keeps an InNamespace container from gaining rights through its volumes.
@@ -114,7 +114,7 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 }
 
 // confineNamed decides how to mount a driver's volume in an InNamespace container; see confineVolumes. It returns the
-// ID that owns the files that the container's root creates in the volume.
+// UID on disk of the files that the container's root creates in the volume.
 //
 // Unless the plugin is known to keep its volumes private, assume that the volume is also mounted elsewhere without nosuid.
 func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
@@ -148,8 +148,8 @@ func (a attachment) checkClosed() error {
 	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
 }
 
-// lowPorts reports whether to open ports below 1024 to all users in the container's own network. If the site reserves those ports, the
-// task needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened for a task that has it.
+// lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, a task
+// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened for a task that has it.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true

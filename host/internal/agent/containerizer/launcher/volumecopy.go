@@ -21,8 +21,8 @@ func (p *volumePlugin) copier() containerizer.VolumeCopier {
 	return nil
 }
 
-// findCopier returns a volume and the plugin that can copy it. The plugin itself serializes copies with mounts, so
-// copies skip the agent's queue.
+// findCopier returns the copier for a volume, and the volume's ID. Copies don't have to wait in the agent's queue,
+// because the plugin itself keeps copies and mounts from running at the same time.
 func (l *Launcher) findCopier(ctx context.Context, ref containerizer.VolumeRef) (containerizer.VolumeCopier, volumeID, error) {
 	id, err := l.volumes.find(ref.Driver, ref.Name)
 	if err != nil {
@@ -104,8 +104,7 @@ func (v *volumes) pausedSince(then time.Time) (users []string) {
 	return users
 }
 
-// awaitSnapshots waits until no snapshot is being taken of a container's volumes. A snapshot can take much longer than
-// the launch timeout.
+// awaitSnapshots waits until no snapshot of a container's volumes is in progress. That can take much longer than the launch timeout.
 func (v *volumes) awaitSnapshots(ctx context.Context, c *container) error {
 	pause := backoff.Backoff{First: firstBackoff, Last: time.Second}
 	for slices.Contains(v.pausedSince(time.Now()), c.id) {

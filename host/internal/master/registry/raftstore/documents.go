@@ -29,8 +29,8 @@ const (
 	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is
 	// used, which leaves room for an operator to change logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey is the key in Raft's database for the document version that the registry must reach before updating the replica.
-	// Without this minimum, the replica would go back to older versions while a master replays its log or copies the leader's.
+	// leastVersionKey is the key of a minimum document version in Raft's database. The replica isn't updated until the registry reaches
+	// that version. Otherwise, the replica would go back to older documents while a master replays its log or copies the leader's log.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
@@ -39,7 +39,7 @@ const (
 // ErrOldMembers means that the first document can't be written yet, because a master runs an older release or isn't answering.
 var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
 
-// errEntryFirst rejects an agent's write that would switch the registry to the format with documents, which release 0.1.0 can't read.
+// errEntryFirst means that an agent tried to write the first document. That would switch the registry to a format that 0.1.0 can't read.
 var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
 	"try again when an administrator or a master's plugin has stored one")
 
@@ -90,7 +90,7 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 	if !s.elected(epoch) {
 		return 0, ErrNotLeader
 	}
-	// Check first: even a failed write would enter the log, in a format that older releases can't read.
+	// Check before proposing. Even a write that fails would be added to Raft's log, in a format that older releases can't read.
 	if err := s.fsm.check(op); err != nil {
 		return 0, err
 	}
@@ -138,8 +138,8 @@ func (s *Store) keepSharing() {
 	}
 }
 
-// share brings the replica and the recovery token up to date, unless the registry is still behind the replica. A disk
-// error stops the master, because otherwise the master's next start would use outdated logins.
+// share copies the registry's documents to the replica, and saves the recovery token. It does nothing while the registry is
+// behind the replica. A disk error stops the master, because otherwise the master's next start would use outdated logins.
 func (s *Store) share() error {
 	s.sharing.mu.Lock()
 	defer s.sharing.mu.Unlock()
