@@ -94,7 +94,7 @@ require (
 	github.com/jedib0t/go-pretty/v6 v6.8.3
 	github.com/jlaffaye/ftp v0.2.4
 	github.com/klauspost/compress v1.20.1
-	github.com/mezzo-cluster/mezzo/sdk v0.0.0-20270105184219-d0a9969dff55
+	github.com/mezzo-cluster/mezzo/sdk v0.0.0-20270105211519-38f51dfc111e
 	github.com/mitchellh/go-wordwrap v1.0.1
 	github.com/moby/profiles/seccomp v0.3.0
 	github.com/moby/sys/capability v0.4.0
