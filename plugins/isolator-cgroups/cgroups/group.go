@@ -104,10 +104,13 @@ func killMembers(name string) error {
 	return nil
 }
 
+// removed reports whether an error means that the cgroup is gone. The kernel says ENODEV if the file was opened before the removal.
+func removed(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENODEV) }
+
 // members returns the processes of one cgroup. It leaves out those of other pid namespaces, which have the pid 0.
 func members(name string) ([]int, error) {
 	b, err := os.ReadFile(filepath.Join(name, "cgroup.procs"))
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENODEV) {
+	if removed(err) {
 		return nil, nil
 	}
 	if err != nil {

@@ -4,9 +4,7 @@ package cgroups
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -162,7 +160,7 @@ func (i *Isolator) countPressure(g group, v *record) {
 		return
 	}
 	var err error
-	if v.pressure, err = i.hierarchy.pressure(g); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if v.pressure, err = i.hierarchy.pressure(g); err != nil && !removed(err) {
 		i.log.Warn("can't count a container's memory pressure", "container", g.id, "error", err)
 	}
 }
