@@ -47,6 +47,8 @@ type roster struct {
 	byAddress map[netip.Addr][]taskdns.Member // an instance that was lost can share its address with a new one
 	byIndex   map[uint32][]taskdns.Member
 	ready     []taskdns.Member
+	// tag identifies the roster to the schedulers, which send a roster only if its tag differs.
+	tag string
 	// heard is when a scheduler last confirmed the roster.
 	heard time.Time
 	// losses counts the addresses that the job has lost. It starts at 1, because the job may have lost some before the watch began.

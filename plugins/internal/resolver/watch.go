@@ -48,7 +48,6 @@ type watch struct {
 	overLimit atomic.Bool // whether the last roster didn't fit
 	stop      context.CancelFunc
 	roster    atomic.Pointer[roster] // nil until the first reply
-	tag       string                 // the roster's; only run uses it
 
 	mu     sync.Mutex
 	books  map[*addressBook]bool
@@ -130,7 +129,7 @@ func (w *watch) next() (netip.AddrPort, *container) {
 
 func (w *watch) run(ctx context.Context, servers []netip.AddrPort) {
 	for ctx.Err() == nil {
-		began, known := time.Now(), w.tag
+		began, known := time.Now(), w.tag()
 		server, c := w.next()
 		if m := w.ask(ctx, c, server); m != nil {
 			w.accept(m)
@@ -138,7 +137,7 @@ func (w *watch) run(ctx context.Context, servers []netip.AddrPort) {
 			w.prefer(servers[(slices.Index(servers, server)+1)%len(servers)])
 		}
 		pause := idlePause
-		if w.tag != known {
+		if w.tag() != known {
 			pause = changePause
 		}
 		time.Sleep(pause - time.Since(began))
@@ -168,12 +167,20 @@ func (w *watch) replace(r taskdns.Roster) {
 	fits := w.all.reserve(w, len(r.Members))
 	w.overLimit.Store(!fits)
 	if !fits {
-		w.tag = ""
 		w.roster.Store(nil)
 		return
 	}
-	w.tag = taskdns.Tag(r.Record())
-	w.roster.Store(newRoster(r.Members, w.roster.Load()))
+	next := newRoster(r.Members, w.roster.Load())
+	next.tag = taskdns.Tag(r.Record())
+	w.roster.Store(next)
+}
+
+// tag returns the roster's tag, or "" if there is no roster.
+func (w *watch) tag() string {
+	if r := w.roster.Load(); r != nil {
+		return r.tag
+	}
+	return ""
 }
 
 func (w *watch) ask(ctx context.Context, c *container, server netip.AddrPort) *dns.Msg {
@@ -182,7 +189,7 @@ func (w *watch) ask(ctx context.Context, c *container, server netip.AddrPort) *d
 	}
 	ctx, cancel := context.WithTimeout(ctx, taskdns.Hold+shortPatience)
 	defer cancel()
-	request := w.tag + " " + w.key.service.Team + " " + w.key.service.Job
+	request := w.tag() + " " + w.key.service.Team + " " + w.key.service.Job
 	if m := c.askScheduler(ctx, server, lookup{name: ".", kind: dns.TypeNULL, watch: request}); m != nil && exists(m) && whole(m) {
 		return m
 	}
