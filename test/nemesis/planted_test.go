@@ -61,7 +61,8 @@ func plantedBugs() []planted {
 		name: "a dead machine's instances stay in the routes",
 		edits: []edit{
 			{jobScheduler, "frameworks/jobs/scheduler/prober.go", `case b.err == nil:`, `case b.err == nil || b.condition == job.Reachable:`},
-			{jobScheduler, "frameworks/jobs/frontdoor/backend.go", `"default-server check"`, `"default-server no-check"`},
+			// Either its checks or its retries would let a front door hide the bug.
+			{jobScheduler, "frameworks/jobs/frontdoor/backend.go", `"default-server check"`, `"default-server no-check\nretries 0"`},
 		},
 		rounds: []round{{{fault: powerLoss, target: webMachine, hold: time.Minute}}},
 		breaks: clientsServed,
