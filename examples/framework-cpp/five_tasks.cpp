@@ -1,6 +1,6 @@
-// Runs five tasks and prints how they end, with nothing but the HTTP API, libcurl 7.84 and JsonCpp.
+// Runs five tasks and prints how they end, with nothing but the HTTP API, C++23, libcurl 7.84 and JsonCpp.
 //
-//   g++ -o five-tasks five_tasks.cpp -I/usr/include/jsoncpp -lcurl -ljsoncpp && ./five-tasks [URL of a master]
+//   g++ -std=c++23 -o five-tasks five_tasks.cpp -I/usr/include/jsoncpp -lcurl -ljsoncpp && ./five-tasks [URL of a master]
 #include <curl/curl.h>
 #include <json/json.h>
 #include <pwd.h>
@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <functional>
-#include <iostream>
+#include <print>
 #include <set>
 #include <sstream>
 #include <string>
@@ -17,7 +17,7 @@
 using Json::Value;
 
 [[noreturn]] void fail(const std::string& why) {
-  std::cerr << "five-tasks: " << why << std::endl;
+  std::println(stderr, "five-tasks: {}", why);
   std::exit(1);
 }
 
@@ -67,7 +67,7 @@ class FiveTasks {
   void updated(const Value& status) {
     const std::string task = status["task_id"]["value"].asString(), state = status["state"].asString();
     if (state != "TASK_STAGING" && state != "TASK_STARTING" && state != "TASK_RUNNING" && ended.insert(task).second) {
-      std::cout << task << " " << state << " " << status["message"].asString() << std::endl;
+      std::println("{} {} {}", task, state, status["message"].asString());
       succeeded &= state == "TASK_FINISHED";
     }
     if (status.isMember("uuid")) {

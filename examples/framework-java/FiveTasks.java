@@ -3,20 +3,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.gson.Gson;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
-import java.io.IOException;
-import java.io.InputStream;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
-import java.util.ArrayList;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Locale;
-import java.util.Map;
+import module java.base;
+import module java.net.http;
 
 /**
- * Runs five tasks and prints how they end, with nothing but the HTTP API, Java 17 and Gson.
+ * Runs five tasks and prints how they end, with nothing but the HTTP API, Java 25 and Gson.
  *
  * <pre>java -cp /usr/share/java/gson.jar FiveTasks.java [URL of a master]</pre>
  */
@@ -34,8 +25,8 @@ public class FiveTasks {
   JsonElement frameworkId;
   int launched;
 
-  public static void main(String[] args) throws Exception {
-    System.exit(new FiveTasks().run(args.length > 0 ? args[0] : "http://127.0.0.1:5050") ? 0 : 1);
+  void main(String[] args) throws Exception {
+    System.exit(run(args.length > 0 ? args[0] : "http://127.0.0.1:5050") ? 0 : 1);
   }
 
   boolean run(String master) throws Exception {
@@ -77,7 +68,7 @@ public class FiveTasks {
   void updated(JsonObject s) throws Exception {
     String task = s.getAsJsonObject("task_id").get("value").getAsString(), state = s.get("state").getAsString();
     if (!ALIVE.contains(state) && ends.putIfAbsent(task, state) == null) {
-      System.out.println(task + " " + state + " " + (s.has("message") ? s.get("message").getAsString() : ""));
+      IO.println(task + " " + state + " " + (s.has("message") ? s.get("message").getAsString() : ""));
     }
     if (s.has("uuid")) {
       call("ACKNOWLEDGE", Map.of("task_id", s.get("task_id"), "agent_id", s.get("agent_id"), "uuid", s.get("uuid")));

@@ -1,4 +1,4 @@
-// Runs five tasks and prints how they end, with nothing but the HTTP API and Node.js 18 or later.
+// Runs five tasks and prints how they end, with nothing but the HTTP API and Node.js 26.
 //
 //   node five-tasks.mjs [URL of a master]
 import { userInfo } from "node:os";

@@ -116,7 +116,7 @@ func saveTutorialImages(t *testing.T, dir, installed string) {
 		image, err = mutate.AppendLayers(image, static.NewLayer(content(t, filepath.Join(installed, layer)), types.DockerUncompressedLayer))
 		check(t, err)
 	}
-	check(t, tarball.WriteToFile(filepath.Join(dir, "python.tar"), name.MustParseReference("docker.io/library/python:3.13-slim"), image))
+	check(t, tarball.WriteToFile(filepath.Join(dir, "python.tar"), name.MustParseReference("docker.io/library/python:3.15-slim"), image))
 }
 
 // builtProject is a Compose project whose services print what their images have. All but "other" have the same build.

@@ -27,7 +27,8 @@ func TestFiveTasks(t *testing.T) {
 		"Python":     python + `"$MEZZO/examples/framework-python/five_tasks.py"`,
 		"JavaScript": `node "$MEZZO/examples/framework-js/five-tasks.mjs" $MEZZO_MASTER`,
 		"Java":       `java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -cp /usr/share/java/gson.jar "$MEZZO/examples/framework-java/FiveTasks.java" $MEZZO_MASTER`,
-		"C++":        `g++ -Wall -Werror "$MEZZO/examples/framework-cpp/five_tasks.cpp" -I/usr/include/jsoncpp -lcurl -ljsoncpp; ./a.out $MEZZO_MASTER`,
+		"C++": `g++ -std=c++23 -Wall -Werror "$MEZZO/examples/framework-cpp/five_tasks.cpp" -I/usr/include/jsoncpp -lcurl -ljsoncpp
+			./a.out $MEZZO_MASTER`,
 	} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
