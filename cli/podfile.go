@@ -7,8 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -84,7 +83,7 @@ func (p *podFile) group(user string) (*mesos.Offer_Operation_LaunchGroup, error)
 	if err != nil {
 		return nil, err
 	}
-	id := "pod-" + uuid.NewString()[:8]
+	id := "pod-" + uuid.New().String()[:8]
 	group := &mesos.Offer_Operation_LaunchGroup{TaskGroup: &mesos.TaskGroupInfo{}, Executor: &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &id}, Resources: own.GetResources(), Container: own.GetContainer(),
 	}}

@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
@@ -51,7 +51,7 @@ run, or ended for another reason, such as running out of memory.`
 const runExample = `  mezzo run -- 'echo hello from $(hostname)'
   mezzo run --cpus 2 --mem 512 --env N=3 -- 'for i in $(seq $N); do date; sleep 1; done'
   mezzo run --uri https://example.org/job.tar.gz -- ./job --fast
-  mezzo run --upload . --image python:3.13 --mem 512 -- python train.py
+  mezzo run --upload . --image python:3.15 --mem 512 -- python train.py
   mezzo run --image debian:stable -- cat /etc/os-release
   mezzo run --image redis --args -- --appendonly yes           # arguments for the entrypoint
   mezzo run --image nginx --network bridge --port 80           # prints where to reach it
@@ -223,7 +223,7 @@ func (f *runFlags) task(command []string) (*mesos.TaskInfo, error) {
 		name = firstWord(append(command, f.image)[0])
 	}
 	t := &mesos.TaskInfo{
-		Name: &name, TaskId: &mesos.TaskID{Value: proto.String("run-" + uuid.NewString()[:13])},
+		Name: &name, TaskId: &mesos.TaskID{Value: proto.String("run-" + uuid.New().String()[:13])},
 		Command: &mesos.CommandInfo{Shell: proto.Bool(len(command) == 1), Arguments: passed},
 	}
 	if len(command) > 0 {

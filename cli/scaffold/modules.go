@@ -20,7 +20,7 @@ const (
 )
 
 // goVersion is the minimum version of Go for the SDK of this build.
-const goVersion = "1.26.0"
+const goVersion = "1.27.0"
 
 // modules returns the plugin's go.mod. With the SDK of a checkout, it also returns a go.sum and requires everything
 // that the SDK requires, so that the plugin builds without downloads. With a released SDK, Fetch does this.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sort"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/gang"
@@ -153,7 +153,7 @@ func (r *runner) place(ctx context.Context) error {
 
 func (r *runner) launch(shares []*share, held []*mesos.Offer) {
 	r.framework.Suppress()
-	name := "mpi-" + uuid.NewString()[:8]
+	name := "mpi-" + uuid.New().String()[:8]
 	for i, s := range shares {
 		n := &node{id: fmt.Sprintf("%s.%d", name, i), agent: s.offer.GetAgentId().GetValue(), host: s.offer.GetHostname(), ranks: s.ranks}
 		task := r.sized(n.ranks).Task

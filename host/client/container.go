@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -79,7 +78,8 @@ func (c Command) info() *mesos.CommandInfo {
 // Exec starts a command in the container. The command is killed when ctx ends or the Process is closed. Its input stays open until
 // Input.EOF is called, unless the command has NoInput.
 func (c *Container) Exec(ctx context.Context, command Command) (*Process, error) {
-	nested := &Container{client: c.client, agent: c.agent, id: &mesos.ContainerID{Value: new("exec-" + uuid.NewString()), Parent: c.id}}
+	id := &mesos.ContainerID{Value: new("exec-" + uuid.New().String()), Parent: c.id}
+	nested := &Container{client: c.client, agent: c.agent, id: id}
 	session := &agent.Call_LaunchNestedContainerSession{ContainerId: nested.id, Command: command.info()}
 	if command.Terminal != nil {
 		session.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: command.Terminal.Info()}

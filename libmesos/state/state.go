@@ -9,8 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 )

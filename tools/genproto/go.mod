@@ -1,4 +1,4 @@
 // An empty module. The go.work at the top says why.
 module google.golang.org/genproto
 
-go 1.26.0
+go 1.27.0

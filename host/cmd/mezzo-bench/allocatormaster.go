@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
@@ -77,7 +77,7 @@ func (b *benchMaster) populate(ctx context.Context, agents, frameworks, roles in
 	for i := range frameworks {
 		f := &benchFramework{
 			// The master would refuse a framework ID that begins with the master's ID.
-			id: fmt.Sprintf("framework-%04d", i), role: fmt.Sprintf("role-%02d", i%roles), stream: master.StreamID(uuid.NewString()),
+			id: fmt.Sprintf("framework-%04d", i), role: fmt.Sprintf("role-%02d", i%roles), stream: master.StreamID(uuid.New().String()),
 		}
 		b.frameworks, b.byID[f.id] = append(b.frameworks, f), f
 		events = append(events, master.Subscribe{Stream: f.stream, Info: f.info()})

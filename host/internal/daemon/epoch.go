@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -46,7 +46,7 @@ type epoch struct {
 }
 
 func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
-	e := &epoch{daemon: m, id: uuid.NewString(), number: from.Number, failed: make(chan error, 3)}
+	e := &epoch{daemon: m, id: uuid.New().String(), number: from.Number, failed: make(chan error, 3)}
 	var err error
 	if e.info, err = m.masterInfo(e.id); err != nil {
 		return nil, err

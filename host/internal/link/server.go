@@ -11,8 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -99,7 +99,7 @@ type conn struct {
 }
 
 func newConn(of *peer) *conn {
-	c := &conn{id: uuid.NewString(), peer: of, signingRate: rate.NewLimiter(tokenRate, tokenBurst)}
+	c := &conn{id: uuid.New().String(), peer: of, signingRate: rate.NewLimiter(tokenRate, tokenBurst)}
 	c.data.shared = &of.queued
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c

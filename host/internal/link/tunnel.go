@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -52,7 +52,7 @@ func (s *Server) OpenTunnel(ctx context.Context, id string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, helloTimeout, fmt.Errorf("it didn't answer within %s", helloTimeout))
 	defer cancel()
-	ticket, a := uuid.NewString(), awaited{conn: c, term: t, opened: make(chan net.Conn), left: ctx.Done()}
+	ticket, a := uuid.New().String(), awaited{conn: c, term: t, opened: make(chan net.Conn), left: ctx.Done()}
 	s.tickets.Store(ticket, a)
 	defer s.tickets.Delete(ticket)
 	s.Send(id, &linkv1.ToAgent{Body: &linkv1.ToAgent_OpenTunnel{OpenTunnel: &linkv1.OpenTunnel{Ticket: ticket}}})

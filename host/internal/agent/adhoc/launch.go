@@ -7,8 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -43,7 +42,8 @@ type Launch struct {
 // Launch returns when the container has started. If it fails to, nothing is left of it. A session is destroyed when ctx ends, also
 // after Launch has returned. Other launches go on without their callers.
 func (t *Table) Launch(ctx context.Context, l Launch) (*Container, error) {
-	c := &Container{Name: l.Name, Owner: l.Owner, User: l.User, Resources: l.Spec.Resources, ID: idPrefix + uuid.NewString(), Life: newLife()}
+	id := idPrefix + uuid.New().String()
+	c := &Container{Name: l.Name, Owner: l.Owner, User: l.User, Resources: l.Spec.Resources, ID: id, Life: newLife()}
 	c.Private, c.Input = l.Private, l.Spec.Stdin || l.Spec.Terminal != nil
 	switch {
 	case !c.Nested():

@@ -7,8 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync/atomic"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -150,7 +149,7 @@ func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who auth.Pr
 		done()
 		return err
 	}
-	id := master.StreamID(uuid.NewString())
+	id := master.StreamID(uuid.New().String())
 	events := stream.Open(r.Context())
 	sub := e.streams.begin(id, events, &reconciler{endpoint: e, ctx: r.Context(), events: events, who: who})
 	err = e.sendSubscribe(r, who, call, id, sub.answered)

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -76,7 +76,7 @@ func openFolder(o Options) (_ *folder, err error) {
 	vote, _ := db.GetUint64([]byte(voteTermKey))         // it is missing at first
 	f.used = last > 0 || f.snaps.Index() > 0 || vote > 0 // a term alone is what an interrupted start leaves
 	if f.lost = f.lost && !f.used && f.cluster() == ""; f.lost {
-		f.id = uuid.NewString() // others rely on what the old ID has promised
+		f.id = uuid.New().String() // others rely on what the old ID has promised
 		err = writeSynced(filepath.Join(o.Dir, serverIDName), f.id+"\n")
 	}
 	return f, err
@@ -163,7 +163,7 @@ func (f *folder) prepare(address string) error {
 		return nil
 	}
 	if f.cluster() == "" {
-		err = f.setCluster(uuid.NewString())
+		err = f.setCluster(uuid.New().String())
 	}
 	return cmp.Or(err, f.skipTerms(0))
 }
@@ -193,7 +193,7 @@ func serverID(dir string) (_ string, known bool, err error) {
 	path := filepath.Join(dir, serverIDName)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		id := uuid.NewString()
+		id := uuid.New().String()
 		return id, false, writeSynced(path, id+"\n")
 	}
 	if err != nil {

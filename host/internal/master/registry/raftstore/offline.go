@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -44,7 +44,7 @@ func Create(masters ...Options) error {
 		defer f.db.Close() //nolint:errcheck // every write is synced
 		folders, members = append(folders, f), append(members, f.self(o.Address))
 	}
-	id := uuid.NewString()
+	id := uuid.New().String()
 	for _, f := range folders {
 		if err := cmp.Or(f.setCluster(id), f.skipTerms(0), f.bootstrap(members...)); err != nil {
 			return err
@@ -75,7 +75,7 @@ func Restore(o Options, backup registry.Snapshot) error {
 	}
 	defer f.db.Close() //nolint:errcheck // every write is synced
 	// The snapshot comes last: until it is complete, the folder counts as empty.
-	if err := cmp.Or(f.setCluster(uuid.NewString()), f.skipTerms(backup.Epoch+unseenTerms)); err != nil {
+	if err := cmp.Or(f.setCluster(uuid.New().String()), f.skipTerms(backup.Epoch+unseenTerms)); err != nil {
 		return err
 	}
 	if err := o.withDefaults().Documents.Apply(document.Update{Complete: true, Put: backup.State.Documents.List()}); err != nil {
@@ -107,7 +107,7 @@ func Recover(ctx context.Context, o Options, confirm func(explanation string) er
 		return err
 	}
 	// With a new cluster ID, the old members are strangers if they come back.
-	if err := cmp.Or(f.setCluster(uuid.NewString()), f.skipTerms(f.term()+unseenTerms)); err != nil {
+	if err := cmp.Or(f.setCluster(uuid.New().String()), f.skipTerms(f.term()+unseenTerms)); err != nil {
 		return err
 	}
 	alone := raft.Configuration{Servers: []raft.Server{f.self(o.Address)}}

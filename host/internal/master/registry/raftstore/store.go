@@ -15,8 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -109,7 +109,7 @@ type Store struct {
 // Open starts the member. If the folder has no log, a member with a listener waits for a leader to call Join; one without creates
 // a cluster. Open returns an error if another process uses the folder, or if a newer release wrote it.
 func Open(o Options) (_ *Store, err error) {
-	s := &Store{opts: o.withDefaults(), process: uuid.NewString(), fsm: newFSM(), epochs: make(chan Epoch), started: make(chan struct{})}
+	s := &Store{opts: o.withDefaults(), process: uuid.New().String(), fsm: newFSM(), epochs: make(chan Epoch), started: make(chan struct{})}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	if s.folder, err = openFolder(s.opts); err == nil {
 		err = s.start()
