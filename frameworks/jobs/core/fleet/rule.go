@@ -122,7 +122,7 @@ func (p *patterns) get(c job.Constraint) *pattern {
 	p.trim(maxRemembered)
 	if p.byText[text] == nil {
 		// A compiled character class keeps all the memory that the parser allocated for it, which grows with PatternCost.
-		const stepSize, leastTables, bytesPerCost = 64, 80 << 10, 8
+		const stepSize, leastTables, bytesPerCost = 64, 96 << 10, 8
 		tables := max(leastTables, bytesPerCost*c.PatternCost())
 		compiled, steps, _ := c.Pattern()
 		p.byText[text], p.size = &pattern{p, compiled, steps, map[string]bool{}}, p.size+tables+stepSize*steps

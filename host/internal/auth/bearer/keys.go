@@ -41,6 +41,9 @@ const (
 	maxSetParts = 10_000
 )
 
+// The library's own limit is lower.
+func init() { jose.MaxRSAModulusBits = maxRSABits }
+
 // Keys are the keys that sign tokens. They're read again from time to time, so they can be rotated. Keys is safe for
 // concurrent use.
 type Keys struct {

@@ -49,7 +49,7 @@ func TestUsersResolveInTheImage(t *testing.T) {
 			{"plain", "app:other", "4321 5001 groups 5001 /home/app"},
 			{"plain", "0:7", "0 7 groups 7 /root"},
 			{"plain", "app:missing", "failed: unable to find group missing"},
-			{"plain", "wraps", "failed: invalid ID"},
+			{"plain", "wraps", "failed: unable to find user wraps"},
 		} {
 			r.expect(r.inImage(fmt.Sprint("c", trust, "-", i), c.image, c.user, trust, "touch own && "+showUser), c.want)
 		}
@@ -78,7 +78,7 @@ func TestImageCantChooseIDsOfTheMachine(t *testing.T) {
 		{"65534", "failed: user ID 65534 of nobody"},
 		{"app:0", "failed: group ID 0 of root"},
 		{"app:wheel", "failed: group ID 10 of"},
-		{"wraps", "failed: invalid ID"},
+		{"wraps", "failed: neither in the image nor on this machine"},
 		{"4294967296", "failed: must be in range"},
 		{itoa(firstID + 999), "failed: of a user namespace"},
 		{"", "failed: can't run as its image's user"},
