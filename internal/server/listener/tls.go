@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -128,6 +129,9 @@ type secureConn struct {
 
 	tls *TLS
 }
+
+// HandshakeContext does nothing. Otherwise the HTTP server would do the handshake without handshakeTimeout, and log every failure.
+func (secureConn) HandshakeContext(context.Context) error { return nil }
 
 // ConnectionState does the handshake. The HTTP server calls it once, in the connection's goroutine, before it reads.
 func (c secureConn) ConnectionState() tls.ConnectionState {
