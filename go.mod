@@ -54,7 +54,7 @@ require (
 	github.com/moby/sys/user v0.5.1
 	github.com/moby/term v0.5.2
 	github.com/oauth2-proxy/mockoidc v0.0.0-20240214162133-caebfff84d25
-	github.com/open-policy-agent/opa v1.24.2
+	github.com/open-policy-agent/opa v1.23.3 // 1.24 refuses some policies that earlier releases of Mezzo load
 	github.com/opencontainers/runtime-spec v1.3.0
 	github.com/pkg/sftp v1.13.13
 	github.com/prometheus/client_golang v1.25.0
