@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// OldJava is Debian's Java, for Spark 3.5, Flink 1.13 and Singularity, which don't run on Java 25.
+const OldJava = "/usr/lib/jvm/default-java"
+
 const zooKeeperJar = "/usr/share/java/zookeeper.jar"
 
 // ZooKeeper is a server from Debian's package libzookeeper-java. It keeps its data and sessions when it's started again.

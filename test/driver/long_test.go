@@ -61,7 +61,8 @@ taskmanager.memory.process.size: 1500m
 restart-strategy: fixed-delay
 akka.ask.timeout: 2 min
 env.java.opts: %s
-`, c.Address, freePort(t), freePort(t), opens))
+env.java.home: %s
+`, c.Address, freePort(t), freePort(t), opens, cluster.OldJava))
 	hadoop := fmt.Sprintf("%[1]s/hadoop-client-api-3.3.4.jar:%[1]s/hadoop-client-runtime-3.3.4.jar:%[1]s/commons-logging-1.1.3.jar",
 		installed(t, "spark-3.5.10/pyspark/jars"))
 	shell.Env = append(shell.Env, "MEZZO_MASTER="+c.Address, "OPENS="+opens, "HADOOP_CLASSPATH="+hadoop)

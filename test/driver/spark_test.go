@@ -3,6 +3,7 @@
 package driver
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,7 +46,11 @@ func spark(t *testing.T, c *cluster.Cluster, script string) *exec.Cmd {
 	home := installed(t, "spark-3.5.10/pyspark")
 	script = strings.NewReplacer("127.0.0.1:5050", c.Address, "7077", freePort(t), "8081", freePort(t)).Replace(script)
 	shell := command(t, "bash", "-ec", "PATH=$SPARK_HOME/bin:$PATH\ntrap 'tail -n 60 *.log' ERR\n"+script)
-	cluster.Write(t, shell.Dir, "spark-defaults.conf", "spark.ui.enabled false\n")
+	cluster.Write(t, shell.Dir, "spark-defaults.conf", fmt.Sprintf(`spark.ui.enabled false
+spark.executorEnv.JAVA_HOME %[1]s
+spark.mesos.driverEnv.JAVA_HOME %[1]s
+`, cluster.OldJava))
+	shell.Env = append(shell.Env, "JAVA_HOME="+cluster.OldJava, "PYSPARK_PYTHON=/usr/bin/python3")
 	shell.Env = append(shell.Env, "SPARK_HOME="+home, "SPARK_CONF_DIR="+shell.Dir, "SPARK_LOCAL_IP=127.0.0.1", "MEZZO_MASTER="+c.Address)
 	return shell
 }

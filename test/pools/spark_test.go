@@ -44,7 +44,8 @@ func TestSparkOnASharedCluster(t *testing.T) {
 	cluster.Write(t, shared, "teams.hcl", guide[0])
 	cluster.Write(t, shared, "admin.sh", guide[1])
 	cluster.Write(t, shared, "team.sh", guide[2])
-	variables := fmt.Sprintf("spark=%q libmesos=%q\n", spark, filepath.Join(cluster.Suite.Bin, "libmesos.so"))
+	libmesos := filepath.Join(cluster.Suite.Bin, "libmesos.so")
+	variables := fmt.Sprintf("export JAVA_HOME=%q; spark=%q libmesos=%q\n", cluster.OldJava, spark, libmesos)
 	lan.RunMachines(t, shared, variables+`
 		cluster 2 --resources 'cpus:2;mem:4096'
 		teams data
@@ -58,7 +59,7 @@ func TestSparkOnASharedCluster(t *testing.T) {
 		done
 		export SPARK_HOME=/mnt/tmp/spark-home MESOS_NATIVE_JAVA_LIBRARY=$libmesos PYSPARK_PYTHON=/usr/bin/python3 SPARK_CONF_DIR=$PWD/conf
 		printf 'spark.%s.extraJavaOptions -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData\n' driver executor >conf/spark-defaults.conf
-		echo 'spark.ui.enabled false' >>conf/spark-defaults.conf
+		printf '%s\n' 'spark.ui.enabled false' "spark.executorEnv.JAVA_HOME $JAVA_HOME" >>conf/spark-defaults.conf
 		administrator() { MEZZO_CONFIG_DIR=$PWD/saved "$@"; }
 		member() { (cd laptop; PATH=$SPARK_HOME/bin:$PATH bash -e "$@"); }
 

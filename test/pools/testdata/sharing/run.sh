@@ -66,11 +66,12 @@ play_ray() {
 play_spark() {
 	local java='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData'
 	export MESOS_NATIVE_JAVA_LIBRARY=$libmesos MEZZO_CA_FILE=ca.pem
+	export JAVA_HOME=/usr/lib/jvm/default-java PYSPARK_PYTHON=/usr/bin/python3
 	export SPARK_HOME=/mnt/tmp/spark-home SPARK_LOCAL_IP=10.7.0.254 SPARK_USER=daemon
 	$SPARK_HOME/bin/spark-submit --master mesos://10.7.0.1:5050 --driver-java-options "$java" "${executors[@]}" \
 		--conf spark.mesos.principal=spark --conf spark.mesos.secret.file=spark --conf spark.mesos.role=spark \
 		--conf spark.executor.cores=4 --conf spark.executor.extraJavaOptions="$java" --conf spark.ui.enabled=false \
-		--conf spark.driver.host=10.7.0.254 $work/play.py spark "$size" 100
+		--conf spark.executorEnv.JAVA_HOME=$JAVA_HOME --conf spark.driver.host=10.7.0.254 $work/play.py spark "$size" 100
 }
 
 play_mpi() {
