@@ -135,6 +135,7 @@ func (s *Source) unpack(r io.Reader) (*Bundle, error) {
 }
 
 func (s *Source) verify(r *bundle.Reader, archive []byte) (*Bundle, error) {
+	r = r.WithLegacyManifestPlacement(func(string, ...any) {}) // release 0.2.0 accepts an archive whose files are all in a folder
 	b, err := r.WithSizeLimitBytes(maxSize).WithBundleVerificationConfig(s.keys).Read()
 	if err != nil && strings.Contains(err.Error(), "scope mismatch") { // OPA has no type for it
 		return nil, fmt.Errorf("verify bundle: %w: the signature is for another scope, and the bundle block's scope is %q", err, s.keys.Scope)

@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -143,6 +144,34 @@ func TestBundleFromFolder(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// Before OPA 1.23, `opa sign --bundle policies` and tar made such an archive.
+func TestBundleWithItsManifestInAFolder(t *testing.T) {
+	t.Parallel()
+	key, c := bundleKey(t)
+	dir, rego := t.TempDir(), "package mezzo.authz\nallow if input.subject.principal == \"first\""
+	if err := os.Mkdir(dir+"/policies", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write(t, dir, "policies/.manifest", "{}")
+	write(t, dir, "policies/a.rego", rego)
+	signed := func(name, content string) bundle.FileInfo {
+		return bundle.NewFile(name, fmt.Sprintf("%x", sha256.Sum256([]byte(content))), "SHA-256")
+	}
+	files := []bundle.FileInfo{signed("policies/.manifest", "{}"), signed("policies/a.rego", rego)}
+	token, err := bundle.GenerateSignedToken(files, bundle.NewSigningConfig(key, "ES256", ""), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, dir, ".signatures.json", fmt.Sprintf(`{"signatures": [%q]}`, token))
+	c.Path = dir + "/bundle.tar.gz"
+	if out, err := exec.Command("tar", "-czf", c.Path, "-C", dir, ".signatures.json", "policies").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if a := startWith(t, t.TempDir(), Config{Bundle: c}); !allows(t, a, "first") {
+		t.Error("the bundle isn't used")
+	}
 }
 
 func TestDecisionsReachServer(t *testing.T) {
