@@ -126,6 +126,19 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+// Release 0.2.0 reads these files so. Newer versions of compose-go, and of its YAML and shell parsers, don't.
+func TestFilesThatNewerLibrariesReject(t *testing.T) {
+	t.Parallel()
+	for keys, want := range map[string]string{
+		"command: [cat, -]":              `['cat','-']`,
+		"command: [uvicorn, --host, ::]": `['uvicorn','--host','::']`,
+		`command: printf "a\nb"`:         `['printf','anb']`,
+		"mem_limit: -1":                  `'mem':256`,
+	} {
+		wantJob(t, mustLoad(t, files{"compose.yaml": web(keys)}, compose.Options{}), "shop/web", want)
+	}
+}
+
 func TestFixedMemory(t *testing.T) {
 	t.Parallel()
 	p := mustLoad(t, files{"compose.yaml": web("")}, compose.Options{FixedMemory: true})

@@ -104,9 +104,6 @@ func (s *service) restartPolicy() (condition, attempts string, from key) {
 		condition, attempts, _ = strings.Cut(take(&s.config.Restart), ":")
 		return condition, attempts, s.key("restart")
 	}
-	if p.Condition != "" || p.MaxAttempts != nil {
-		s.config.Restart = "" // compose-go has copied the policy into it, and has warned if the two disagreed
-	}
 	if n := take(&p.MaxAttempts); n != nil {
 		attempts = strconv.FormatUint(*n, 10)
 	}
