@@ -180,7 +180,7 @@ func TestUserOfAnImage(t *testing.T) {
 		"mezzo-plugin": "user ID 61000 of a service",
 		"mezzo-first":  "user ID 1879048192 of a user namespace",
 		"mezzo-last":   "group ID 1879113727 of a user namespace",
-		"mezzo-odd":    "user ID 0 of root",
+		"mezzo-odd":    `user "mezzo-odd" is neither in the image nor on this machine`,
 	} {
 		from := name
 		if user == "mezzo-none" {

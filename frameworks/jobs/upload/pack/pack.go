@@ -6,7 +6,6 @@ import (
 	"archive/tar"
 	"bufio"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,6 +17,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/klauspost/compress/gzip" // the output of Go's own gzip, and so the digest, depends on the version of Go
 )
 
 // ErrTooLarge means that an archive would exceed Options.MaxSize.

@@ -8,6 +8,7 @@ import (
 	"compress/gzip"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -116,6 +117,19 @@ func TestDigestDependsOnlyOnContent(t *testing.T) {
 	}
 	if single, found := packed(t, Options{Source: filepath.Join(one, "link")}); single.File != "link" || found["link"].Size != 1 {
 		t.Errorf("a single file: %+v", single)
+	}
+}
+
+// If an upgraded library changes this, the next `mezzo job run` replaces every job with an upload.
+func TestDigestStaysTheSame(t *testing.T) {
+	t.Parallel()
+	var numbers strings.Builder
+	for n := range 50_000 {
+		fmt.Fprintln(&numbers, n*n)
+	}
+	a, _ := packed(t, Options{Source: folder(t, map[string]string{"squares": numbers.String(), "lib/empty": ""})})
+	if a.Digest != "sha256:3d92aa87fcfeee8e4a9817105a9d34148f3e0e7c77d9e1c41d2209b18d7e5e41" {
+		t.Errorf("the digest is %s", a.Digest)
 	}
 }
 
