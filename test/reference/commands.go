@@ -79,7 +79,7 @@ func flagRows(help string, listed map[string]bool, shared bool) (rows [][]string
 		}
 		listed[m[1]] = listed[m[1]] || shared
 		flag, meaning, _ := strings.Cut(strings.TrimSpace(m[0]), "  ")
-		rows = append(rows, []string{code(flag), prose(meaning)})
+		rows = append(rows, []string{code(strings.TrimSuffix(flag, "[=true|false]")), prose(meaning)})
 	}
 	return rows
 }

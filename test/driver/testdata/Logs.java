@@ -220,7 +220,8 @@ class Logs {
 
   /** Runs main. It stays at most a few entries ahead of the test, so that the log stays small. */
   static class Child {
-    final Process process = new ProcessBuilder("java", "-ea", "-cp", System.getProperty("java.class.path"), "-Dzookeeper=" + SERVER, "Logs")
+    final String java = System.getProperty("java.home") + "/bin/java";
+    final Process process = new ProcessBuilder(java, "-ea", "-cp", System.getProperty("java.class.path"), "-Dzookeeper=" + SERVER, "Logs")
         .redirectError(ProcessBuilder.Redirect.INHERIT).start();
     final BufferedReader out = new BufferedReader(new InputStreamReader(process.getInputStream()));
     long acknowledged;
