@@ -38,6 +38,7 @@ func haproxyLayer(t *testing.T) []byte {
 	libraries, err := exec.CommandContext(t.Context(), "ldd", program).Output()
 	check(err)
 	sources := map[string]string{"/usr/local/sbin/haproxy": program, "/bin/busybox": "/bin/busybox"}
+	sources["/etc/ld.so.cache"] = "/etc/ld.so.cache" // a library may be outside the folders that the loader searches by itself
 	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
 		sources[path] = path
 	}

@@ -74,6 +74,8 @@ func layer(t *testing.T) []byte {
 	sources := map[string]string{
 		"/bin/busybox": "/bin/busybox", "/bin/haproxy": haproxy, "/bin/redis-server": redis, "/bin/nginx": nginx,
 		"/bin/etcd": filepath.Join(cache, "mezzo-test/etcd-server/usr/bin/etcd"),
+		// A library may be outside the folders that the loader searches by itself.
+		"/etc/ld.so.cache": "/etc/ld.so.cache",
 	}
 	libraries := shell(t, "ldd %q && ldd %q && ldd %q || { echo run scripts/deps; false; }", haproxy, redis, nginx)
 	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(libraries, -1) {

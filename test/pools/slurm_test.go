@@ -221,7 +221,7 @@ cd /
 files=$(echo bin/sh usr/bin/{python3,sbatch,scancel,scontrol,sinfo,squeue,srun,true} usr/sbin/{munged,slurmctld,slurmd,slurmstepd})
 files+=" bin/true $(echo lib/*/libgcc_s.so.1 usr/lib/*/slurm-wlm/*.so usr/lib/python3.*/lib-dynload/*.so)"
 libraries=$(ldd $files 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | cut -c 3- | sort -u)
-tar -ch --hard-dereference --exclude 'config-3*' --exclude test $files $libraries usr/lib/python3.* etc/passwd etc/group >"$1"
+tar -ch --hard-dereference --exclude 'config-3*' --exclude test $files $libraries usr/lib/python3.* etc/{passwd,group,ld.so.cache} >"$1"
 `
 
 // With an image, Slurm runs in a user namespace, under another name, and has the shared folder at /shared.
