@@ -95,7 +95,8 @@ refused 'connection refused' bob ssh -v -W localhost:8080 ${host[bob]} </dev/nul
 refused 'Read-only' alice ssh $h 'busybox chmod 777 $MESOS_SANDBOX/.mezzo-sshd' </dev/null
 
 echo == a lost connection hangs up, and leaves the workspace running
-on 9 ssh ${host[bob]} 'trap "touch hung-up" HUP; nohup busybox sleep 1001 >/dev/null 2>&1 & sleep 1002' >log-lost 2>&1 </dev/null &
+# The shell would print "Hangup", and die of the broken pipe before it runs its trap.
+on 9 ssh ${host[bob]} 'exec >/dev/null 2>&1; trap "touch hung-up" HUP; nohup busybox sleep 1001 & sleep 1002' >log-lost 2>&1 </dev/null &
 processes() { bob ssh ${host[bob]} ps </dev/null | grep -v 'sh -c' | grep -oE '100[12]$|sshd$' | sort | xargs; }
 eventually '[ "$(processes)" = "1001 1002 sshd sshd" ]'
 bob kill -KILL $(bob pgrep -f '/mezzo exe[c] ')
