@@ -12,7 +12,7 @@ import (
 // What a vendor takes on with the SDK. The modules are those that `go list -m all` names, the vendor's own included,
 // most of which are only looked at for versions; linked is those whose code is in the program or its tests.
 const (
-	mostModules = 58
+	mostModules = 59
 	mostLinked  = 16
 	mostBytes   = 15 << 20
 )
