@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// OldJava is Debian's Java, for Spark 3.5, Flink 1.13 and Singularity, which don't run on Java 25.
+// OldJava is Debian's Java, for Spark 3.5, Flink 1.13 and Singularity, which weren't made for Java 25.
 const OldJava = "/usr/lib/jvm/default-java"
 
 const zooKeeperJar = "/usr/share/java/zookeeper.jar"

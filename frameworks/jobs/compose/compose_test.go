@@ -126,7 +126,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// Release 0.2.0 reads these files so. Newer versions of compose-go, and of its YAML and shell parsers, don't.
+// Newer versions of compose-go, and of its YAML and shell parsers, refuse these files or read them differently than release 0.2.0.
 func TestFilesThatNewerLibrariesReject(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string]string{
