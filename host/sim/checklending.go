@@ -92,7 +92,7 @@ func (c *loanCheck) before(ev master.Event) {
 }
 
 func (c *loanCheck) replace(n allocator.Notice) {
-	const handling = 20 * time.Millisecond // a notice may take several steps to come into force
+	const handling = 20 * time.Millisecond // a notice may need several steps to take effect
 	b, soon := borrower{n.Framework, n.Agent}, c.l.channel.time().Add(handling)
 	deadlines := map[string]time.Time{}
 	for _, name := range n.Tasks {
@@ -170,7 +170,7 @@ func (c *channel) compareLoans(s *master.State) {
 		}
 	}
 	for _, share := range c.shares() {
-		cpus, _ := resource.ParseScalar(share.Borrowed["cpus"]) // it was a scalar
+		cpus, _ := resource.ParseScalar(share.Borrowed["cpus"]) // can't fail: the allocator formatted a scalar
 		allocators += cpus
 	}
 	c.w.cover.hit("check", "loans")

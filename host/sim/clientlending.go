@@ -14,9 +14,9 @@ import (
 type part uint8
 
 const (
-	noPart          part = iota // the run doesn't lend
-	requestingOwner             // says what it needs with REQUEST
-	silentOwner                 // only suppresses and revives offers, as Spark does
+	noPart          part = iota // this simulation run has no lending
+	requestingOwner             // an owner that reports its needs with REQUEST calls
+	silentOwner                 // an owner that only suppresses and revives offers, as Spark does
 	awareBorrower
 	unawareBorrower
 )
@@ -87,7 +87,7 @@ func (s *client) changeDemand() {
 		}
 		s.want(0)
 	case n < 15:
-		s.want(100 * pieceCPUs) // it never fits
+		s.want(100 * pieceCPUs) // more than the cluster can ever fit
 	}
 	s.announce()
 }
@@ -192,7 +192,7 @@ func (s *client) borrowAll(group []*mesos.Offer) {
 // offeredCPUs returns the unreserved cpus of some offers, or 0 if they lack the memory for a task.
 func offeredCPUs(group []*mesos.Offer) resource.Scalar {
 	all := resource.Sum(group, func(o **mesos.Offer) resource.Resources {
-		r, _ := wire.FromMesos((*o).GetResources()) // the master has encoded them
+		r, _ := wire.FromMesos((*o).GetResources()) // can't fail: the master encoded these resources
 		return r.Unallocate()
 	})
 	return usableCPUs(all)

@@ -29,7 +29,7 @@ func (w *world) contest() {
 	w.lending.stage = stageContest
 	rival.revive()
 	w.await(contestTimeout, "the rival hasn't filled the cluster", w.isFull)
-	w.runFor(3 * time.Second) // its last tasks start
+	w.runFor(3 * time.Second) // let the rival's last tasks start
 	if w.chance(0.7) {
 		w.checkNoStarving(requester, rival)
 	} else {
@@ -41,21 +41,21 @@ func (w *world) contest() {
 // requester's fair share. The rival's tasks end one at a time, so the request can only fit if the allocator saves resources for it.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
-		return // reservations have taken the room
+		return // reservations leave no agent with two of the rival's tasks, so the request may never fit
 	}
 	requester.want(2 * pieceCPUs)
 	requester.demand.piece = 2 * pieceCPUs
 	requester.announce()
 	w.runFor(2 * time.Second)
 	w.await(settleTimeout, "the request still backs off", func() bool {
-		return w.waiter().Code != "backing_off" // it has left room unused while there were faults
+		return w.waiter().Code != "backing_off" // a request backs off if it left offered resources unused during the faults
 	})
 	w.disturb()
 	w.await(contestTimeout, "the request starves", func() bool {
 		requester.announce()
 		if services := rival.services(); len(services) > 0 && !w.hasItsDemand(requester) {
 			w.killAndWait(rival, services[:1])
-			w.runFor(3 * time.Second) // the rival takes what isn't kept
+			w.runFor(3 * time.Second) // let the rival take whatever the allocator doesn't save
 		}
 		return w.hasItsDemand(requester)
 	})

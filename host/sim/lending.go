@@ -15,7 +15,7 @@ import (
 // In some runs, one role is guaranteed most of the cluster and lends it out. The first scheduler has that role. The others borrow.
 
 const (
-	lendEvery, lendOffset = 5, 2 // seeds
+	lendEvery, lendOffset = 5, 2 // a run has lending if its seed modulo lendEvery equals lendOffset
 	lendingMachine        = "cpus:3;mem:8192;disk:1000;ports:[31000-31009]"
 	lendingMachineCPUs    = 3
 	ownerRole             = "b"
@@ -27,7 +27,7 @@ var borrowerRoles = [][]string{{"*"}, {"a"}, {"a/x", "*"}}
 var lendingFaults = []fault{
 	{"lending terms changed by an operator", (*world).changeTerms},
 	{"allocator or master lost while taking back", (*world).interruptTakeBack},
-	{"drain announced", (*world).announceDrain}, // a second cause for notices
+	{"drain announced", (*world).announceDrain}, // drains cause notices too
 }
 
 // lendingRun is the state of a run that lends.
@@ -42,7 +42,7 @@ type lendingRun struct {
 type stage uint8
 
 const (
-	stageFaults   stage = iota // and the recovery from them
+	stageFaults   stage = iota // faults are injected, and the cluster recovers from them
 	stageReclaim               // the owner must get its guarantee back
 	stageClearing              // all tasks end
 	stageContest               // see contest.go
@@ -52,7 +52,7 @@ const (
 func (w *world) planLending() {
 	p := &w.plan
 	p.machines, p.schedulers = 1+w.rng.IntN(3), 2+w.rng.IntN(2)
-	p.faultEvery = max(p.faultEvery, time.Second) // taking back takes seconds
+	p.faultEvery = max(p.faultEvery, time.Second) // taking back borrowed resources takes seconds
 	// Don't step the master's clock: deadlines use the wall clock, and the simulated allocator's clock wouldn't step with it.
 	p.faults = slices.DeleteFunc(p.faults, func(f fault) bool { return f.name == mastersClockSteps })
 	p.faults = append(p.faults, lendingFaults...)

@@ -55,7 +55,7 @@ func (w *world) runFor(d time.Duration) {
 func (w *world) resetRoles(guarantee float64) {
 	set, weights := quota.Set{}, map[string]float64{}
 	for _, role := range quotaRoles {
-		set[role], _ = quota.New(nil, nil) // it's valid
+		set[role], _ = quota.New(nil, nil) // can't fail: an empty quota is valid
 		weights[role] = 1
 	}
 	set[ownerRole], _ = quota.New(map[string]float64{"cpus": guarantee}, nil)

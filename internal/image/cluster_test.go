@@ -25,7 +25,7 @@ import (
 
 const clusterApp = clusterimage.Host + "/web/app"
 
-// schedulerOf serves a hub's images over TLS, for the token "web".
+// schedulerOf starts a fake scheduler that serves a hub's images over TLS. It requires the token "web".
 func schedulerOf(t *testing.T, h http.Handler, certificate awkward.Certificate) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -75,7 +75,7 @@ func TestPullGoesOnWithAnotherScheduler(t *testing.T) {
 	}
 }
 
-// Whichever scheduler is first asked for the layer breaks off, and keeps doing so.
+// The first scheduler that's asked for the layer cuts the download short every time, so the pull must resume at the other.
 func TestLayerResumesAtAnotherScheduler(t *testing.T) {
 	t.Parallel()
 	h, ca := newHub(t), awkward.NewCertificate()
@@ -102,7 +102,7 @@ func TestLayerResumesAtAnotherScheduler(t *testing.T) {
 	}
 }
 
-// Another team gets nothing from an agent that has the image, whichever servers it names as schedulers.
+// Another team can't use an image that the agent already has, no matter which servers that team lists as schedulers.
 func TestClusterImageStaysPrivate(t *testing.T) {
 	t.Parallel()
 	owner, other, ca, secret := newHub(t), newHub(t), awkward.NewCertificate(), build(t, "secret")

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image"
 )
 
-// Unused images don't wait for the next minute's sweep while the disk is filling up.
+// If the disk is filling up, unused images are removed without waiting for the sweep that runs every minute.
 func TestImagesGoWhileTheDiskFillsUp(t *testing.T) {
 	t.Parallel()
 	must := func(err error) {

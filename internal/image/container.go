@@ -59,7 +59,7 @@ func (s *Store) mount(container, destination string, i *Image, copyLayers func(C
 			err = copyLayers(CopyJob{From: from, To: root})
 		}
 		if IsDiskFull(err) {
-			_ = trash.Remove(own, root) // if it fails, Remove tries again
+			_ = trash.Remove(own, root) // if this fails, Store.Remove deletes the copy later
 		}
 		if err != nil {
 			return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)

@@ -49,7 +49,7 @@ func Run(ctx context.Context, c Command, talk func(io.ReadWriter) error) error {
 	}
 	err = talk(pipes)
 	kill()
-	_ = cmd.Wait() // it has answered, or talk has failed
+	_ = cmd.Wait() // the exit status doesn't matter: mezzo-fetch has answered, or talk has failed
 	return err
 }
 

@@ -36,8 +36,8 @@ func (s *Store) ReadFile(i *Image, path string, limit int64) ([]byte, error) {
 // stack looks up symlink-free paths in layers, by the rules of overlayfs. It's a [securejoin.VFS]. It caches results,
 // as layers never change.
 type stack struct {
-	layers []string            // the highest first
-	found  map[string][]string // the cache of sources
+	layers []string            // the layers' folders, topmost first
+	found  map[string][]string // caches the results of the sources method, by path
 }
 
 // maxLookups limits how many paths a stack looks up while it follows symlinks.
@@ -97,7 +97,7 @@ func (s *stack) Lstat(path string) (os.FileInfo, error) {
 	return os.Lstat(file)
 }
 
-// Readlink returns where a link of the image leads.
+// Readlink returns the target of a symlink in the image.
 func (s *stack) Readlink(path string) (string, error) {
 	file, err := s.find(path)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *Store) withRoom(ctx context.Context, write func() error) error {
 		if err := s.evict(count); err != nil {
 			s.config.Log.Warn("could not remove unused images", "error", err)
 		}
-		if s.evicted.Load() == before { // nobody could evict anything, not even Watch or other pulls
+		if s.evicted.Load() == before { // nothing was evicted, not even by Watch or by other pulls
 			return err
 		}
 	}

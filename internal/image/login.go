@@ -112,7 +112,7 @@ func (c helperConfig) helperFor(registry string, s Sources) (name string, skippe
 		}
 	}
 	named := slices.Collect(maps.Keys(c.Auths))
-	if registry != endpoint.DockerHub { // Docker Hub is Registry's default, so only a login counts
+	if registry != endpoint.DockerHub { // s.Registry defaults to Docker Hub, so Docker Hub counts only if it's in c.Auths
 		named = append(named, s.Registry)
 		for of, mirror := range s.Mirrors {
 			named = append(named, of, mirror)
@@ -171,13 +171,13 @@ type helper struct {
 	env            []string
 	cmd            *exec.Cmd
 	stdout, stderr capped
-	failure        error // of the process
+	failure        error // the error from running the helper's process
 }
 
 // get asks the helper for a registry's credentials, which are empty if it has none. The caller prefixes errors with the helper's name.
 func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	if registry == endpoint.DockerHub {
-		registry = "https://index.docker.io/v1/" // the name under which docker login stores them
+		registry = "https://index.docker.io/v1/" // docker login stores Docker Hub's credentials under this name
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
@@ -234,9 +234,9 @@ func (h *helper) Input(in io.Reader) { h.cmd.Stdin = in }
 // Output implements client.Program.
 func (h *helper) Output() ([]byte, error) {
 	h.cmd.Stdout, h.cmd.Stderr = &h.stdout, &h.stderr
-	h.cmd.WaitDelay = time.Second // it may leave a daemon behind that holds the pipes
+	h.cmd.WaitDelay = time.Second // the helper may leave a daemon behind that holds the pipes open
 	h.cmd.Env = h.env
-	if _, set := lookUpEnv(h.env, "HOME"); !set { // as under systemd
+	if _, set := lookUpEnv(h.env, "HOME"); !set { // HOME may be unset, for example under systemd
 		if u, err := nss.Current(); err == nil {
 			h.cmd.Env = append(slices.Clone(h.env), "HOME="+u.HomeDir)
 		}

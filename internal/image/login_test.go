@@ -80,7 +80,7 @@ func TestCredentialHelpers(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("PATH", folder+":"+os.Getenv("PATH"))
-		t.Setenv("HOME", "") // restores it in the end
+		t.Setenv("HOME", "") // so that HOME is restored when the test ends
 		_ = os.Unsetenv("HOME")
 		if _, _, err := pullFrom(t, private, func(s *image.Sources) { s.Registry, s.DockerConfig = private.Host, `{"credsStore": "script"}` }); err != nil {
 			t.Error(err)

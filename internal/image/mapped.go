@@ -46,6 +46,6 @@ func (s *Store) usesMappedOverlay(folder string) (bool, error) {
 	case errors.Is(err, ErrNoMappedOverlays):
 		s.mapped.support = unsupported
 		s.config.Log.Warn("each container with a user namespace gets its own copy of its image, which takes time and disk space", "error", err)
-	} // after other errors, a copy wouldn't work either, and the launch says why
+	} // after any other error, copying wouldn't work either, so let the launch fail and report the cause
 	return s.mapped.support != unsupported, nil
 }

@@ -42,7 +42,7 @@ func newUserNamespace() (*os.File, error) {
 		return nil, err
 	}
 	defer func() { _, _ = holder.Process.Kill(), holder.Wait() }()
-	return os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid)) // it's there until Wait, even if the process has ended
+	return os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid)) // this file exists until Wait, even if the process has ended
 }
 
 // mapFolder mounts an ID-mapped view of dir on top of dir.

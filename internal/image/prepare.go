@@ -18,7 +18,7 @@ var errNeedsDownload = sdk.Errorf(sdk.NotFound, "the image has to be pulled or c
 func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, progress func(string)) (p isolator.PreparedImage, err error) {
 	want := Request{
 		Name: r.Name, Appc: (*Appc)(r.Appc), DockerConfig: string(r.DockerConfig), Refresh: r.Refresh, Memory: memory.Limit(r.Memory),
-		Brief: r.Destination != "/", // decoding a hundred large configurations for one launch would delay the others
+		Brief: r.Destination != "/", // only the root image needs its configuration; decoding many large ones would delay other launches
 	}
 	i, err := s.find(ctx, r.Container, want, progress)
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 		p.Mount, err = mount(r.Container, r.Destination, i, copyLayers)
 		return err
 	})
-	if err == nil && r.UserNamespace && s.mapped.missing() { // the operator didn't choose copies, so they must not evade disk limits
+	if err == nil && r.UserNamespace && s.mapped.missing() { // count the copy as disk usage, because the operator didn't choose copying
 		p.Copies = []string{p.Mount.Source}
 	}
 	if err != nil || want.Brief {
@@ -71,7 +71,7 @@ func (s *session) find(ctx context.Context, container string, want Request, prog
 	case cached == nil:
 		return s.Pull(ctx, container, want, progress)
 	}
-	const patience = 30 * time.Second // the container can start without the new description
+	const patience = 30 * time.Second // short, because the container can start with the cached image instead
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	found, err := s.Pull(limited, container, want, progress)

@@ -67,7 +67,7 @@ func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Bloc
 	} else {
 		pluginDir = cmp.Or(s.Agent.PluginDir, pluginDir)
 	}
-	hostname, _ := os.Hostname() // on error, it shows as unset
+	hostname, _ := os.Hostname() // on error, the host name shows as unset
 	if s.Master != nil {
 		m, body := *s.Master, inner(s.body, "master")
 		m.Hostname, m.Advertise, m.RaftAdvertise, m.PluginDir = cmp.Or(m.Hostname, hostname), m.ClientAddress(), m.RaftAddress(), pluginDir
@@ -123,7 +123,7 @@ func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
 
 // Masked returns the setting with its value converted to JSON types. It hides passwords in URLs, and values from sensitive variables.
 func (e Effective) Masked() Effective {
-	text, _ := json.Marshal(e.Value) // settings are plain data
+	text, _ := json.Marshal(e.Value) // can't fail: settings are plain data
 	e.Value = nil
 	_ = decodeJSON(urlPassword.ReplaceAllString(string(text), "$1"+hidden+"@"), &e.Value)
 	if slices.ContainsFunc(e.Uses, func(u hclfile.Use) bool { return u.Sensitive }) {
@@ -261,7 +261,7 @@ func plain(t *pluginv1.Type, secret bool, value any) any {
 			v[key] = plain(member.GetType(), member.GetSensitive(), v[key])
 		}
 	case string:
-		switch n, _ := strconv.ParseInt(v, 10, 64); t.GetKind() { // these kinds have valid numbers
+		switch n, _ := strconv.ParseInt(v, 10, 64); t.GetKind() { // for the kinds below, v is always a valid number
 		case pluginv1.Kind_KIND_DURATION:
 			return time.Duration(n).String()
 		case pluginv1.Kind_KIND_BYTES:

@@ -79,7 +79,7 @@ func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {
 var _ link.SlowAgent = agentLink{}
 
 // Settle implements link.SlowAgent.
-func (l agentLink) Settle(ctx context.Context) { _ = l.daemon.loop.Settle(ctx) } // the connection or the agent is ending
+func (l agentLink) Settle(ctx context.Context) { _ = l.daemon.loop.Settle(ctx) } // fails only if the connection or the agent is ending
 
 func (l agentLink) Gone(conn string) {
 	l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)})

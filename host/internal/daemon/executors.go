@@ -16,9 +16,9 @@ import (
 // executorService is the agent's executor API with its Unix sockets.
 type executorService struct {
 	api     *executorapi.API
-	socket  string // the shared socket, which relayedContainers replaces; empty without sockets
+	socket  string // the shared socket's path, or "" if sockets are off; relayedContainers substitutes each principal's own socket
 	web     *api.Server
-	sockets *relay.Set      // nil without sockets
+	sockets *relay.Set      // nil if sockets are off
 	calls   *endpoint.Calls // shared with the operator API
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 )
 
-// joinRoutes returns the routes for machines with a join token, if the master has join_key_file.
+// joinRoutes returns the routes that machines with a join token call. There are none unless the master has join_key_file.
 func (m *masterDaemon) joinRoutes() []endpoint.Route {
 	if m.joined == nil {
 		return nil

@@ -82,7 +82,7 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)
 	var before launchedGroups
-	_ = json.Unmarshal(current.Data, &before) // there may be none yet
+	_ = json.Unmarshal(current.Data, &before) // the document may not exist yet
 	next := launchedGroups{Misses: map[string]int{}}
 	for group, misses := range before.Misses {
 		if misses+miss < mostMisses {
@@ -97,7 +97,7 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 			next.FrontDoors = append(next.FrontDoors, strings.TrimPrefix(group, frontDoorsOf))
 		}
 	}
-	data, _ := json.Marshal(next) // only plain values
+	data, _ := json.Marshal(next) // can't fail: only plain values
 	if bytes.Equal(data, current.Data) {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	if a.besideMaster {
 		s := a.client.Subscribe(nil)
-		a.plugins.SendEntriesTo(s) // the leader, which may be another master, must see them; see Witness
+		a.plugins.SendEntriesTo(s) // the leader, which may be another master, must see the agent's writes; see Witness
 		return s
 	}
 	s := a.client.Subscribe(a.documents)

@@ -49,7 +49,7 @@ func (e *epoch) announceLoss(op registry.Op) {
 // announceLeadership tells the hooks every second that this master is the leader, until the epoch ends.
 func (e *epoch) announceLeadership() {
 	// Clients connect to the host name that the hooks receive, so use the same name as in redirects.
-	host, _, _ := net.SplitHostPort(e.daemon.advertised) // masterInfo has checked it
+	host, _, _ := net.SplitHostPort(e.daemon.advertised) // masterInfo has validated the address
 	info := proto.CloneOf(e.info)
 	info.Hostname, info.Address.Hostname = &host, &host
 	text, err := mesosjson.Marshal(info)

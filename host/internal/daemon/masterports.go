@@ -101,7 +101,7 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	switch msg.GetBody().(type) {
 	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
 		// These use the bulk queue, because one tenant can make all agents send them at once.
-		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // as in enqueue
+		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // fails only if the epoch has ended
 	default:
 		h.enqueue(ev)
 	}
@@ -109,7 +109,7 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 }
 
 // Settle implements link.Handler.
-func (h linkHandler) Settle() { _ = h.epoch.loop.Settle(h.epoch.ctx) } // as in enqueue
+func (h linkHandler) Settle() { _ = h.epoch.loop.Settle(h.epoch.ctx) } // fails only if the epoch has ended
 
 func (h linkHandler) Gone(conn string) { h.enqueue(master.AgentGone{Conn: master.ConnID(conn)}) }
 

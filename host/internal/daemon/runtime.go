@@ -68,7 +68,7 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 	self, _ := os.Executable() // newContainerizer reports the error
 	s := plugin.Spec{Kind: kind.Isolator, Name: runtime.GOOS, BuiltIn: true, Binary: runtimeProgram(filepath.Dir(self), a.conf)}
 	for slices.ContainsFunc(a.Settings.Of(kind.Isolator), func(p config.Plugin) bool { return p.Name == s.Name }) {
-		s.Name += "-built-in" // a site's own isolator has the name
+		s.Name += "-built-in" // a configured isolator already uses this name
 	}
 	values := plugin.Values{"init_path": config.Program(filepath.Dir(self), "mezzo-init"), "runtime_dir": a.runtimeDir()}
 	if s.Config = values; runtime.GOOS == "windows" {

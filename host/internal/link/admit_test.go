@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// named is a connection from any address.
+// named is a connection that reports the given remote address.
 type named struct {
 	net.Conn
 
@@ -40,7 +40,8 @@ func greetFrom(s *Server, address net.Addr, data []byte) *receiver {
 	return r
 }
 
-// However long the state machine takes, the master has only a few registrations in memory, admits calls, and loses nothing.
+// However slow the state machine is, the master holds only a few registrations in memory, still admits frameworks' calls,
+// and loses no message.
 func TestThousandsOfAgentsReturnAtOnce(t *testing.T) {
 	t.Parallel()
 	const agents = returningAgents

@@ -26,7 +26,7 @@ type library struct {
 
 	server  *link.Server
 	address string
-	conns   sync.Map // by agent
+	conns   sync.Map // connection IDs, keyed by agent ID
 	writing sync.Mutex
 	version uint64
 }
@@ -69,7 +69,7 @@ func (l *library) ping(agent string) {
 	l.server.Send(l.conn(agent), &linkv1.ToAgent{Body: &linkv1.ToAgent_Ping{Ping: &linkv1.Ping{}}})
 }
 
-// registry compares and swaps the documents of a library.
+// registry is a fake registry that writes a library's documents with compare-and-swap.
 type registry struct{ *library }
 
 func (r registry) Write(_ context.Context, changes ...document.Change) (uint64, error) {
@@ -108,7 +108,7 @@ type borrower struct {
 	client     *link.Client
 	subscriber *link.Subscriber
 	messages   chan *linkv1.ToAgent
-	// received counts the bytes from the master. While stalled is locked, the agent reads none.
+	// received counts the bytes from the master. While the stalled mutex is locked, the agent reads nothing.
 	received atomic.Int64
 	stalled  sync.RWMutex
 }
@@ -258,7 +258,7 @@ func TestSlowAgentSkipsVersions(t *testing.T) {
 	}
 }
 
-// The master remembers only some thousands of changes.
+// The master remembers only a few thousand changes. An agent that falls further behind must still catch up.
 func TestAgentCatchesUpAfterManyChanges(t *testing.T) {
 	t.Parallel()
 	l := newLibrary(t, true)
@@ -284,7 +284,7 @@ func TestUnregisteredAgentGetsNoDocuments(t *testing.T) {
 	l.ping("stranger")
 	b.next(t)
 	b.client.Send(l.conn("stranger"), &linkv1.ToMaster{Body: &linkv1.ToMaster_ReadDocuments{ReadDocuments: &linkv1.ReadDocuments{Number: 1, Owners: []string{"p"}}}})
-	for range 2 { // an update would arrive before the second answer
+	for range 2 { // if the master sent a document update, it would arrive before the second answer
 		b.client.Send(l.conn("stranger"), &linkv1.ToMaster{Body: &linkv1.ToMaster_WriteDocuments{WriteDocuments: &linkv1.WriteDocuments{
 			Changes: []*linkv1.DocumentPart{{Owner: "p", Name: "agents/stranger"}},
 		}}})

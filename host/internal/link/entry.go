@@ -102,7 +102,7 @@ func checkCount(source *replica.Replica, changes []document.Change) error {
 		}
 	}
 	if added == 0 {
-		return nil // most writes don't have to look at all documents
+		return nil // most writes add no entry, so they can skip the scan of all documents
 	}
 	entries, _, _ := source.Since(0, func(key document.Key) bool { return key.Name == changes[0].Name })
 	if len(entries.Put)+added > maxEntries {

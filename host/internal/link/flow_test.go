@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// laggard is an agent that is done with its messages once settled is closed.
+// laggard is an agent that doesn't finish processing its messages until the settled channel is closed.
 type laggard struct {
 	idler
 
@@ -23,7 +23,8 @@ type laggard struct {
 func (l *laggard) Received(_ string, msg *linkv1.ToAgent) { l.got = append(l.got, msg) }
 func (l *laggard) Settle(context.Context)                 { <-l.settled }
 
-// greeter sends the greeting with the next write. Both ends write first, and a pipe has no buffer.
+// greeter holds the greeting back and sends it with the next write. Otherwise, both ends would block, because both
+// write first and a pipe has no buffer.
 type greeter struct {
 	net.Conn
 

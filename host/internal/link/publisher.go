@@ -46,7 +46,7 @@ func noDocument(document.Key) bool  { return false }
 // Publish makes the server send the given replica's documents to subscribed agents, until Stop is called. The agents'
 // writes go to the same replica. Call Publish before Serve.
 func (s *Server) Publish(source *replica.Replica) {
-	visible, _ := replica.Open("") // it reads no files
+	visible, _ := replica.Open("") // can't fail: an in-memory replica reads no files
 	s.documents = &publisher{source: source, visible: visible, revisions: map[document.Key]string{}}
 	go func() {
 		for s.stopped.Err() == nil {
@@ -78,7 +78,7 @@ func (p *publisher) refresh() <-chan struct{} {
 		if d.Audience == document.Cluster {
 			u.Put, p.revisions[d.Key] = append(u.Put, d), d.Revision()
 		} else {
-			u.Removed = append(u.Removed, d.Key) // in case its audience has changed
+			u.Removed = append(u.Removed, d.Key) // agents may still have the document, if its audience has changed
 		}
 	}
 	for _, key := range u.Removed {

@@ -105,7 +105,7 @@ func (s *Subscriber) resubscribe() {
 func (s *Subscriber) wake() {
 	select {
 	case s.due <- struct{}{}:
-	default: // run has been told already
+	default: // a wakeup is already pending
 	}
 }
 

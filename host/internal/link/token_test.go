@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// signingMaster answers with the agent and the task as a token. The audience can make it refuse, fail or hang.
+// signingMaster returns the agent ID and the task ID as the token. Special audiences make it refuse, fail or hang.
 type signingMaster struct{ *library }
 
 func (signingMaster) Token(ctx context.Context, agent string, r link.TokenRequest) (link.Token, error) {
@@ -30,7 +30,7 @@ func (signingMaster) Token(ctx context.Context, agent string, r link.TokenReques
 	return link.Token{JWT: agent + " " + r.Task, Renew: time.Now().Add(time.Hour), Expires: time.Now().Add(2 * time.Hour)}, nil
 }
 
-// tokenAsker is an agent that passes on the ID of its first connection, and ignores all messages.
+// tokenAsker is an agent that sends the ID of its first connection to the conn channel, and ignores all messages.
 type tokenAsker struct {
 	id   string
 	conn chan string
@@ -68,7 +68,7 @@ func TestTokens(t *testing.T) {
 	l.server.Lead(2, &linkv1.Welcome{}, signingMaster{l})
 	client, conn := connectAsker(t, l, "a")
 	var asking sync.WaitGroup
-	for n := range 100 { // more than there are slots
+	for n := range 100 { // more requests than the client has slots
 		asking.Go(func() {
 			got, err := client.Token(t.Context(), link.TokenRequest{Task: strconv.Itoa(n)})
 			if err != nil || got.JWT != "a "+strconv.Itoa(n) || got.Expires.Sub(got.Renew).Round(time.Minute) != time.Hour {
@@ -87,7 +87,7 @@ func TestTokens(t *testing.T) {
 		t.Errorf("an agent that isn't registered got %v, %v", got, err)
 	}
 
-	for range 8 { // these pass the slots by, so the next request is one too many
+	for range 8 { // these requests bypass the client's slots, so the next request exceeds the master's limit
 		client.Send(conn, &linkv1.ToMaster{Body: &linkv1.ToMaster_TokenRequest{TokenRequest: &linkv1.TokenRequest{Audience: "slow"}}})
 	}
 	if _, err := client.Token(t.Context(), link.TokenRequest{}); !errors.Is(err, replica.ErrNoLeader) {

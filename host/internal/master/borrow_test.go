@@ -15,7 +15,7 @@ import (
 
 // lendingMirror is what an allocator learns about loans and borrowed offers.
 type lendingMirror struct {
-	// known has loans by agent, framework and name, and borrowed offers under the empty name.
+	// known holds the loans, keyed by agent, framework and loan name. Borrowed offers are stored under an empty name.
 	known map[[3]string]resource.Resources
 }
 
@@ -126,7 +126,7 @@ func (b *borrower) launchGroup(offer, executor string, tasks ...*mesos.TaskInfo)
 	b.call(b.id, b.stream, acceptingOps([]string{offer}, grouping(executor, tasks...)))
 }
 
-// wantMarked checks which tasks have the label.
+// wantMarked checks which tasks are labeled as borrowing.
 func (b *borrower) wantMarked(want ...string) {
 	b.t.Helper()
 	var got []string
@@ -157,7 +157,7 @@ func TestOnlyTasksBeyondOrdinaryOffersBorrow(t *testing.T) {
 	}
 	large := command("b", b.agent, "cpus:2;mem:64")
 	b.call(b.id, b.stream, accepting(offers, b.task("a"), large, b.task("c"), b.task("d")))
-	b.wantMarked("b", "d") // b leaves the ordinary CPU to c
+	b.wantMarked("b", "d") // task b uses only borrowed CPUs, which leaves the ordinary CPU for task c
 	if got := b.mirror.lending.known; len(got) != 2 || got[[3]string{b.agent, b.id, "b"}].Amount("cpus") != 2000 {
 		t.Fatalf("the allocator knows of %v", got)
 	}

@@ -42,7 +42,7 @@ func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAg
 func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	const policyField = 12
 	own := &mesos.KillPolicy{}
-	_ = proto.Unmarshal(protofield.Find(t.Encoded, policyField), own) // without a policy, only killSlack applies
+	_ = proto.Unmarshal(protofield.Find(t.Encoded, policyField), own) // if neither policy has a grace period, only killSlack applies
 	return time.Duration(max(0, own.GetGracePeriod().GetNanoseconds(), other.GetGracePeriod().GetNanoseconds()))
 }
 

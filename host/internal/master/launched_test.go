@@ -19,7 +19,8 @@ func killOf(task string) *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: taskID(task)}}
 }
 
-// A new leader can't know that a task with a proof has ended. Its framework can, and the agent can't ignore the kill.
+// A new leader can't tell that a task with a valid launch proof has already ended. The task's framework can tell, and kills
+// the task. The agent then loses the task's rights, even if it ignores the kill.
 func TestEndedTaskThatAnAgentReportsAgain(t *testing.T) {
 	t.Parallel()
 	for _, atOnce := range []bool{true, false} {
@@ -35,7 +36,7 @@ func TestEndedTaskThatAnAgentReportsAgain(t *testing.T) {
 
 		r.failOver()
 		stream, _ = r.subscribe(info)
-		if !atOnce { // the agent waits until the framework has reconciled
+		if !atOnce { // the agent first registers without the task, and reports it only later
 			r.say(r.connect("instance-h1"), registering(agentInfo(agent, "h1"), nil, info))
 		}
 		r.say(r.connect("instance-h1"), registering(agentInfo(agent, "h1"), []*linkv1.Task{task}, info))

@@ -10,7 +10,7 @@ import (
 
 // pings tracks whether a connected agent answers. It's kept out of State, so that State doesn't change with each ping.
 type pings struct {
-	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
+	// latest is the sequence number of the latest ping. missed counts the pings sent since the last answer.
 	latest uint64
 	missed int
 	// successor is a connection on which the agent tried to register from another address. The master refused it
@@ -61,12 +61,12 @@ func (m *Master) giveUp(id string) {
 	case m.pings[id].missed < m.cfg.MaxMissedPings:
 		m.ping(a)
 	case m.isOutage():
-		m.hangUp(a) // give it as much time as a disconnected agent
+		m.hangUp(a) // give the agent as much time as any disconnected agent
 	default:
 		m.info("agent missed too many pings", slog.String("agent", id))
 		m.scheduleUnreachable(id)
 		if m.overdue.has(id) {
-			m.ping(a) // an answer ends the wait
+			m.ping(a) // while the rate limit delays the marking, an answer can still cancel it
 		}
 	}
 }

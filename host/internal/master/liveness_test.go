@@ -49,7 +49,7 @@ func (f *fleet) pass(seconds, unreachable int) {
 	}
 }
 
-// cutOff makes the first agents fall silent. Their connections end 30 seconds later, as real ones do.
+// cutOff silences the given number of agents, starting with the first. Their connections end 30 seconds later, as real ones do.
 func (f *fleet) cutOff(agents int) {
 	f.t.Helper()
 	for n := range agents {
@@ -108,7 +108,8 @@ func TestOutageWithOpenConnections(t *testing.T) {
 	f.pass(1, 3)
 }
 
-// The agents that return last from an outage keep their time. Afterwards, a single agent gets the usual time again.
+// The last agents to return from an outage keep their extended timeout. After that, an agent that disconnects alone gets
+// the usual timeout again.
 func TestOutageEndsGradually(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 4)
@@ -131,7 +132,7 @@ func TestRestartsOfAnAgentLoseNothing(t *testing.T) {
 	agent := f.ids[0]
 	f.call(id, stream, accepting([]string{f.mustOffer(id, "*", agent, "cpus:1;mem:64")}, command("t", agent, "cpus:1;mem:64")))
 	f.say(f.conns[0], update(id, agent, "t", 1, mesos.TaskState_TASK_RUNNING, mesos.TaskState_TASK_RUNNING))
-	for wait := range 16 { // at each moment between two pings
+	for wait := range 16 { // disconnect at each second of the ping interval
 		f.pass(wait, 0)
 		f.step(AgentGone{Conn: f.conns[0]})
 		f.pass(30, 0)
@@ -172,7 +173,7 @@ func TestHowLongANewLeaderWaits(t *testing.T) {
 	}
 }
 
-// When a whole cluster starts slowly, the last machine keeps its time.
+// When a whole cluster starts slowly, even the last machine gets the extended timeout.
 func TestClusterStartsGradually(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 4)
@@ -184,7 +185,7 @@ func TestClusterStartsGradually(t *testing.T) {
 	f.pass(600, 0)
 }
 
-// Agents can't reconnect without the authorizer.
+// Agents can't reconnect while the authorizer is down, so that time doesn't count against them.
 func TestPingsDontCountWithoutAuthorizer(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 1)

@@ -61,7 +61,7 @@ func (m *Master) lend(agent, framework, name string, since time.Time, more loanS
 	l := loan{agent: agent, framework: framework, name: name, since: since}
 	if old := m.loans.get(l.key()); old != nil {
 		l = *old
-		if since.Before(l.since) { // an agent reports the executor before its tasks, which have the start time
+		if since.Before(l.since) { // an agent reports an executor before its tasks, but only the tasks have a start time
 			l.since = since
 		}
 	} else {
@@ -134,7 +134,7 @@ func (m *Master) repayExecutor(e *Executor) {
 	}
 }
 
-// lendingSnapshot returns the loans, the borrowed offers and the notices for an allocator that starts.
+// lendingSnapshot returns the loans, the borrowed offers and the notices that a newly started allocator needs.
 func (s *State) lendingSnapshot() (updates []allocator.Update) {
 	for l := range s.loans.below("") {
 		if l.told && s.Agent(l.agent) != nil {

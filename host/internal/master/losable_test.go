@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// wantReliable takes a step, and checks that it tells a framework something, and nothing that may be dropped.
+// wantReliable runs step, and checks that the master sends a framework at least one update, and marks none as droppable.
 func (r *rig) wantReliable(what string, step func()) {
 	r.t.Helper()
 	r.did = nil
@@ -26,7 +26,8 @@ func (r *rig) wantReliable(what string, step func()) {
 	}
 }
 
-// Nobody repeats the master's own updates, so those about a task that a former master has launched must arrive.
+// Nobody retries the updates that the master itself generates. So if they're about a task that an earlier master launched,
+// they must not be dropped.
 func TestNewsOfProvenTasksArrives(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)

@@ -59,7 +59,7 @@ func (m *Master) withdrawNotice(key string) {
 // announce sends a notice's inverse offers to the affected frameworks that don't have one yet.
 func (m *Master) announce(n *notice) {
 	ask := func(framework string) {
-		if m.notices.get(n.key()) == n { // it may have been withdrawn between two steps
+		if m.notices.get(n.key()) == n { // the notice may have been withdrawn between two steps
 			m.askToLeave(framework, n.agent, n)
 		}
 	}

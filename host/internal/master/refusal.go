@@ -28,7 +28,7 @@ func (m *Master) refusalChanged(a *Agent, msg *linkv1.RefusalChanged) {
 	} else {
 		m.warn("agent refuses new tasks; not offering it", slog.String("agent", a.ID), slog.String("reason", a.refusal))
 	}
-	if a.ready { // otherwise, its registration ends with activate
+	if a.ready { // otherwise, activate does this when the agent's registration completes
 		a.Active = a.InService()
 		m.activityChanged(a)
 	}

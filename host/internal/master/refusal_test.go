@@ -41,7 +41,7 @@ func TestRefusingAgentIsNotOffered(t *testing.T) {
 	r.wantOffered(true, f, id, "in the end")
 }
 
-// Each registration says anew whether the agent refuses tasks, also to the next master.
+// An agent repeats in each registration whether it refuses tasks, so a new leader finds out too.
 func TestRefusalInRegistration(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -43,7 +43,7 @@ func (m *Master) request(f *Framework, entries []*mesos.Request) {
 		requests := m.requestsOf(f, pieces)
 		if err := m.checkMemory(f.Principal, requestsSize(requests)-requestsSize(f.requests)); err != nil {
 			m.ignoreRequest(f, err)
-			requests = nil // the earlier requests are outdated
+			requests = nil // drop the earlier requests too, because they're outdated
 		}
 		m.setRequests(f, requests)
 	})
@@ -57,7 +57,7 @@ func (m *Master) ignoreRequest(f *Framework, why error) {
 func (m *Master) addPiece(f *Framework, entry *mesos.Request, pieces map[pieceKey]allocator.Piece) error {
 	parts := conversion.Parts(entry.GetResources())
 	m.weighParts(parts)
-	if parts > conversion.MaxParts || proto.Size(entry) > linkv1.MaxOrder { // it has to fit into a message to the allocator
+	if parts > conversion.MaxParts || proto.Size(entry) > linkv1.MaxOrder { // the entry has to fit into a message to the allocator
 		m.count(countDroppedMessages)
 		return errors.New("it's too large")
 	}

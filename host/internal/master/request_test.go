@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// demandMirror is what an allocator knows from Waiting and InUse. Every test with a rig checks it.
+// demandMirror is what an allocator learns from Waiting and InUse updates. Every test that uses a rig checks it.
 type demandMirror struct {
 	waiting map[string][]allocator.Request
 	inUse   map[useRef]resource.Resources
@@ -46,7 +46,7 @@ func (d *demandMirror) apply(t failer, m *mirror, u allocator.Update) {
 	}
 }
 
-// check compares the sum of the updates with a snapshot.
+// check compares the state that the updates have built up with the state from a snapshot.
 func (d *demandMirror) check(t failer, snapshot *demandMirror, s *State) {
 	t.Helper()
 	if !maps.EqualFunc(d.inUse, snapshot.inUse, resource.Resources.Equal) {

@@ -52,7 +52,7 @@ func (r *rows[T]) next(prefix, after string) (key string, v *T, ok bool) {
 type editedRows[T any] struct {
 	rows[T]
 
-	slotOf map[string]uint32 // slot 0 stands for none
+	slotOf map[string]uint32 // maps keys to slot numbers; 0 means no slot
 	free   []uint32
 	// generation grows with each snapshot. The snapshot field caches the latest snapshot, and is nil if the rows have changed since.
 	generation uint64
@@ -91,7 +91,7 @@ func (r *editedRows[T]) delete(key string) (old *T, found bool) {
 	delete(r.slotOf, key)
 	r.keys.delete(key)
 	old, r.free = r.swap(slot, nil), append(r.free, slot)
-	if len(r.slotOf) == 0 && len(r.free) > fanout { // neither maps nor slots shrink by themselves
+	if len(r.slotOf) == 0 && len(r.free) > fanout { // free the memory, because neither maps nor slots shrink by themselves
 		r.slotOf, r.free, r.slots = map[string]uint32{}, nil, nil
 	}
 	return old, true

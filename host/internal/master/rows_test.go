@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Snapshots keep what a map had at that time, also after their slots are reused.
+// A snapshot keeps the contents from the time it was taken, even after its slots are reused.
 func TestRowsSnapshotsNeverChange(t *testing.T) {
 	t.Parallel()
 	const keys = 2 * fanout * fanout * fanout

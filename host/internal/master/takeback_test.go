@@ -18,7 +18,7 @@ import (
 
 const noticePeriod = 10 * time.Second
 
-// ask gives a notice for one CPU.
+// ask sends an allocator's notice that asks the framework to give back one CPU.
 func (b *borrower) ask(generation uint64, names ...string) {
 	b.t.Helper()
 	b.step(Notices{Generation: generation, Batch: []allocator.Notice{{
@@ -217,7 +217,7 @@ func TestBorrowerChoosesAnotherTask(t *testing.T) {
 	b.call(b.id, b.stream, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: &mesos.TaskID{Value: new("chosen")}}})
 	b.advance(noticePeriod + time.Minute - 1)
 	b.wantOrders()
-	b.advance(1) // the chosen task never ends
+	b.advance(1) // the task that the framework chose to kill never ends
 	b.wantOrders("named")
 }
 
@@ -259,7 +259,8 @@ func TestTakeBackManyTasks(t *testing.T) {
 	}
 }
 
-// Tasks and executors share a few IDs, and the allocator names all of them. The test remembers for itself which tasks may be ended.
+// Tasks and executors draw their IDs from a small shared pool, and the allocator's notices list all of those IDs. The test
+// keeps its own record of which tasks the master must not kill.
 func TestOrdinaryTasksAreNeverEnded(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

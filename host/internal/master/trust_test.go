@@ -33,7 +33,7 @@ func TestUserNamespaceNeedsTheAgentsCapability(t *testing.T) {
 	}
 }
 
-// An agent without the capability would fail with an error of DNS.
+// An agent without the capability would fail with a DNS error.
 func TestClusterImageNeedsTheAgentsCapability(t *testing.T) {
 	t.Parallel()
 	for capability, launched := range map[string]bool{linkv1.Executors: false, linkv1.ClusterImages: true} {

@@ -75,7 +75,7 @@ func forAgents(u document.Update) document.Update {
 		switch {
 		case d.Audience == document.Cluster:
 			visible.Put = append(visible.Put, d)
-		case !u.Complete: // its audience may have changed
+		case !u.Complete: // agents may still have the document, if its audience has changed
 			visible.Removed = append(visible.Removed, d.Key)
 		}
 	}
@@ -130,7 +130,7 @@ func (f *documentFeed) write(ctx context.Context, changes []document.Change) (ui
 // the process misses an update, share kills it, so that it doesn't keep running with outdated documents.
 func (p *Plugin) share(i *instance) {
 	go func() {
-		_ = Follow(i.streams, func() (bool, error) { // it ends with the process, or if the plugin never writes
+		_ = Follow(i.streams, func() (bool, error) { // returns when the process ends, or if the plugin doesn't implement writes
 			err := i.documents.serveWrites(i.streams)
 			return status.Code(err) == codes.Unimplemented, err
 		})
@@ -141,7 +141,7 @@ func (p *Plugin) share(i *instance) {
 	}
 	p.route.drop(i)
 	if status.Code(err) == codes.Unavailable && i.exitedWithin(p.options.StopTimeout) {
-		return // it was ending anyway
+		return // the process was exiting anyway
 	}
 	p.logger.Error("plugin didn't accept its shared documents; killing it", "error", plain(err).Error())
 	i.kill()

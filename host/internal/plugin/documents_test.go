@@ -61,7 +61,7 @@ func key(path string) document.Key {
 	return document.Key{Owner: owner, Name: name}
 }
 
-// change makes a change whatever the document's version is, and returns the new version.
+// change applies c regardless of the document's current version, and returns the new version.
 func (m *masters) change(c document.Change) uint64 {
 	c.Replaces = m.replica.Get(c.Key).Version
 	version, err := m.Write(m.t.Context(), c)
@@ -75,7 +75,7 @@ func (m *masters) put(path, data string) uint64 {
 	return m.change(document.Change{Key: key(path), Audience: document.Cluster, Data: []byte(data)})
 }
 
-// order has the test plugin write a change.
+// order tells the test plugin to write a change.
 func (m *masters) order(owner string, c document.Change) {
 	data, err := json.Marshal([]document.Change{c})
 	if err != nil {
@@ -84,7 +84,7 @@ func (m *masters) order(owner string, c document.Change) {
 	m.put(owner+"/orders", string(data))
 }
 
-// journal returns what the processes of a test plugin have noted.
+// journal returns what a test plugin's processes have written to their journal file.
 func (f *fixture) journal(s Spec) string {
 	text, _ := os.ReadFile(filepath.Join(f.options.DataDir, s.processName(), "journal")) // a missing file counts as empty
 	return string(text)
@@ -105,8 +105,8 @@ func named(s Spec, name string) Spec {
 	return s
 }
 
-// A plugin gets its own documents and then only their changes. An authorizer also gets the teams, a plugin that only agents run gets
-// nothing that stays on the masters, and a plugin with the host's name gets nothing at all.
+// A plugin first gets its own documents, and after that only their changes. An authorizer also gets the teams. A plugin that
+// runs only on agents gets no master-only documents. A plugin with the same name as the host gets no documents at all.
 func TestDocumentsOfPlugins(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -146,7 +146,8 @@ func TestDocumentsLargerThanAMessage(t *testing.T) {
 	}
 }
 
-// After a crash and at a reload, no call reaches a process before its documents, and none sees older ones than the call before.
+// After a crash or a reload, a new process gets its documents before any call. No call sees older documents than the
+// previous call did.
 func TestDocumentsComeFirst(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -188,7 +189,7 @@ func TestDocumentsComeFirst(t *testing.T) {
 	}
 }
 
-// A process that rejects an update decides nothing more, and its successors start only when they accept their documents.
+// A process that rejects an update makes no more decisions. A replacement process starts only if it accepts its documents.
 func TestDocumentsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -206,7 +207,7 @@ func TestDocumentsRejected(t *testing.T) {
 	})
 }
 
-// A reload whose process rejects the documents leaves the current process alone.
+// If the new process rejects the documents during a reload, the current process keeps running.
 func TestDocumentsRejectedAtReload(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -250,7 +251,7 @@ func TestDocumentWrites(t *testing.T) {
 	f.notes(onMaster, "wrote pool/b: conflict false, not allowed true")
 }
 
-// The host refuses what a plugin's rights don't allow, also if the plugin doesn't check them.
+// The host refuses writes that a plugin has no right to make, even if the plugin doesn't check its rights itself.
 func TestDocumentRightsEnforced(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

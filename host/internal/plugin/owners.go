@@ -18,9 +18,9 @@ func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 		s, d := p.Spec(), p.Description()
 		switch {
 		case s.Name == document.Host:
-		case s.Kind == kind.Authorizer: // even if this program reads none: its successor needs them for its first decision
+		case s.Kind == kind.Authorizer: // even if this authorizer reads no documents, its replacement may need them for its first decision
 			owners = append(owners, s.Name, document.Host)
-		case d == nil || slices.Contains(d.Services, documentService): // the copy must be kept for a plugin that hasn't started yet
+		case d == nil || slices.Contains(d.Services, documentService): // a plugin that hasn't started yet may need its documents
 			owners = append(owners, s.Name)
 		}
 	}

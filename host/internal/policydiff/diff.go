@@ -37,7 +37,7 @@ type Report struct {
 	Broken      []Line `json:"broken"`
 }
 
-// Changes counts decisions or tasks.
+// Changes counts decisions or tasks by how the new policies would affect them.
 type Changes struct {
 	Total     int `json:"total"`
 	Unchanged int `json:"unchanged"`

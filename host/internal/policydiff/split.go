@@ -20,13 +20,13 @@ type splitter struct {
 	array        int // the line where the open array began, or 0
 	entry        []byte
 	depth        int
-	quoted, skip bool // inside a string; right after a backslash
+	quoted, skip bool // quoted is set inside a string; skip is set right after a backslash
 }
 
 // split reads a log, which may be gzipped, until it ends or stop returns an error.
 func split(r io.Reader, found func(line int, entry []byte, problem string), stop func() error) error {
 	in, s := bufio.NewReaderSize(r, 64<<10), splitter{found: found}
-	magic, _ := in.Peek(2) // reading returns the error again
+	magic, _ := in.Peek(2) // if Peek fails, the next read returns the error again
 	packed := bytes.Equal(magic, []byte{0x1f, 0x8b})
 	if packed {
 		unpacked, err := gzip.NewReader(in)
@@ -59,7 +59,7 @@ func split(r io.Reader, found func(line int, entry []byte, problem string), stop
 
 // read processes one line, without its line ending.
 func (s *splitter) read(text []byte) {
-	if s.depth > 0 && len(text) > 0 && (text[0] == '{' || text[0] == '[') { // within an entry, it would be indented
+	if s.depth > 0 && len(text) > 0 && (text[0] == '{' || text[0] == '[') { // a new entry: a nested bracket would be indented
 		s.cutOff()
 	}
 	for len(text) > 0 {
@@ -82,7 +82,7 @@ func (s *splitter) read(text []byte) {
 		}
 		text = text[1:]
 	}
-	if s.depth > 0 && (s.quoted || s.start == s.line && len(s.entry) > 1) { // only an indented entry has several lines
+	if s.depth > 0 && (s.quoted || s.start == s.line && len(s.entry) > 1) { // only a pretty-printed entry can span several lines
 		s.cutOff()
 	}
 }

@@ -108,7 +108,7 @@ func ping(ctx context.Context, address string) error {
 	const echoRequest = 8
 	packet := []byte{echoRequest, 0, 0, 0, 0, 0, 0, 0}
 	if _, err := conn.WriteTo(packet, &net.UDPAddr{IP: net.ParseIP(address)}); err != nil {
-		return errors.Unwrap(err) // without the addresses, which would say UDP
+		return errors.Unwrap(err) // strip the addresses from the error, because they'd misleadingly say UDP
 	}
 	if _, _, err := conn.ReadFrom(packet); err != nil {
 		return errors.New("no answer")

@@ -80,7 +80,7 @@ func TestFullPeriodsOverflow(t *testing.T) {
 	}
 }
 
-// The clock also goes backward here.
+// In this test, the clock sometimes goes backward.
 func TestNothingIsLostOrModified(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))

@@ -30,7 +30,7 @@ func Decode[T any](r *Replica, key document.Key) *Decoded[T] {
 // Get returns the current value, which callers must not modify. It's the zero value if the document is missing or invalid.
 func (d *Decoded[T]) Get() (T, error) {
 	data := d.replica.Get(d.key).Data
-	if last := d.last.Load(); last != nil && bytes.Equal(last.data, data) { // usually the same memory, which is quick to compare
+	if last := d.last.Load(); last != nil && bytes.Equal(last.data, data) { // quick: both slices usually point to the same memory
 		return last.value, last.err
 	}
 	next := &decoding[T]{data: data}

@@ -32,6 +32,6 @@ func Parse(text string) (a Access) {
 
 // String encodes the Access for use in a task. The result includes the token.
 func (a Access) String() string {
-	text, _ := json.Marshal(a) // it has only strings
+	text, _ := json.Marshal(a) // can't fail: only strings
 	return string(text)
 }

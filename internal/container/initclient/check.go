@@ -63,7 +63,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an earlier release started the container
 		request.KeepOutput = false
 		return c.check(ctx, request)
-	case reply.Kind == initproto.Failed, errors.Is(err, syscall.EAGAIN): // EAGAIN: the container hangs
+	case reply.Kind == initproto.Failed, errors.Is(err, syscall.EAGAIN): // EAGAIN means that the container is hung
 		return isolator.CheckResult{Failure: err.Error()}, nil
 	}
 	return isolator.CheckResult{}, fmt.Errorf("reach the container: %w", err)
@@ -101,7 +101,7 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 	if err != nil {
 		return isolator.CheckResult{Failure: err.Error()}, nil
 	}
-	if !result.Exit.Known { // for example, the runtime's next process has removed the status file
+	if !result.Exit.Known { // for example, a newer runtime process has removed the status file
 		return result, errors.New("the check's exit status is unknown")
 	}
 	return result, nil

@@ -77,16 +77,16 @@ type Process interface {
 type Container struct {
 	Record
 	ID     string
-	Parent *Container // nil for a root
-	Status string     // the path of its status file
-	First  Process    // nil if it ended before this runtime was started
+	Parent *Container // nil for a root container
+	Status string     // the path of the container's status file
+	First  Process    // the first process; nil if it ended before this runtime started
 	// Killed is closed by Kill.
 	Killed chan struct{}
 
 	runtime *Runtime
-	name    string // mezzo-init's argument, which finds the process without a handle
+	name    string // mezzo-init's argument, used to find the process if there's no handle
 	session bool
-	charged bool // its memory is charged to its parent's cgroup
+	charged bool // the container's memory is charged to its parent's cgroup
 	killing sync.Once
 	// ended returns a channel that is closed when First.Wait has returned. The first call starts that wait.
 	ended func() <-chan struct{}
@@ -208,7 +208,7 @@ func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
 		status, exists := ReadStatus(c.Status)
-		if !alive || status.Released || exists && c.Guest { // a task may have suspended a guest
+		if !alive || status.Released || exists && c.Guest { // don't wait for a guest: a task may have suspended it
 			return status.Released
 		}
 		select {
@@ -228,7 +228,7 @@ func (c *Container) exit() isolator.ExitStatus {
 	// mezzo-init, so there's nothing to kill. On other systems the command keeps running, so kill the PID despite the risk.
 	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
-		killGroup(s.Pid) // mezzo-init was killed before it could do that
+		killGroup(s.Pid) // mezzo-init was killed before it could kill the group
 	}
 	select {
 	case <-c.Killed:

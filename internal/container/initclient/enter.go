@@ -32,7 +32,7 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 			return isolator.ExitStatus{}, Final(fmt.Errorf("connect to the command's streams: %w", err))
 		}
 	}
-	var typed *os.File // mezzo-init only reads from the socket if there is no terminal
+	var typed *os.File // the terminal's input, which we must copy: mezzo-init reads the socket only if there's no terminal
 	if request.Terminal != nil && v.files[0] != nil {
 		typed, v.files[0] = v.files[0], nil
 		defer closeFiles(typed)
@@ -59,7 +59,7 @@ func (r *Runtime) Output(ctx context.Context, c isolator.Container, as *isolator
 	defer v.closeFiles()
 	var output []byte
 	_, err = r.visit(ctx, &v, func(*Container) {
-		output, _ = io.ReadAll(io.LimitReader(ours, most)) // the caller notices what is missing
+		output, _ = io.ReadAll(io.LimitReader(ours, most)) // on error, the caller sees incomplete output
 		closeFiles(ours)
 	})
 	return string(output), Final(err)
@@ -90,7 +90,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	if err != nil {
 		return none, err
 	}
-	err = s.spawn([]*os.File{v.files[0], v.files[1], v.files[2], nil, status, nil}, 0, "") // first, so that it starts while we make the plan
+	err = s.spawn([]*os.File{v.files[0], v.files[1], v.files[2], nil, status, nil}, 0, "") // spawn early: mezzo-init boots while we plan
 	closeFiles(status)
 	if v.closeFiles(); err != nil {
 		return none, errors.Join(err, s.removeFiles())
@@ -177,7 +177,7 @@ func (c *Container) Recall(ctx context.Context) (n *Note, _ error) {
 		if _, err := conn.Ask(request); err != nil {
 			return err
 		}
-		text, err := io.ReadAll(io.LimitReader(conn.UnixConn, 8*maxNoted)) // conn.Read wraps io.EOF
+		text, err := io.ReadAll(io.LimitReader(conn.UnixConn, 8*maxNoted)) // bypass conn.Read, which wraps io.EOF
 		if err == nil {
 			n, err = DecodeNote(text)
 		}

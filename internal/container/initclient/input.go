@@ -71,7 +71,7 @@ func (in *input) open(conn *Conversation) error {
 	if len(conn.received) != 1 || unix.Fstat(conn.received[0], &s) != nil {
 		return errNoInput
 	}
-	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // a pipe, which the task could lock
+	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // older releases use a pipe, which the task could lock
 		return errOlder
 	}
 	const ptmx = 5<<8 | 2

@@ -260,7 +260,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	// Don't wait for a guest's reply: its process is the command itself, which may be short of CPU time. Record the release here.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
-		_, _ = c.socket.Read(make([]byte, 1)) // ReplySpawned; if mezzo-init was killed, whoever waits for its end notices
+		_, _ = c.socket.Read(make([]byte, 1)) // wait for ReplySpawned; if mezzo-init was killed, Wait reports that later
 	}
 	return nil
 }

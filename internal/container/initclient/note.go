@@ -53,7 +53,7 @@ var errTooLarge = errors.New("the container's environment and checks have more t
 // mezzo-init keeps it. Newer releases must be able to read a Note, so don't rename any field, even in the initproto types it uses.
 type Note struct {
 	Version      int
-	TooLarge     bool // the rest is missing
+	TooLarge     bool // the note was too large, so the fields below are empty
 	Env          Texts
 	Dir          string
 	Probes       []Probe // empty if mezzo-init runs the checks

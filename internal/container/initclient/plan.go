@@ -182,7 +182,7 @@ func (l *Launch) addNote() (err error) {
 		n.OwnRoot, n.Dir = true, p.Root.Dir
 	}
 	var checks []isolator.Command
-	if l.Guest { // a guest's host is in other namespaces, so sessions run the checks
+	if l.Guest { // the mezzo-init that hosts a guest is in different namespaces, so the checks run in sessions
 		checks = l.Request.Checks
 	}
 	p.Note, err = n.Encode(p.Env, checks)

@@ -53,15 +53,15 @@ func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
 // stray processes behind, so Kill kills the command's process group and lets mezzo-init kill the rest.
 func (p *initProcess) Kill() {
 	c, r := p.c, p.c.runtime
-	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended
+	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that the process has already ended
 	ask := func() error { return c.Ask(r.ctx, initproto.SignalRequest(uint32(syscall.SIGKILL))) }
 	switch s, _ := ReadStatus(c.Status); {
-	case c.session: // its command would outlive it; closing the start socket makes it kill the command
+	case c.session: // killing mezzo-init would orphan the command, so close the start socket, which makes mezzo-init kill it
 		closeFiles(c.socket)
 		time.AfterFunc(Patience, force)
 		return
 	case c.plain() && s.Pid > 0 && !s.Exited:
-		if !s.Reaped { // otherwise, the ID may be another process's
+		if !s.Reaped { // once the command is reaped, another process may have its pid
 			killGroup(s.Pid)
 		}
 		go ask() //nolint:errcheck // it may be waiting for the end of a grace period

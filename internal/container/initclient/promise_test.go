@@ -8,13 +8,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// The notes that the first processes of earlier releases hold are read whole.
+// No field is lost when reading a note that an earlier release's mezzo-init holds.
 func TestPromisedNote(t *testing.T) {
 	t.Parallel()
-	recorded.Format(t, "container-note", Note{Version: noteVersion}, nil, ".Users.LowPorts") // that only mattered to the container's start
+	recorded.Format(t, "container-note", Note{Version: noteVersion}, nil, ".Users.LowPorts") // LowPorts only matters at startup
 }
 
-// The handles of containers that earlier releases have started are read whole.
+// No field is lost when reading the handle of a container that an earlier release started.
 func TestPromisedHandle(t *testing.T) {
 	t.Parallel()
 	recorded.Format(t, "linux-handle", Record{}, nil)

@@ -74,7 +74,7 @@ type Runtime struct {
 	boot    string
 	null    *os.File
 	checks  netcheck.Budget
-	blocked turn.Lines      // see Look
+	blocked turn.Lines      // limits the concurrent calls per key; see Look
 	ctx     context.Context //nolint:containedctx // ended by Close
 	cancel  context.CancelFunc
 
@@ -208,7 +208,7 @@ func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]i
 		}
 		if states[i].Started = c.settle(ctx); states[i].Started && c.First == nil {
 			states[i].Exit = new(c.exit())
-		} else if s, _ := ReadStatus(c.Status); s.Killed { // an older agent marked it as killed, but died before it could kill it
+		} else if s, _ := ReadStatus(c.Status); s.Killed { // an older agent marked the container as killed, but died before killing it
 			c.Kill()
 		}
 	}

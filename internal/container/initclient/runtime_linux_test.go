@@ -62,7 +62,8 @@ func newStarved(t *testing.T, n int, killed func(*Container)) (all []*Container,
 	}
 }
 
-// A tenant can keep any number of containers in their setup. They delay the next agent no longer than one does.
+// A tenant can keep any number of containers stuck in setup. Together, they delay the next agent no longer than a single
+// container would.
 func TestRecoverDoesntWaitForSlowSetups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,7 +90,7 @@ func TestRecoverNoticesALateRelease(t *testing.T) {
 	})
 }
 
-// Containers that run are left alone, even if slow ones have used up all the time before their turn comes.
+// Running containers are left alone, even if slow containers ahead of them have used up the whole deadline.
 func TestRecoverKeepsRunningContainersBehindSlowOnes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -108,7 +109,7 @@ func TestRecoverKeepsRunningContainersBehindSlowOnes(t *testing.T) {
 	})
 }
 
-// bystander starts a process that is no container's. expectSIGTERM fails the test if anything else has ended it.
+// bystander starts a process that belongs to no container. expectSIGTERM fails the test unless SIGTERM ended the process.
 func bystander(t *testing.T) (p *os.Process, expectSIGTERM func()) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "sleep", "300")
@@ -139,8 +140,8 @@ func TestSignalWithoutControlSocket(t *testing.T) {
 	expectSIGTERM()
 }
 
-// A status file can have a process ID that is somebody else's by now: if mezzo-init was killed while no runtime was there, or if it has
-// outlived its command, for example while a client doesn't read the output.
+// The pid in a status file may belong to another process by now. That can happen if mezzo-init was killed while no runtime
+// was running. It can also happen if mezzo-init outlives its command, for example because a client isn't reading the output.
 func TestReusedProcessIDsAreSpared(t *testing.T) {
 	t.Parallel()
 	for _, outlives := range []bool{false, true} {
@@ -160,7 +161,8 @@ func TestReusedProcessIDsAreSpared(t *testing.T) {
 	}
 }
 
-// With either version of cgroups, a mezzo-init can be moved to the cgroup that counts its memory. It joins the others by itself.
+// With both cgroup v1 and v2, chargeMemory moves a mezzo-init only into its memory cgroup. mezzo-init joins the other
+// cgroups by itself.
 func TestChargeMemory(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ file, sibling, want string }{

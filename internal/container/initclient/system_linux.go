@@ -22,7 +22,7 @@ func seal(path string, system System) (string, *os.File, error) {
 	if system != nil {
 		low, err = system.Store(program)
 	}
-	if err != nil { // a runtime that can't mount has no containers with images either
+	if err != nil { // a memfd is enough: a runtime that can't mount can't run containers with images either
 		low, err = copyToMemfd(program)
 	}
 	if err != nil {
@@ -42,7 +42,7 @@ func seal(path string, system System) (string, *os.File, error) {
 func copyToMemfd(program []byte) (int, error) {
 	const flags = unix.MFD_CLOEXEC | unix.MFD_ALLOW_SEALING
 	fd, err := unix.MemfdCreate(InitName, flags|unix.MFD_EXEC)
-	if errors.Is(err, unix.EINVAL) { // before Linux 6.3 there is no such flag, and every file is executable
+	if errors.Is(err, unix.EINVAL) { // before Linux 6.3, MFD_EXEC doesn't exist, and every memfd is executable
 		fd, err = unix.MemfdCreate(InitName, flags)
 	}
 	if err != nil {
@@ -80,7 +80,7 @@ func calmInit(f func()) {
 	// An error here only makes the launch slower.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
 	f()
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // 0 restores the default slack
 }
 
 func reserve(f *os.File, length int64) error {

@@ -12,7 +12,7 @@ const (
 
 // Stopping says what to stop, and how. Its encoding never changes.
 type Stopping struct {
-	Guest  string // empty for the container itself
+	Guest  string // the guest to stop, or empty for the container itself
 	Signal uint32
 	// Told means that the command was already told to stop. The signal then goes only to the processes that the command leaves behind.
 	Told bool

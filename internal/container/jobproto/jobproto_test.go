@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The literal texts in this file are those that 0.1.0 writes and reads.
+// The string literals in this file are exactly what release 0.1.0 writes and reads.
 
 func TestResolverOfTheRelease(t *testing.T) {
 	t.Parallel()

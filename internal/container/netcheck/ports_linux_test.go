@@ -13,10 +13,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Any task on the machine's network can take all ports for new connections. That says nothing about another task's health.
+// Any task on the machine's network can use up all ephemeral ports. That must not make another task's health check fail.
 func TestProbeWithoutPorts(t *testing.T) {
 	t.Parallel()
-	goruntime.LockOSThread() // the thread ends with the test, and its network with it
+	goruntime.LockOSThread() // the thread ends with the test, which also frees its network namespace
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestProbeWithoutPorts(t *testing.T) {
 	if got, err := budget.Check(t.Context(), r, nil); err == nil {
 		t.Errorf("without ports: %+v", got)
 	}
-	// A missing address gives the same error, but waiting doesn't help.
+	// A missing local address causes the same error as running out of ports. But waiting wouldn't help, so the check must fail.
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/lo/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}

@@ -103,7 +103,7 @@ func (d *download) Read(p []byte) (int, error) {
 		return n, err
 	}
 	d.breaks++
-	_ = d.body.Close() // it has failed already
+	_ = d.body.Close() // reading the body has already failed
 	return n, d.connect()
 }
 

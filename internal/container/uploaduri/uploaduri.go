@@ -76,7 +76,7 @@ func Refusal(answer *http.Response) error {
 	if answer.StatusCode == http.StatusGone {
 		return ErrMissing
 	}
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 500)) // the status is enough
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 500)) // on error, the status code alone is enough
 	return fmt.Errorf("status %d: %s", answer.StatusCode, strings.TrimSpace(string(text)))
 }
 

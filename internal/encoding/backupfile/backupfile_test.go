@@ -24,7 +24,7 @@ func sample(t *testing.T) []byte {
 	return file.Bytes()
 }
 
-// read returns the parts in one text.
+// read returns all parts of an archive, joined into one string.
 func read(file []byte) (text string, _ error) {
 	err := backupfile.Each(bytes.NewReader(file), func(p backupfile.Part) error {
 		team, digest, _ := p.Upload()

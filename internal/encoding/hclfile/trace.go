@@ -55,7 +55,7 @@ func (s *Scope) environment(expr hcl.Expression) (names []string) {
 	if !ok {
 		return nil
 	}
-	_ = hclsyntax.VisitAll(root, func(n hclsyntax.Node) hcl.Diagnostics { // returns no errors
+	_ = hclsyntax.VisitAll(root, func(n hclsyntax.Node) hcl.Diagnostics { // the callback returns no errors
 		if call, ok := n.(*hclsyntax.FunctionCallExpr); ok && call.Name == "env" && len(call.Args) > 0 {
 			if name, diags := call.Args[0].Value(s.Context); !diags.HasErrors() && name.Type() == cty.String && !name.IsNull() {
 				names = append(names, name.AsString())

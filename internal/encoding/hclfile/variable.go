@@ -22,7 +22,7 @@ type variable struct {
 	sensitive   bool
 	// kind is the declared type, or else the default's type. It's cty.DynamicPseudoType if any value will do.
 	kind  cty.Type
-	value cty.Value // null without a value
+	value cty.Value // null if the variable has no value
 	// from describes the value's source, for messages.
 	from string
 }

@@ -13,7 +13,7 @@ func appendTag(b []byte, n Number, t protowire.Type) []byte {
 
 // AppendHead appends the tag and the length of a string, bytes or message field.
 func AppendHead(b []byte, n Number, length int) []byte {
-	if n < 16 && length < 128 { // as for most fields, one byte each
+	if n < 16 && length < 128 { // the common case: the tag and the length take one byte each
 		return append(b, byte(n)<<3|byte(BytesType), byte(length)) //nolint:gosec // they fit
 	}
 	return appendLongHead(b, n, length)

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Stored values are written with these functions, so they must agree with protobuf's own, byte for byte.
+// These functions encode stored values, so their output must match the protobuf library's byte for byte.
 func FuzzAppend(f *testing.F) {
 	f.Add(uint16(0), int64(0), "")
 	f.Add(uint16(15), int64(-1), string(make([]byte, 128)))

@@ -18,7 +18,7 @@ func (s Settings) CertsFolder(registry string) string {
 	if runtime.GOOS == "windows" {
 		name = strings.ReplaceAll(name, ":", "")
 	}
-	if s.CertsDir == "" || name == "." || !filepath.IsLocal(name) { // a task chooses the name
+	if s.CertsDir == "" || name == "." || !filepath.IsLocal(name) { // the name comes from a task, so it's untrusted
 		return ""
 	}
 	return filepath.Join(s.CertsDir, name)

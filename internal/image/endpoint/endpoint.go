@@ -28,7 +28,7 @@ type Settings struct {
 	Isolated bool
 	Shared   []string
 
-	loaded map[string]*tls.Config // by registry; see Load
+	loaded map[string]*tls.Config // the configurations that Load has read, keyed by registry
 }
 
 // Transport returns the transport for requests to a host during a pull from a registry. Both arguments are names or addresses,

@@ -31,7 +31,7 @@ func TestCertsFolderStaysInside(t *testing.T) {
 	}
 }
 
-// A name server can't first put a host into an insecure range, and then lead the connection elsewhere.
+// A DNS server can't resolve a host to an insecure range for the check, and then to another address for the connection.
 func TestStayInRanges(t *testing.T) {
 	t.Parallel()
 	s := Settings{Insecure: []string{"127.0.0.0/31"}}

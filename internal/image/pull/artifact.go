@@ -80,7 +80,7 @@ func (a *Artifact) Read(ctx context.Context, file string, w io.Writer) error {
 			failures = append(failures, err)
 			continue
 		}
-		content, err := layer.Compressed() // as it's stored
+		content, err := layer.Compressed() // the layer's bytes exactly as they're stored
 		if err == nil {
 			_, err = io.Copy(w, content)
 			err = errors.Join(err, content.Close())
@@ -91,7 +91,7 @@ func (a *Artifact) Read(ctx context.Context, file string, w io.Writer) error {
 		return nil
 	}
 	if slices.ContainsFunc(failures, func(err error) bool { return !errors.Is(err, fs.ErrNotExist) }) {
-		return errors.New(errors.Join(failures...).Error()) // a registry that didn't answer may have the tag
+		return errors.New(errors.Join(failures...).Error()) // hide fs.ErrNotExist: a registry that didn't answer may have the tag
 	}
 	return fs.ErrNotExist
 }

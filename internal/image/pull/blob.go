@@ -22,8 +22,8 @@ type blob struct {
 	body    io.ReadCloser
 	offset  int64 // bytes delivered to the reader
 	began   int64 // the offset at which the current body started
-	noRange bool  // the server has answered a Range wrongly
-	err     error // final
+	noRange bool  // the server mishandled a Range request, so don't send another
+	err     error // set once resuming has failed; all later reads return it
 }
 
 // Read implements io.Reader.

@@ -66,7 +66,7 @@ func parseAuths(text []byte) (map[string]authn.AuthConfig, error) {
 	for key, value := range top {
 		var entry struct{ Auth, Username string }
 		if json.Unmarshal(value, &entry) != nil || entry.Auth+entry.Username == "" {
-			continue // another setting of a config.json
+			continue // this key is some other config.json setting, not a login
 		}
 		var c authn.AuthConfig
 		if err := json.Unmarshal(value, &c); err != nil {

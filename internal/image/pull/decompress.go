@@ -47,7 +47,7 @@ type decompressed struct {
 // Read implements io.Reader.
 func (d *decompressed) Read(p []byte) (int, error) {
 	n, err := d.Reader.Read(p)
-	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // in a later frame
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // a later frame needs too much memory
 		return n, d.limit.Exceeded()
 	}
 	if errors.Is(err, io.EOF) {

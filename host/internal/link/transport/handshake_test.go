@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 )
 
-// tlsOf makes a CA with a certificate for this machine.
+// tlsOf creates a CA, and issues a certificate for this machine.
 func tlsOf(t *testing.T, name string) *config.TLS {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "tls")
@@ -27,7 +27,7 @@ func tlsOf(t *testing.T, name string) *config.TLS {
 	}
 }
 
-// An agent learns why the master refuses its certificate, each time.
+// Each time the master refuses an agent's certificate, the agent learns why.
 func TestRefusedAgentLearnsWhy(t *testing.T) {
 	t.Parallel()
 	ours, theirs := tlsOf(t, "master1"), tlsOf(t, "stranger")

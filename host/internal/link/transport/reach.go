@@ -42,7 +42,7 @@ func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time
 	return clock.skew, err
 }
 
-// skewMeter compares the clock with the Date header of a response.
+// skewMeter compares the local clock with the Date header of a response.
 type skewMeter struct {
 	next http.RoundTripper
 	skew time.Duration

@@ -27,7 +27,7 @@ type Documents struct {
 	// Writes lists the IDs of the latest writes. The last one produced Version.
 	Writes []string `json:"writes,omitempty"`
 
-	size int // the part of State.Size that All takes
+	size int // how much of State.Size comes from All
 }
 
 func (d Documents) clone() Documents {

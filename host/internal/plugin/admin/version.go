@@ -33,13 +33,13 @@ func (p *API) VersionRoute(guard Guard) endpoint.Route {
 		if v.Agent, err = guard(r, who, authorizer.ChangePluginVersion); err == nil {
 			entry.Revision, err = p.Control.Check(r.Context(), who, authorizer.ChangePluginVersion, v)
 		}
-		if err == nil { // a policy that predates the action may allow whatever it doesn't know
+		if err == nil { // also require the right to reload, because a policy that predates this action may allow all unknown actions
 			_, err = p.Control.Check(r.Context(), who, authorizer.GetEndpointWithPath, &auth.Endpoint{Path: "/plugins/reload", Method: http.MethodPost})
 		}
 		if err = endpoint.AccessError(err); err != nil {
 			entry.Denied, entry.Told = err.Error(), endpoint.IsForbidden(err)
 		}
-		p.Audit.Record(r.Context(), entry) // before the change, which the agent may not survive
+		p.Audit.Record(r.Context(), entry) // record the change first, because the agent may not survive it
 		if err != nil {
 			return err
 		}

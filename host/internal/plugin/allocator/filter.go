@@ -16,7 +16,7 @@ import (
 // approximate expiry time, and stores only each group's size. If an agent is removed, its filters still count until they expire.
 type filters struct {
 	mu   sync.Mutex
-	ends map[string]map[string]endCounts // by framework and role
+	ends map[string]map[string]endCounts // keyed by framework, then by role
 }
 
 // endCounts maps an expiry time, in Unix milliseconds, to the number of filters that expire then.

@@ -4,7 +4,7 @@ package process
 type Kept struct {
 	// Path and SHA256 describe the original file.
 	Path, SHA256 string
-	copy         string // the path to open instead
+	copy         string // the path to open instead of Path
 	// Release frees the copy.
 	Release func()
 }

@@ -57,7 +57,7 @@ func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 func Possible(info *mesos.TaskInfo, agent string) Trusts {
 	c := info.GetContainer()
 	if e := info.GetExecutor(); e.GetCommand() != nil {
-		if info.GetCommand() != nil { // a task of a group, which its custom executor launches
+		if info.GetCommand() != nil { // the task is in a group that a custom executor launches
 			return OnlyAsUser
 		}
 		c = e.GetContainer()

@@ -48,7 +48,7 @@ type sharing struct {
 	mu sync.Mutex
 	// generation is the fsm's generation when its documents were last copied to the replica.
 	generation uint64
-	token      atomic.Value // a string
+	token      atomic.Value // the recovery token, as a string
 }
 
 // RecoveryFile returns the file with the recovery token in a registry's folder.
@@ -98,7 +98,7 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 		if op.OnlyAgentEntries() {
 			return 0, errEntryFirst
 		}
-		s.changing.Lock() // no older master may join meanwhile
+		s.changing.Lock() // keep a master with an older release from joining during the write
 		defer s.changing.Unlock()
 		if err := s.checkAllRead(ctx, registry.DocumentFormat); err != nil {
 			return 0, err
@@ -129,7 +129,7 @@ func (s *Store) checkAllRead(ctx context.Context, format int) error {
 // keepSharing copies changes to the replica. It runs in its own goroutine, so that Raft doesn't wait for the replica's disk writes.
 func (s *Store) keepSharing() {
 	for {
-		_ = s.share() // an error stops the master
+		_ = s.share() // share stops the master on error
 		select {
 		case <-s.fsm.shareable:
 		case <-s.ctx.Done():
@@ -170,7 +170,7 @@ func (s *Store) shareAsLeader(version uint64) error {
 }
 
 func (f *folder) leastVersion() uint64 {
-	version, _ := f.db.GetUint64([]byte(leastVersionKey)) // it is missing at first
+	version, _ := f.db.GetUint64([]byte(leastVersionKey)) // the key doesn't exist until the first version is stored
 	return version
 }
 

@@ -63,7 +63,7 @@ func TestDocumentsSurviveFailover(t *testing.T) {
 	leader, err := all.onLeader(remove)
 	must(t, err)
 	leader.halt()
-	leader, err = all.onLeader(remove) // the client hasn't heard the answer
+	leader, err = all.onLeader(remove) // retry, as a client would if it had missed the answer
 	must(t, err)
 	_, err = all.onLeader(func(n *node) error { _, err := n.Write(t.Context(), removal); return err })
 	if !errors.Is(err, document.ErrConflict) {
@@ -126,7 +126,7 @@ func TestReplicaNeverGoesBack(t *testing.T) {
 			})
 		})
 	}
-	must(t, all[0].run().share()) // alone, it stays at its snapshot
+	must(t, all[0].run().share()) // without its peers, this master can't get past its snapshot
 	if got := all[0].logins(); got != "" {
 		t.Errorf("the snapshot brought back %q", got)
 	}
@@ -170,7 +170,7 @@ func TestFirstDocumentWaitsForAllMembers(t *testing.T) {
 	says(t, all.join(late.run()), "upgrade it")
 
 	old.halt()
-	all.setLogins("bob") // only the first document needs all of them
+	all.setLogins("bob") // only the first document write needs all masters to be up
 	old.options.format = 4
 	old.run()
 	eventually(t, "the old release is reported", func() bool {
