@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
 
-// rotating plays an agent whose task writes before each of its first answers, often more than the client gets.
+// rotating is a fake agent whose task writes bursts of output between reads. A burst is often larger than one read returns.
 type rotating struct {
 	random  *rand.Rand
 	bursts  int

@@ -11,7 +11,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Released daemons answer as for any unknown path. A missing container has the same status.
+// An old daemon responds to a forwarding request with 404, as it does for any unknown path. A missing container also
+// gets a 404, so the client must tell the two apart by their text.
 func TestForwardTellsOldDaemons(t *testing.T) {
 	t.Parallel()
 	for text, old := range map[string]bool{"404 Not Found.": true, "Container c cannot be found": false} {

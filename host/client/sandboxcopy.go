@@ -107,7 +107,7 @@ func (p sandboxPacker) pack(ctx context.Context, name string, f listed) error {
 		return p.describe(name, p.packFile(ctx, name, f.permissions()))
 	case f.is("l"):
 		err := p.packFile(ctx, name, 0o644)
-		if !leader.IsStatus(err, http.StatusNotFound) && !leader.IsStatus(err, http.StatusBadRequest) { // the second means a folder
+		if !leader.IsStatus(err, http.StatusNotFound) && !leader.IsStatus(err, http.StatusBadRequest) { // 400 means a link to a folder
 			return err
 		}
 		p.leftOut(name)
@@ -133,7 +133,7 @@ func (p sandboxPacker) packFolder(ctx context.Context, name string, folder liste
 
 func (p sandboxPacker) packFile(ctx context.Context, name string, mode int64) error {
 	resp, err := p.client.sendAgent(ctx, AgentOf(p.task), leader.Request{
-		Method: http.MethodGet, Path: "/files/download" + p.query(name), Header: http.Header{"Accept-Encoding": {"identity"}}, // for the length
+		Method: http.MethodGet, Path: "/files/download" + p.query(name), Header: http.Header{"Accept-Encoding": {"identity"}}, // to get the size
 	})
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func TestDryRunNeedsSecrets(t *testing.T) {
 	}
 }
 
-// stateWithVersions returns a state whose only job has some versions.
+// stateWithVersions returns a state with one job, which has a version for each spec.
 func stateWithVersions(t *testing.T, specs ...job.Spec) *job.State {
 	t.Helper()
 	j := &job.Job{Name: specs[0].Name, Deployment: job.Deployment{Phase: job.Succeeded}}
@@ -55,7 +55,7 @@ func TestScalingKeepsTasksOfEarlierRelease(t *testing.T) {
 		`"networks": [{"mode": "container/bridge"}]`: {
 			`{"instances": 2}`: "ScaleApplication", `{"instances": 2, "args": []}`: "ScaleApplication", `{"cmd": "y"}`: "RestartApplication",
 		},
-		// It accepted this.
+		// The first release accepted the same volume twice.
 		`"portDefinitions": [], "container": {"volumes": [` + fmt.Sprintf(volume, "a") + "," + fmt.Sprintf(volume, "b") + `]}`: {
 			`{"instances": 0}`: "ScaleApplication", `{"cmd": "y"}`: "not valid",
 		},

@@ -23,7 +23,7 @@ func (d *definition) completeNetworks() {
 	}
 	c := &d.Container
 	if d.Networks[0].Mode != hostMode {
-		d.PortDefinitions, c.PortMappings = nil, append([]portMapping{}, c.PortMappings...) // nil would bring back the default
+		d.PortDefinitions, c.PortMappings = nil, append([]portMapping{}, c.PortMappings...) // a nil PortMappings would get the default port again
 	} else if d.PortDefinitions == nil {
 		d.PortDefinitions = []portDefinition{{port: port{Name: "default"}}}
 	}
@@ -120,7 +120,7 @@ func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	index := strconv.Itoa(len(t.targets))
 	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)
 	source := "PORT" + index
-	if len(t.targets) != len(t.task.Ports) { // the scheduler counts only host ports
+	if len(t.targets) != len(t.task.Ports) { // the scheduler's PORTn variables count only host ports
 		source = variable(numbers.Name)
 		t.task.EnvAliases["PORT"+index] = source
 	}

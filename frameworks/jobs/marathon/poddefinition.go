@@ -144,8 +144,8 @@ func isPod(j *job.Job) bool { return hasPod(j.Current()) }
 
 // podOf returns a copy of the pod in a version.
 func podOf(v *job.Version) *pod {
-	stored := storedPod{&pod{Networks: []network{{Mode: hostMode}}}} // `mezzo job` can have made a version without one
-	_ = json.Unmarshal([]byte(v.Spec.Meta[job.AppKey]), &stored)     // only this package writes it
+	stored := storedPod{&pod{Networks: []network{{Mode: hostMode}}}} // a version made by `mezzo job` may have no stored pod
+	_ = json.Unmarshal([]byte(v.Spec.Meta[job.AppKey]), &stored)     // only this package writes the JSON, so it's valid
 	stored.Pod.ID, stored.Pod.Version, stored.Pod.Scaling.Instances = "/"+v.Spec.Name, stamp(v.Time), *v.Spec.Count
 	return stored.Pod
 }

@@ -206,7 +206,7 @@ func (t *podTranslation) mounts(at string, c *podContainer, out *job.Container) 
 			volumes = append(volumes, volume{ContainerPath: m.MountPath, HostPath: v.Host, Mode: "RW"})
 		case v.Persistent != nil:
 			out.Mounts = append(out.Mounts, job.Mount{Path: m.MountPath, Folder: v.Name, ReadOnly: m.ReadOnly})
-		default: // no name of a persistent volume has a dot
+		default: // the dot avoids collisions, because persistent volumes' names can't have one
 			out.Mounts = append(out.Mounts, job.Mount{Path: m.MountPath, Folder: "volume." + v.Name, ReadOnly: m.ReadOnly})
 		}
 	}

@@ -24,7 +24,7 @@ func with(s job.Spec, j job.Job) *job.Job {
 	return &j
 }
 
-// scrape returns the series of the team t, by their names and labels. It leaves out the prefix and the label team.
+// scrape returns the series of a team named "t", keyed by name and labels. The keys omit the name's prefix and the "team" label.
 func scrape(t *testing.T, raft store.Status, c job.Change) map[string]float64 {
 	t.Helper()
 	return scrapeWith(t, raft, c, nil)
@@ -194,7 +194,7 @@ func TestBackups(t *testing.T) {
 	}
 }
 
-// The reference is generated from Gauges.
+// The metrics reference in the docs is generated from Gauges, so Gauges must list every metric.
 func TestGaugesHasAllMetrics(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}

@@ -10,7 +10,7 @@ import (
 // collectBackups sends the series of each volume that has a backup block. t.State hides the jobs that the reader may
 // not see, but still lists their volumes, so this function must skip those volumes.
 func collectBackups(ch chan<- prometheus.Metric, t Team, now time.Time) {
-	sent := map[[2]string]bool{} // a series that comes twice would fail the whole scrape
+	sent := map[[2]string]bool{} // a duplicate series would fail the whole scrape
 	for _, v := range t.State.SortedVolumes() {
 		name, machine := strings.ToValidUTF8(v.Name, "?"), strings.ToValidUTF8(v.At.Host, "?")
 		if !v.InService() || t.State.Job(v.Backups.Job) == nil || sent[[2]string{name, machine}] {

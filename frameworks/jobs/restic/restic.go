@@ -48,7 +48,7 @@ func Job(team string, run transfer.Run, repository job.Repository, taken time.Ti
 		},
 	}}
 	s.Person = series.Owner.Person     // the task can read the volume
-	if c.Volume.Backups.Series == "" { // any snapshots are those of an earlier volume, as in a new cluster
+	if c.Volume.Backups.Series == "" { // first backup: any existing snapshots are from an earlier volume, as in a new cluster
 		s.Task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
 	}
 	if folder := repository.Folder(); folder != "" { // otherwise, the backup would vanish with the container
@@ -106,7 +106,7 @@ func ReadFailure(text string) string {
 	for line := range strings.Lines(text) {
 		line = plain(strings.TrimSpace(line))
 		switch {
-		case line == "", verdict != "": // advice follows the verdict
+		case line == "", verdict != "": // the lines after the "Fatal:" line are only advice
 		case strings.HasPrefix(line, "Fatal: "):
 			verdict = strings.TrimPrefix(line, "Fatal: ")
 		default:

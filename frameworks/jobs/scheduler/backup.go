@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// launchPatience is how long the task that runs restic may wait for room.
+	// launchPatience is how long the task that runs restic may wait for free resources.
 	launchPatience = 10 * time.Minute
 	// progressPause is the interval for polling the restic task's progress.
 	progressPause = time.Second

@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A request that was allowed to scale a job must not undo an update, or start a job, that somebody has made or stopped meanwhile.
+// Someone may update or stop a job after a request to scale it was authorized. That request must not undo the update,
+// or restart the stopped job.
 func TestDecisionsHoldOnlyForTheSameJob(t *testing.T) {
 	t.Parallel()
 	spec, now := job.Spec{Name: "web", Task: job.Task{Command: "x"}}, time.Now()

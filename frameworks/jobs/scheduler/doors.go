@@ -47,7 +47,7 @@ func (d *Doors) current() *frontdoor.Table {
 			return d.table
 		}
 	}
-	_, d.outdated = d.Store.State("") // before the states, so that no change is missed
+	_, d.outdated = d.Store.State("") // get this channel before reading the states, so that no change is missed
 	d.table, d.built = frontdoor.New(d.Store.States(), d.Certificates), time.Now()
 	return d.table
 }
@@ -85,7 +85,7 @@ func (c *claim) release() {
 // takeForRollback reserves the routes of the version that a job would roll back to. j can be nil.
 func (c *claim) takeForRollback(j *job.Job, r job.Rollback) error {
 	if j == nil || r.Target(j) == nil {
-		return nil // the core says what is missing
+		return nil // the core reports the missing job or version
 	}
 	return c.take(job.Submission{Jobs: []job.Spec{r.Target(j).Spec}})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// The store has neither request yet, so only the claims can keep the teams apart.
+// Neither request is stored yet, so only the claims can stop both teams from taking the same route.
 func TestTeamsThatSubmitAtOnceDoNotShareARoute(t *testing.T) {
 	t.Parallel()
 	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})

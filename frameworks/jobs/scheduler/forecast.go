@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 )
 
-// Forecast estimates the latest time at which each of a team's queued jobs will have room. It works only on the leader.
+// Forecast estimates the worst-case start time of each of a team's queued jobs. It works only on the leader.
 func Forecast(ctx context.Context, t *Team) (map[string]time.Time, error) {
 	return ask(ctx, t, func(c *core.Core) (map[string]time.Time, error) { return c.Queue.Forecast(), nil })
 }

@@ -29,7 +29,7 @@ func (c *holdCache) current(s *store.Store) []fleet.Hold {
 			return c.all
 		}
 	}
-	_, c.outdated = s.State("") // before the states, so that no change is missed
+	_, c.outdated = s.State("") // get this channel before reading the states, so that no change is missed
 	states, earlier := s.States(), c.byState
 	c.all, c.byState = nil, make(map[*job.State][]fleet.Hold, len(states))
 	for _, team := range slices.Sorted(maps.Keys(states)) {

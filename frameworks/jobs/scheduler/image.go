@@ -53,8 +53,8 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	}
 	checked := t.State().UsedImages()
 	for _, name := range names {
-		if image, _ := job.ParseClusterImage(*name); !checked[image.Digest] { // checkImageNames has accepted it
-			admit.From(ctx).Pause() // other changes must not wait behind the copying
+		if image, _ := job.ParseClusterImage(*name); !checked[image.Digest] { // checkImageNames has validated the name
+			admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
 			if err := t.Uploads.SpreadImage(ctx, image); err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollba
 // SetTag points an image's tag at the image's digest. If the digest is empty, it removes the tag.
 func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	if image.Digest != "" {
-		admit.From(ctx).Pause() // other changes must not wait behind the copying
+		admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
 		if err := t.Uploads.SpreadImage(ctx, image); err != nil {
 			return err
 		}

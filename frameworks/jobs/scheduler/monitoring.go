@@ -139,7 +139,7 @@ func dialPrometheus(ctx context.Context, masters *leader.Client, i *job.Instance
 	go func() {
 		defer response.Body.Close()
 		defer far.Close()
-		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // the end of ctx interrupts it, and the reader of near sees that
+		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // when the relay stops, reads from near fail
 	}()
 	return near, nil
 }

@@ -45,7 +45,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 		return info
 	}
 	for n, p := range task.Ports {
-		if p.To == 53 || p.To == 0 && l.Instance.Ports[n].Number == 53 { // the resolver would take its port
+		if p.To == 53 || p.To == 0 && l.Instance.Ports[n].Number == 53 { // the resolver would take port 53 from the task
 			return info
 		}
 	}

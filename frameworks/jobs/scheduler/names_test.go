@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// onLoopback is a scheduler that only the agent on its own machine reaches.
+// onLoopback describes a scheduler that listens on loopback, so only the agent on the same machine can reach it.
 var onLoopback = Names{Public: true, Servers: func(agent string) []netip.AddrPort {
 	if agent != "127.0.0.1" {
 		return nil
@@ -54,7 +54,8 @@ func TestWhichGangsLackNames(t *testing.T) {
 	}
 }
 
-// The agent would take them for the scheduler's. Stored jobs can still have a secret whose variable has "=" in its name.
+// A job must not set MEZZO_DNS, because the agent would assume that the scheduler set it. The test includes a secret
+// whose variable name contains "=", because stored jobs can still have such secrets.
 func TestJobsSendNoTicketsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	const ticket = "team.mezzo KEY 127.0.0.1:5055"

@@ -28,7 +28,7 @@ func TestHintForJobsOutsideTheNetwork(t *testing.T) {
 	}
 }
 
-// Without a forwarded port, the agent's stands in. A machine that refuses the connection is alive.
+// If an instance has no forwarded port, the prober uses the agent's port. A machine that refuses the connection is alive.
 func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	t.Parallel()
 	agent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -48,7 +48,7 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	must(t, p.try(t.Context(), b))
 }
 
-// Marathon's apps expect the agent's port in their variables, so only listen changes them.
+// Marathon apps expect the PORT variables to hold the agent's port. So `to` leaves the variables alone, and only `listen` changes them.
 func TestListenSetsThePortsVariables(t *testing.T) {
 	t.Parallel()
 	env := task{

@@ -192,7 +192,7 @@ func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _
 	if err != nil {
 		return "", err
 	}
-	if _, err := io.Copy(sent, archive); err != nil { // the target needn't read the padding
+	if _, err := io.Copy(sent, archive); err != nil { // hash the archive's padding, which the target may not have read
 		return "", err
 	}
 	if made.SHA256 != hex.EncodeToString(sent.Sum(nil)) {

@@ -32,7 +32,7 @@ func (t *Team) takeOwnership(ctx context.Context, commit store.Commit) error {
 		return nil
 	}
 	change := job.Change{Owner: &t.ID}
-	if s.Owner != "" { // the earlier team knows the key for DNS, and its notes describe its groups of apps
+	if s.Owner != "" { // clear the notes: they hold the earlier team's DNS key and app groups
 		change.Notes = map[string]string{}
 		for name := range s.Notes {
 			change.Notes[name] = ""

@@ -33,11 +33,11 @@ func reservationOf(x resource.Resource) string {
 // usable filters a list of resources down to those that jobs can use. It doesn't filter by role.
 func usable(all []*mesos.Resource) resource.Resources {
 	for _, m := range all {
-		if len(m.GetReservations()) > 0 { // the list of agents also has the older format, and FromMesos takes only one
+		if len(m.GetReservations()) > 0 { // the agent list has reservations in two formats, and FromMesos rejects that mix
 			m.Role, m.Reservation = nil, nil //nolint:staticcheck // see above
 		}
 	}
-	r, _ := wire.FromMesos(all) // the master has checked them
+	r, _ := wire.FromMesos(all) // the master has validated the resources
 	return r.Filter(func(x resource.Resource) bool {
 		return (x.Disk == nil || reservationOf(x) != "") && x.Provider == ""
 	})
@@ -146,7 +146,7 @@ func giveUp(reserved resource.Resources) (ops []*mesos.Offer_Operation) {
 		x.Disk = nil
 		parts = append(parts, x)
 	}
-	if plain, _ := resource.New(parts...); !plain.IsEmpty() { // they are parts of valid resources
+	if plain, _ := resource.New(parts...); !plain.IsEmpty() { // can't fail: the parts come from valid resources
 		ops = append(ops, &mesos.Offer_Operation{
 			Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: wire.ToMesos(plain, format)},
 		})

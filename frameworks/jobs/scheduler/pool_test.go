@@ -7,7 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A team with the parent role can read the label of a reservation, and put it on its own. The master offers that to the child role, too.
+// A team with the parent role can copy a reservation's label to a reservation of its own. The master offers that
+// reservation to the child role too, so the label alone doesn't show who owns a reservation.
 func TestReservationOfAnotherRoleIsNotOurs(t *testing.T) {
 	t.Parallel()
 	disk := func(role string, size resource.Scalar) resource.Resource {

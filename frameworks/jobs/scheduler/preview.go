@@ -21,7 +21,7 @@ const firstPreviewPort = 31000
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task
-	if task.GPUFraction > 0 { // the label with the holder tells the master that the task uses a GPU
+	if task.GPUFraction > 0 { // setting a holder adds a label that tells the master that the task uses a GPU
 		l.Instance.GPU.Holder = "plan"
 	}
 	l.Version.Secrets = map[string][]byte{}
@@ -51,6 +51,6 @@ func (t *Team) ample(task *job.Task) resource.Resources {
 		revocable := slices.Contains(task.Revocable, name)
 		parts = append(parts, resource.Resource{Name: name, Kind: resource.KindScalar, Scalar: amount, Role: role, Revocable: revocable})
 	}
-	all, _ := resource.New(parts...) // they are valid
+	all, _ := resource.New(parts...) // can't fail: the parts are valid
 	return all
 }

@@ -47,7 +47,7 @@ func clusterAccess(t *Team, imageName, agent string) []byte {
 func storedLogin(secrets map[string][]byte, image string) []byte {
 	ref, err := name.ParseReference(image)
 	if err != nil {
-		return nil // the agent says what is wrong
+		return nil // the agent reports the invalid image name
 	}
 	registry := endpoint.Canonical(ref.Context().RegistryStr())
 	var login job.Login
@@ -55,6 +55,6 @@ func storedLogin(secrets map[string][]byte, image string) []byte {
 		return nil
 	}
 	file := map[string]any{"auths": map[string]job.Login{registry: login}, endpoint.TeamLoginKey: registry}
-	config, _ := json.Marshal(file) // it has only strings
+	config, _ := json.Marshal(file) // can't fail: only strings
 	return config
 }

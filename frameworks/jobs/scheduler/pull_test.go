@@ -9,7 +9,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A task that release 0.2.0 could run with a pull secret keeps the type MESOS, because its agents find the secret only there.
+// Agents of release 0.2.0 find a pull secret only in a container of type MESOS. So any task with a pull secret that
+// they could run must keep that type.
 func TestPullSecret(t *testing.T) {
 	t.Parallel()
 	type form struct {

@@ -17,7 +17,7 @@ import (
 const (
 	// templateRound is how often the renderer checks templates and their endpoints for changes.
 	templateRound = 200 * time.Millisecond
-	// Templates are rendered once their endpoints have been stable for settleTime, or after maxSettleTime at the latest.
+	// Templates are rendered once their endpoints have been stable for settleTime, but never wait longer than maxSettleTime.
 	// maxSettleTime is less than the default update.drain, so that a load balancer drops an instance before it's killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
@@ -81,7 +81,7 @@ func (s *session) render(ctx context.Context) error {
 		began := time.Now()
 		results := r.pass(ctx, s.team.State(), began)
 		rest := max(templateRound, renderRest*time.Since(began))
-		if len(results) > 0 { // the next pass must see them
+		if len(results) > 0 { // store the results now, because the next pass must see them
 			if _, err := ask(ctx, s.team, func(c *core.Core) (none struct{}, _ error) {
 				for v, files := range results {
 					c.Rendered(v, files)

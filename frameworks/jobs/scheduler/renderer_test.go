@@ -13,7 +13,7 @@ import (
 
 func TestChangesSettleBeforeTheyAreRendered(t *testing.T) {
 	t.Parallel()
-	// Each letter is the tag of one round, and a capital one is rendered.
+	// Each letter is the endpoints' tag in one round. A capital letter marks a round in which the templates are rendered.
 	for _, rounds := range []string{
 		"aaaaaaaaaaaaaaaaaaaabbbbbBbbb",
 		"abbbbaaaaaaaaaaaaaaaaaa",
@@ -55,7 +55,7 @@ func TestWhenADeliveryHasFailedForGood(t *testing.T) {
 		err       error
 		unmet     job.Condition
 		connected bool
-		attempts  int // one in each minute, or 0 for never
+		attempts  int // the number of attempts, a minute apart, until the failure is final; 0 means never
 	}{
 		{refusedError{errors.New("not allowed")}, job.Ready, true, 3},
 		{unhandled, 0, true, 3},

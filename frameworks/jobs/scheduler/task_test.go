@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// launchOf returns the task of a job that is given in JSON, without its name and braces.
+// launchOf returns the task of a job with the given JSON fields. It adds the job's name and the enclosing braces.
 func launchOf(t *testing.T, fields string, imageDefaults bool, teamUser string) *mesos.TaskInfo {
 	t.Helper()
 	v := &job.Version{ImageDefaults: imageDefaults, DockerArguments: imageDefaults}
@@ -101,7 +101,7 @@ func TestFilesAndSizes(t *testing.T) {
 	}
 }
 
-// Without a label, the agent uses mode 0400, which programs demand of a private key.
+// Without a mode label, the agent gives a file mode 0400, which programs require for a private key.
 func TestOldJobsKeepTheModeOfTheirFiles(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]string{
@@ -120,7 +120,7 @@ func TestOldJobsKeepTheModeOfTheirFiles(t *testing.T) {
 	}
 }
 
-// The core can't import the agent's name for the label.
+// The core can't import the agent's constant for this label, so package job has a copy. The two must match.
 func TestLabelForImageVolumesIsTheAgents(t *testing.T) {
 	t.Parallel()
 	labels := launchOf(t, `"task": {"image": "x"}`, true, "").GetLabels().GetLabels()

@@ -38,7 +38,7 @@ func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 			}
 			err := uploaduri.ErrMissing
 			if u.Digest != "" && t.Uploads != nil {
-				admit.From(ctx).Pause() // other changes must not wait behind the copying
+				admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
 				err = t.Uploads.Spread(ctx, t.Name, u.Digest)
 			}
 			if errors.Is(err, uploaduri.ErrMissing) {

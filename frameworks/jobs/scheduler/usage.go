@@ -114,7 +114,7 @@ func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[step
 	}
 	usage := map[step.Task]autoscale.Usage{}
 	for _, c := range answer.GetGetContainers().GetContainers() {
-		if c.GetFrameworkId().GetValue() == framework { // an instance's executor has its ID
+		if c.GetFrameworkId().GetValue() == framework { // an executor has the same ID as its instance
 			usage[step.Task{ID: c.GetExecutorId().GetValue(), Agent: agentID}] = usageOf(c.GetResourceStatistics())
 		}
 	}
@@ -129,7 +129,7 @@ func usageOf(s *mesos.ResourceStatistics) autoscale.Usage {
 	if s.CpusUserTimeSecs != nil {
 		u.CPU = new(s.GetCpusUserTimeSecs() + s.GetCpusSystemTimeSecs())
 	}
-	if bytes := cmp.Or(s.MemRssBytes, s.MemTotalBytes); bytes != nil { // the total includes cached files, which fill any limit
+	if bytes := cmp.Or(s.MemRssBytes, s.MemTotalBytes); bytes != nil { // prefer RSS: the total includes the page cache, which fills any limit
 		u.Mem = new(float64(*bytes) / (1 << 20))
 	}
 	return u

@@ -102,7 +102,7 @@ func (a volumeAgent) visit(ctx context.Context, chores []volume.Chore) volume.Fi
 		if _, failed := f.Undone[c.Key]; failed {
 			continue
 		}
-		if err := a.do(ctx, c); err != nil && !isMissing(err) { // the list will show a missing volume
+		if err := a.do(ctx, c); err != nil && !isMissing(err) { // the volume list below reveals a missing volume
 			f.Undone[c.Key] = failureOf(err)
 		}
 	}
@@ -114,7 +114,7 @@ func (a volumeAgent) visit(ctx context.Context, chores []volume.Chore) volume.Fi
 }
 
 func (a volumeAgent) do(ctx context.Context, c volume.Chore) error {
-	if c.To == "" { // deleting a folder can take any time
+	if c.To == "" { // no timeout, because deleting a folder can take a long time
 		return a.call(ctx, http.MethodPost, a.path("delete", c.Name, "id", c.ID), nil)
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -173,7 +173,7 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 			return c, fmt.Errorf("read the volume's size: %w", err)
 		}
 	}
-	if err := a.checkCopies(ctx, name); err != nil { // this also finds the leading master: the archive can't be sent twice
+	if err := a.checkCopies(ctx, name); err != nil { // this also finds the leader; a redirect would fail, as the archive is a stream
 		return c, err
 	}
 	request := leader.Request{Method: http.MethodPut, Path: a.path("import", name, "size", fmt.Sprint(int64(bytes))), Stream: archive}
@@ -198,7 +198,7 @@ func (a volumeAgent) tail(ctx context.Context, framework, task, file string) str
 	if a.call(ctx, http.MethodGet, read+"&offset=-1", &piece) != nil {
 		return ""
 	}
-	_ = a.call(ctx, http.MethodGet, fmt.Sprintf("%s&offset=%d&length=%d", read, max(0, piece.Offset-most), most), &piece) // it has no data then
+	_ = a.call(ctx, http.MethodGet, fmt.Sprintf("%s&offset=%d&length=%d", read, max(0, piece.Offset-most), most), &piece) // empty on error
 	return piece.Data
 }
 

@@ -40,7 +40,7 @@ func (t *Team) NameVolumes(ctx context.Context, s *job.Submission) error {
 		return err
 	}
 	for _, spec := range keeping {
-		if allowed { // otherwise, the job runs as before, and its status names the paths that aren't kept
+		if allowed { // otherwise, the job runs without these volumes, and its status lists the paths that aren't kept
 			spec.ImageVolumePrefix = prefix + strings.ReplaceAll(spec.Name, "/", "_")
 		}
 	}
@@ -96,7 +96,7 @@ func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix strin
 	}
 	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
 	answer, err := master.Authorize(ctx, "", question)
-	if err != nil && !errors.Is(err, remoteauth.ErrNotSupported) { // not wrapped: a status such as 401 wouldn't be about the caller
+	if err != nil && !errors.Is(err, remoteauth.ErrNotSupported) { // don't wrap err: a 401 would seem to be about the caller's login
 		return "", false, fmt.Errorf("%w: ask the policies for the prefix of the team's volumes: %s", job.ErrUnavailable, err.Error())
 	}
 	first := slices.IndexFunc(answer.Decisions, func(d remoteauth.Decision) bool { return d.Allowed })

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// reportAt returns an agent's report about a container. more has further members of the JSON object, which win.
+// reportAt returns an agent's report about a container. The more argument holds extra JSON fields, which override the defaults.
 func reportAt(t *testing.T, second int, more string) *containerReport {
 	t.Helper()
 	var r containerReport

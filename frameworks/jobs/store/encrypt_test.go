@@ -19,7 +19,7 @@ import (
 
 const private = "nobody-may-read-this"
 
-// visit opens a store, and returns its notes after some changes.
+// visit opens a store, calls change unless it's nil, and closes the store. It returns the team's notes.
 func visit(t *testing.T, o Options, change func(*Store, Commit)) map[string]string {
 	t.Helper()
 	s, err := Open(o)
@@ -36,7 +36,8 @@ func visit(t *testing.T, o Options, change func(*Store, Commit)) map[string]stri
 	return state.Notes
 }
 
-// filled returns an unencrypted store with notes in every place: a snapshot, small and large entries, free pages, and what crashes leave.
+// filled returns an unencrypted store that has notes everywhere that data can end up: in a snapshot, in small and large
+// log entries, in free pages, and in files left behind by crashes.
 func filled(t *testing.T) (Options, map[string]string) {
 	o := Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
 	notes := visit(t, o, func(s *Store, commit Commit) {
@@ -67,7 +68,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// checkEncrypted checks that a store has its notes, and that no file has any of some texts.
+// checkEncrypted checks that a store still has the given notes, and that no file contains the private text or any string in absent.
 func checkEncrypted(t *testing.T, o Options, notes map[string]string, absent ...string) {
 	t.Helper()
 	if got := visit(t, o, nil); !maps.Equal(got, notes) {

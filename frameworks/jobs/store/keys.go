@@ -155,7 +155,7 @@ type decrypter struct {
 // decrypter takes r and its length, and returns a reader for the plaintext and the plaintext's size. Unencrypted data passes through.
 func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 	buffered := bufio.NewReaderSize(r, headerSize)
-	header, _ := buffered.Peek(headerSize) // the next read has the same error
+	header, _ := buffered.Peek(headerSize) // if Peek fails, the next read reports the error
 	if !bytes.HasPrefix(header, []byte(magic)) {
 		return buffered, size, nil
 	}
@@ -168,7 +168,7 @@ func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 		return nil, 0, err
 	}
 	c, err := found.chunks(header[len(magic)+idSize:])
-	_, _ = buffered.Discard(headerSize) // Peek has read them
+	_, _ = buffered.Discard(headerSize) // can't fail: Peek has buffered these bytes
 	return &decrypter{chunks: c, from: buffered, buffer: make([]byte, min(size, full)), left: size}, size - (size/full+1)*tagSize, err
 }
 

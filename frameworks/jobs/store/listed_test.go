@@ -91,17 +91,17 @@ func TestGroupFollowsTheList(t *testing.T) {
 	g.expect(0, 1, 2, 3)
 
 	g.stops[3]()
-	g.setList(0, 1, 2) // a dead one
+	g.setList(0, 1, 2) // remove a dead scheduler
 	g.expect(0, 1, 2)
-	g.setList(1, 2) // the founder, who usually still leads
+	g.setList(1, 2) // remove the founder, which is usually still the leader
 	g.expect(1, 2)
 	follower := 1
 	if _, leads := g.stores[1].Leader(); leads {
 		follower = 2
 	}
-	g.setList(follower) // the leader of two
+	g.setList(follower) // remove the leader of a group of two
 	g.expect(follower)
-	g.setList(0) // one with old data returns, and takes over
+	g.setList(0) // a removed scheduler with old data returns, and takes over
 	g.expect(0)
 }
 

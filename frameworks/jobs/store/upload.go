@@ -45,7 +45,7 @@ func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { retur
 // IsOutdated reports whether data that Encrypt wrote needs to be encrypted again, because it doesn't use the current (first) key.
 func (k Keys) IsOutdated(r io.Reader) bool {
 	start := make([]byte, len(magic)+idSize)
-	_, _ = io.ReadFull(r, start) // shorter data isn't encrypted
+	_, _ = io.ReadFull(r, start) // data that is too short for a header isn't encrypted
 	return len(k) > 0 && !bytes.Equal(start, []byte(magic+k[0].id))
 }
 

@@ -65,7 +65,7 @@ func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.
 // resolve returns the jobs that the query's Name refers to.
 func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 	jobs, err := l.load(ctx)
-	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" { // only its dispatches run
+	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" { // list the job's dispatches instead
 		l.Name, l.All = l.Name+"/", true
 		jobs, err = l.load(ctx)
 	}
@@ -77,7 +77,7 @@ func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 	}
 	name := l.Name
 	dot := max(0, strings.LastIndexByte(name, '.'))
-	for _, id := range []string{name, name[:dot]} { // an instance, or one of its tasks
+	for _, id := range []string{name, name[:dot]} { // name may be the ID of an instance, or of one of the instance's tasks
 		if l.Name = job.NameOfInstance(id); l.Name == "" {
 			break
 		}
@@ -120,7 +120,7 @@ func (l *lister) load(ctx context.Context) (jobs []*api.Status, err error) {
 		}
 		s := &api.Status{}
 		switch err := l.client.Get(ctx, "/v1/jobs/"+url.PathEscape(brief.Name), s); {
-		case l.group() != "" && leader.IsStatus(err, http.StatusNotFound): // it was just purged
+		case l.group() != "" && leader.IsStatus(err, http.StatusNotFound): // the job was just purged
 		case err != nil:
 			return nil, err
 		case s.Framework == "" && len(s.Instances)+len(s.Ended) > 0:

@@ -31,7 +31,7 @@ func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	uploads, err := g.gather(r.Context(), states) // first, because a response that has begun can't explain an error
+	uploads, err := g.gather(r.Context(), states) // do this first, because errors can't be reported once the response has begun
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 			if !job.ValidDigest(digest) {
 				continue
 			}
-			if isImages(team) { // Has doesn't read large layers, and a damaged one would fail the whole restore
+			if isImages(team) { // verify here: Has doesn't hash large layers, and a damaged layer would fail the whole restore
 				_ = g.verify(team, digest, anySize) // if this deletes a damaged copy, obtain fetches a new one
 			}
 			name := backupfile.Uploads + team + "/" + digest

@@ -85,7 +85,7 @@ func digestOf(file string) string { return strings.Replace(file, "-", ":", 1) }
 
 // teams returns the teams that have ever had an upload.
 func (f *Folder) teams() (names []string) {
-	entries, _ := os.ReadDir(f.Dir) // it's made with the first upload
+	entries, _ := os.ReadDir(f.Dir) // the folder doesn't exist until the first upload
 	for _, e := range entries {
 		if name, err := url.PathUnescape(e.Name()); err == nil && e.IsDir() {
 			names = append(names, name)
@@ -124,7 +124,7 @@ func (f *Folder) reencrypt(team, digest string) error {
 		return err
 	}
 	temp, err := f.writeTemp(team, digest, size, content)
-	_ = content.Close() // only read from, but Windows can't replace an open file
+	_ = content.Close() // close before installing the new file, because Windows can't replace an open file
 	if err != nil {
 		return err
 	}
@@ -306,7 +306,7 @@ func (f *Folder) Sweep(now time.Time) {
 // deleteUnused deletes a team's unused uploads that were last modified before the given time. It returns the total size
 // of the remaining uploads. Pass the zero time to get that size without deleting anything.
 func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Time) (taken int64) {
-	entries, _ := os.ReadDir(f.dir(team)) // it's made with the first upload
+	entries, _ := os.ReadDir(f.dir(team)) // the folder doesn't exist until the first upload
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil || strings.HasPrefix(e.Name(), partial) {
@@ -333,7 +333,7 @@ func (f *Folder) verify(team, digest string, maxSize int64) error {
 	}
 	hash := sha256.New()
 	_, err = io.Copy(hash, content)
-	_ = content.Close() // only read from
+	_ = content.Close() // the file was only read
 	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
 	}

@@ -36,7 +36,7 @@ func sample(letter string) (digest, content string) {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(content))), content
 }
 
-// newFolder has room for two samples of each team.
+// newFolder returns a Folder whose quota allows two samples per team.
 func newFolder(t *testing.T, used map[string]bool) *Folder {
 	return &Folder{Dir: filepath.Join(t.TempDir(), "uploads"), MaxSize: sampleSize, Quota: 1 << 20, Used: func(string) map[string]bool { return used }}
 }
@@ -63,7 +63,7 @@ func TestBadUploadsLeaveNothing(t *testing.T) {
 	if left, err := os.ReadDir(f.dir("ml")); err != nil || len(left) > 0 {
 		t.Errorf("left %v, %v", left, err)
 	}
-	must(t, f.Check("ml", digest, sampleSize)) // the room has been given back
+	must(t, f.Check("ml", digest, sampleSize)) // the failed uploads have released their quota
 	fails(t, f.Check("ml", digest, sampleSize+1), "max_upload_mib")
 }
 
@@ -119,7 +119,7 @@ func TestRecoverEncryptsWithTheFirstKey(t *testing.T) {
 	}
 	keys := f.Keys
 	f.Keys = nil
-	fails(t, f.verify("ml", digest, anySize), "encryption_key_file") // and the copy stays
+	fails(t, f.verify("ml", digest, anySize), "encryption_key_file") // a missing key must not delete the copy
 	f.Keys = keys
 	must(t, os.Truncate(f.path("ml", digest), 1000))
 	if fails(t, f.verify("ml", digest, anySize), "damaged"); f.Keep("ml", digest) {

@@ -127,7 +127,7 @@ func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	results := make(chan error, len(others))
 	for _, peer := range others {
 		go func() {
-			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // clients ask again while a large layer is copied
+			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // share one copy between a client's retries
 				return nil, g.askToCopy(context.WithoutCancel(ctx), peer, team, digest)
 			})
 			results <- err
@@ -217,7 +217,7 @@ func (g *Group) copyFromOthers(ctx context.Context, team, digest string) error {
 		content, size, err := g.link(scheduler, team, digest).Open(ctx, g.Transport, peer)
 		if err == nil {
 			err = g.Put(team, digest, size, content)
-			_ = content.Close() // only read from
+			_ = content.Close() // the content was only read
 		}
 		if err == nil {
 			return nil

@@ -77,7 +77,7 @@ func parseManifest(text []byte) (manifest, error) {
 	}
 	for _, blob := range append(m.Layers, m.Config) {
 		digest := blob.Digest.String()
-		if len(blob.URLs) > 0 { // agents would download from there
+		if len(blob.URLs) > 0 { // agents would download the blob from those URLs
 			return manifest{}, errors.New("it has a layer that is kept at another address")
 		}
 		if !job.ValidDigest(digest) || blob.Size <= 0 {

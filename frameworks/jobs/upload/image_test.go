@@ -127,7 +127,7 @@ func (r registry) pull(s stored) error {
 	return validate.Image(image)
 }
 
-// ask sends a request with the token of an image. err is from reading the body.
+// ask sends a request with the pull token for an image. It returns an error only if reading the response body fails.
 func (r registry) ask(token stored, method, path, byteRange string) (status int, body []byte, err error) {
 	request, err := http.NewRequestWithContext(r.t.Context(), method, "http://"+r.address+path, nil)
 	must(r.t, err)
@@ -205,8 +205,8 @@ func TestDamagedLayerIsDeletedWhenItIsRead(t *testing.T) {
 		if r.pull(web) == nil {
 			t.Error("the client has accepted the layer")
 		}
-		r.server.Close()                                                           // it waits for the handlers
-		fails(t, r.SpreadImage(t.Context(), web.ClusterImage), "don't have image") // so it's sent again
+		r.server.Close()                                                           // Close waits for the handlers
+		fails(t, r.SpreadImage(t.Context(), web.ClusterImage), "don't have image") // so the client pushes the image again
 	}
 }
 
@@ -267,7 +267,7 @@ func TestLayersStayWhileTheyAreUsed(t *testing.T) {
 	sidecar := job.Task{Containers: []job.Container{{Task: job.Task{Image: earlier.String()}}}}
 	versions := []*job.Version{{Number: 1, Spec: job.Spec{Name: "web", Task: sidecar}}, {Number: 3, Spec: job.Spec{Name: "web"}}}
 	must(t, r.commit("ml", job.Change{Jobs: []*job.Job{{Name: "web", Versions: versions}}}))
-	r.sweepLeaves(1 + 3 + 3) // the base, and the layer, config and manifest of each image
+	r.sweepLeaves(1 + 3 + 3) // the shared base layer, plus each image's own layer, config and manifest
 	must(t, r.pull(tagged))
 
 	t.Log("nothing is deleted while a manifest can't be read")
@@ -296,7 +296,7 @@ func TestOldVersionsMakeRoom(t *testing.T) {
 	r.sweepLeaves(1 + 8*3)
 	r.ImageQuota = r.Limits(images).Used
 	offer := func(files int64) error { return r.Check(images, "sha256:"+strings.Repeat("0", 64), files*minCharge) }
-	fails(t, offer(1), "don't fit") // a rollback may just have checked them
+	fails(t, offer(1), "don't fit") // recently used images stay, because a rollback may have just checked them
 	files, err := filepath.Glob(filepath.Join(r.dir(images), "*"))
 	must(t, err)
 	for _, file := range files {
@@ -332,7 +332,7 @@ func TestImagesHaveTheirOwnQuota(t *testing.T) {
 	digest, err := put(f, ImagesOf("ml"), "d")
 	fails(t, err, "the images of team ml take 1.2 MiB of 1.2 MiB, so 0.4 MiB more don't fit; remove old jobs")
 	fails(t, f.Check(ImagesOf("shop"), digest, 1<<63-1), "team_images_mib")
-	must(t, f.Check(ImagesOf("shop"), digest, 2*sampleSize)) // more than an upload may have
+	must(t, f.Check(ImagesOf("shop"), digest, 2*sampleSize)) // a layer may be larger than the limit for uploads
 	must(t, f.Check("ml", digest, sampleSize))
 }
 

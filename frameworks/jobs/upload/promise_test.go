@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// What earlier releases have stored is read whole, with and without encryption.
+// Uploads that earlier releases stored can still be read in full, with and without encryption.
 func TestPromisedFormats(t *testing.T) {
 	t.Parallel()
 	content := gzipMagic + "the files of a job"

@@ -110,7 +110,7 @@ func (g *Group) obtainAll(ctx context.Context, uploads []reference) (failures []
 		g.survey(ctx) // a new scheduler may not know the others yet
 	}
 	for _, u := range uploads {
-		if ctx.Err() != nil { // obtain would still start to copy
+		if ctx.Err() != nil { // obtain would start a copy even though ctx has ended
 			break
 		}
 		err := g.obtain(ctx, u.team, u.digest)

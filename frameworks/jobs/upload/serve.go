@@ -55,7 +55,7 @@ func (g *Group) send(w http.ResponseWriter, r *http.Request, team, digest, conte
 		return err
 	}
 	status, start := http.StatusOK, int64(0)
-	if text, ok := strings.CutSuffix(r.Header.Get("Range"), "-"); ok { // a server may ignore other ranges
+	if text, ok := strings.CutSuffix(r.Header.Get("Range"), "-"); ok { // only "bytes=N-" is supported; HTTP allows ignoring other ranges
 		if n, err := strconv.ParseInt(strings.TrimPrefix(text, "bytes="), 10, 64); err == nil && n > 0 && n < size {
 			status, start = http.StatusPartialContent, n
 			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", start, size-1, size))
@@ -70,7 +70,7 @@ func (g *Group) send(w http.ResponseWriter, r *http.Request, team, digest, conte
 	hash := sha256.New()
 	skipped, _ := io.CopyN(hash, content, start)
 	sent, _ := io.Copy(w, io.TeeReader(content, hash)) // the client notices if something is missing
-	_ = content.Close()                                // only read from, but Windows can't delete an open file
+	_ = content.Close()                                // close now: verify may delete the file, which fails on Windows if it's open
 	abandoned := skipped+sent < size && r.Context().Err() != nil
 	if !abandoned && fmt.Sprintf("sha256:%x", hash.Sum(nil)) != digest {
 		g.Log.Warn("cannot send an upload", "team", team, "digest", digest, "error", g.verify(team, digest, anySize))

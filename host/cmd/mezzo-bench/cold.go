@@ -37,7 +37,7 @@ func (c *defaultCluster) compareColdStarts(ctx context.Context, docker *peer, si
 	var ours, theirs []float64
 	for round := range rounds + 1 {
 		next := size
-		if round == 0 { // only warms up
+		if round == 0 { // round 0 is a warm-up
 			next = imageSize{}
 		}
 		image, err := c.serveImage(next)

@@ -68,7 +68,7 @@ func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, contain
 		"mezzo_job":     func() *exec.Cmd { return mezzoRun(c.asMember()...) },
 		"mezzo_cluster": func() *exec.Cmd { return mezzoRun("--network", clusternet.Name) },
 		"mezzo_bridge":  func() *exec.Cmd { return mezzoRun("--network", bridgeName) },
-		// Docker gets the limits that are Mezzo's defaults.
+		// Give Docker's container the same limits that Mezzo uses by default.
 		"docker": func() *exec.Cmd {
 			return docker.command(ctx, "run", "--rm", "--cpu-shares", "102", "--memory", "32m", image)
 		},

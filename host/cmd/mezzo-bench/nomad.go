@@ -58,11 +58,11 @@ func (s jobScheduler) besideNomad(ctx context.Context, tasks, rounds int) ([]fig
 	var mezzo, nomad []float64
 	for round := range rounds + 1 {
 		name, count := fmt.Sprint("round-", round), tasks
-		if round == 0 { // only warms up
+		if round == 0 { // round 0 is a warm-up
 			count = 1
 		}
 		ours, err := s.runTrue(ctx, job.Spec{}, count)
-		if err := cmp.Or(err, backoff.Sleep(ctx, time.Second)); err != nil { // the pause is for cleaning up
+		if err := cmp.Or(err, backoff.Sleep(ctx, time.Second)); err != nil { // give Mezzo time to clean up
 			return nil, err
 		}
 		theirs, err := runNomadBatch(ctx, name, count)

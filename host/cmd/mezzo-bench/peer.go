@@ -18,7 +18,7 @@ import (
 
 // peer is another system that does the same work as Mezzo, for comparison.
 type peer struct {
-	program string // its command line client
+	program string // the peer's command-line client
 	dir     string
 	env     []string
 	daemon  *exec.Cmd
@@ -29,7 +29,7 @@ type peer struct {
 func isolate() error {
 	leak.OwnNetwork()
 	interfaces, err := net.Interfaces()
-	for _, i := range interfaces { // OwnNetwork trusts an environment variable
+	for _, i := range interfaces { // double-check, because OwnNetwork trusts an environment variable
 		if i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp {
 			return fmt.Errorf("this benchmark needs a network with only loopback, but %s is up", i.Name)
 		}

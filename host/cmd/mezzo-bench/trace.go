@@ -125,7 +125,7 @@ func (p *replay) summarize(drawn []*traceJob) ([]figure, error) {
 	onePercent := float64(totalGPUs(p.machines)) / 100
 	curve := []byte("demand_percent,allocated_percent\n")
 	var demand, allocated float64
-	large := map[bool]int{} // by whether they were placed
+	large := map[bool]int{} // counts 8-GPU tasks, keyed by whether they were placed
 	for _, j := range drawn {
 		if j.size.milliGPUs == 8*wholeGPU && demand < lightDemand {
 			large[j.placed]++
@@ -159,7 +159,7 @@ func (p *replay) placeOrStop(ctx context.Context, s jobScheduler, jobs []*traceJ
 	for _, j := range jobs {
 		submission.Jobs, waiting[j.name] = append(submission.Jobs, p.specOf(j)), j
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // this fails the replay, and never decides that a task doesn't fit
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute) // a timeout fails the replay; it never counts as "the task doesn't fit"
 	defer cancel()
 	err := s.Post(ctx, "/v1/jobs", submission, new(any))
 	for pause := time.Duration(0); err == nil && len(waiting) > 0; pause = 200 * time.Millisecond {

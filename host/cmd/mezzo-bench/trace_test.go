@@ -73,7 +73,7 @@ func TestTraceMachineFindsWrongLaunches(t *testing.T) {
 	part := func(milliGPUs int) launch { return launch{1, 0, gpupart.HolderLabel, "task", asks(milliGPUs)} }
 	for name, c := range map[string]struct {
 		launches []launch
-		want     string // in the last launch's error
+		want     string // part of the last launch's error, or "" for no error
 	}{
 		"exactly full":     {[]launch{holder, part(400), part(600), {cpus: 2, gpus: 1, job: asks(1000)}}, ""},
 		"too many GPUs":    {[]launch{holder, {cpus: 1, gpus: 2, job: asks(2000)}}, "overfills"},

@@ -54,7 +54,7 @@ func (s schedulers) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil || s.proven == nil || r.URL.Scheme != "https" {
 		return response, err
 	}
-	if response, hidden := s.proven.RoundTrip(r); hidden == nil { // this error would reveal open ports to the task
+	if response, hidden := s.proven.RoundTrip(r); hidden == nil { // never return this error: it would reveal open ports to the task
 		return response, nil
 	}
 	return nil, err

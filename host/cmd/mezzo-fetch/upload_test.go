@@ -15,12 +15,13 @@ import (
 
 var errCutOff = errors.New("the task's network has no route")
 
-// cutOff is the access of a task that reaches no server.
+// cutOff is the fetcher.Access of a task that can't reach any server.
 type cutOff struct{ fetcher.Machine }
 
 func (cutOff) Dial(context.Context, string, string) (net.Conn, error) { return nil, errCutOff }
 
-// A task can name any server as a scheduler. Only one with a certificate of the cluster is reached through the machine's network.
+// A task can name any server as a scheduler. So the fetcher uses the machine's network only for a server that has a
+// certificate from the cluster's CA.
 func TestUploadsLeaveTheTasksNetworkOnlyForTheCluster(t *testing.T) {
 	t.Parallel()
 	answer := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})

@@ -56,7 +56,7 @@ type visibleFiles struct {
 
 // Open implements fetcher.Access. It asks the kernel for the open file's real path, so a link can't lead into a hidden folder.
 func (v visibleFiles) Open(name string, id uint32) (*os.File, error) {
-	if err := v.check(filepath.Clean(name)); err != nil { // the same error, whether the file exists or not
+	if err := v.check(filepath.Clean(name)); err != nil { // check first, so that the error doesn't reveal whether a hidden file exists
 		return nil, err
 	}
 	file, err := v.Machine.Open(name, id)

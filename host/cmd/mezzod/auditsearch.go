@@ -129,7 +129,7 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 			add(u.String())
 		}
 	}
-	if len(members) == 1 { // its advertised address may be unreachable from here, as through an SSH tunnel
+	if len(members) == 1 { // a lone master's advertised address may be unreachable from here, as through an SSH tunnel
 		add(c.Last().String())
 		return calls
 	}

@@ -70,7 +70,7 @@ func tokenOptions(master bool, uses string) bootstrap.TokenOptions {
 		options.Uses = join.Unlimited
 	default:
 		number, _ := strconv.Atoi(uses)
-		options.Uses = cmp.Or(number, -1) // neither 0 nor a typo may mean unlimited
+		options.Uses = cmp.Or(number, -1) // 0 or a typo becomes the invalid -1, so that it can't mean unlimited
 	}
 	return options
 }

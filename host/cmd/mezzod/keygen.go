@@ -47,7 +47,7 @@ func writeKeys(name, passwordFile string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	publicText, _ := public.MarshalText() // neither can fail
+	publicText, _ := public.MarshalText() // neither MarshalText call can fail
 	secret, _ := private.MarshalText()
 	if passwordFile != "" {
 		if secret, err = minisign.EncryptKey(password, private); err != nil {

@@ -143,7 +143,7 @@ func (r *rollout) forward(ctx context.Context, version string) error {
 		}
 	}
 	var err error
-	if len(done) > 0 { // an interrupted rollout may not have checked them
+	if len(done) > 0 { // an interrupted rollout may not have checked these agents
 		r.say("Checking the agents that already have %s: %s", version, namesOf(done))
 		err = r.watch(ctx, done, nil)
 	}
@@ -252,7 +252,7 @@ func (r *rollout) rows() cli.Rows {
 		names[version] = append(names[version], t.agent.Name)
 	}
 	for _, a := range r.silent {
-		if len(a.Plugins) == 0 { // otherwise, it's a target that was skipped
+		if len(a.Plugins) == 0 { // an agent with plugins is a skipped target, and was listed above
 			names["unknown"] = append(names["unknown"], a.Name)
 		}
 	}

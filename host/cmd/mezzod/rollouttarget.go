@@ -133,7 +133,7 @@ func newTrouble(before, since, now plugin.Status) string {
 	}
 	for _, was := range since.RPCs {
 		i := slices.IndexFunc(now.RPCs, func(r plugin.RPC) bool { return r.Method == was.Method })
-		if i < 0 || was.Errors == was.Count { // such as an optional method that the plugin doesn't have
+		if i < 0 || was.Errors == was.Count { // skip methods that never succeeded, such as an optional one that the plugin lacks
 			continue
 		}
 		if is := now.RPCs[i]; is.Count >= was.Count+failedCalls && is.Count-is.Errors == was.Count-was.Errors {

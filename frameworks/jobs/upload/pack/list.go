@@ -63,7 +63,7 @@ func list(ctx context.Context, o Options) (*listing, error) {
 	if l.ignored, err = newIgnorer(root, o.All); err != nil {
 		return nil, err
 	}
-	l.omitted, _ = os.Stat(o.Omit) // a file that doesn't exist isn't in the folder
+	l.omitted, _ = os.Stat(o.Omit) // on error, there's no file to omit
 	if err := l.addFolder(ctx, ""); err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (l *listing) addLink(name string) error {
 	if inside, err := filepath.Rel(l.root, end); err != nil || !filepath.IsLocal(inside) {
 		return fmt.Errorf("the link %s leads out of the folder, to %s; replace it with a copy, or list it in %s", name, to, ownIgnoreFile)
 	}
-	if filepath.IsAbs(to) || !filepath.IsLocal(filepath.Join(path.Dir(name), to)) { // the folder has another name on the agent
+	if filepath.IsAbs(to) || !filepath.IsLocal(filepath.Join(path.Dir(name), to)) { // the folder's path differs on the agent
 		to, _ = filepath.Rel(filepath.Dir(link), end) // both are absolute
 	}
 	l.entries = append(l.entries, entry{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: filepath.ToSlash(to), Mode: 0o777}})

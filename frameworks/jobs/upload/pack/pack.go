@@ -18,7 +18,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/klauspost/compress/gzip" // the output of Go's own gzip, and so the digest, depends on the version of Go
+	"github.com/klauspost/compress/gzip" // the standard gzip's output varies between Go versions, which would change the digest
 )
 
 // ErrTooLarge means that an archive would exceed Options.MaxSize.

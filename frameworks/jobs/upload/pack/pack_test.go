@@ -28,7 +28,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// folder makes files. A content of "-> TARGET" makes a link, in which ROOT stands for the folder.
+// folder creates a folder with the given files. The content "-> TARGET" creates a symlink. In TARGET, ROOT stands for the folder's path.
 func folder(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "project")
@@ -91,7 +91,7 @@ func TestIgnoresWhatGitDoes(t *testing.T) {
 	for _, source := range []string{dir, filepath.Join(dir, "src"), filepath.Join(dir, "src", "x")} {
 		hasFiles(t, Options{Source: source}, git(source, "ls-files", "--others", "--exclude-standard")...)
 	}
-	hasFiles(t, Options{Source: filepath.Join(dir, "build")}, "out") // the user has asked for it
+	hasFiles(t, Options{Source: filepath.Join(dir, "build")}, "out") // an ignored folder is packed if it's the source
 }
 
 func TestAllAndOwnPatterns(t *testing.T) {
@@ -120,7 +120,7 @@ func TestDigestDependsOnlyOnContent(t *testing.T) {
 	}
 }
 
-// If an upgraded library changes this, the next `mezzo job run` replaces every job with an upload.
+// If a library upgrade changes the digest, the next `mezzo job run` replaces every job that has an upload.
 func TestDigestStaysTheSame(t *testing.T) {
 	t.Parallel()
 	var numbers strings.Builder
@@ -170,7 +170,7 @@ func TestBadSources(t *testing.T) {
 		{"doesn't exist", Options{Source: filepath.Join(dir, "nope")}},
 		{"neither a folder nor a file", Options{Source: filepath.Join(dir, "pipe")}},
 		{"main.py has shrunk", Options{Source: dir, Progress: func(int64, int64) { _ = os.Truncate(script, 0) }}},
-		{"read main.py: ", Options{Source: dir, Progress: func(int64, int64) { _ = os.Remove(script) }}}, // root can read whatever exists
+		{"read main.py: ", Options{Source: dir, Progress: func(int64, int64) { _ = os.Remove(script) }}}, // chmod wouldn't stop root
 	} {
 		if _, err := Write(t.Context(), io.Discard, test.o); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %q", err, test.want)

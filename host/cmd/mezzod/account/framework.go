@@ -57,7 +57,7 @@ func (u userCommands) newAddFramework() *cobra.Command {
 		if err := l.addTeam(cmd.Context(), d); err != nil {
 			return err
 		}
-		if err := l.addCluster(u.options); err != nil { // after a request, which updates the saved login's masters
+		if err := l.addCluster(u.options); err != nil { // must follow addTeam, whose request updates the saved login's masters
 			return err
 		}
 		if err := l.issue(cmd.Context(), d, *replace); err != nil {
@@ -123,7 +123,7 @@ func (l *frameworkLogin) issue(ctx context.Context, d directory, replace bool) e
 	case stored != "":
 		return fmt.Errorf("%s has a secret that this cluster doesn't know; choose another folder, or pass --new-secret", l.secretFile())
 	}
-	if err := l.writeSettings(); err != nil { // first, so that an unwritable folder doesn't lose the secret
+	if err := l.writeSettings(); err != nil { // do this first, so that an unwritable folder fails before the secret changes
 		return err
 	}
 	secret, hash := user.NewSecret()

@@ -116,7 +116,7 @@ func (c *loginCommand) savedTarget() (l savedlogin.Login, err error) {
 		err = cli.UsageError{Err: errors.New("name a master, as in: mezzo login 10.0.0.1")}
 	}
 	if l.SignOn != nil {
-		l.Principal = "" // the provider says who it is
+		l.Principal = "" // the sign-on provider supplies the user's name
 	}
 	l.Secret, l.SignOn = "", nil
 	return l, err

@@ -120,7 +120,7 @@ func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	text, _ := configs.Files.ReadFile("local.hcl")
-	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // drop the header, which is about a checkout
+	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // drop the header, which only fits a Git checkout
 	file, diags := hclwrite.ParseConfig(append([]byte(header), text...), "local.hcl", hcl.InitialPos)
 	if diags.HasErrors() {
 		return nil, diags
@@ -206,7 +206,7 @@ func (c *Cluster) noBridge() string {
 		} `json:"plugins"`
 	}
 	text, _ := configs.Files.ReadFile("networks/bridge.conflist")
-	_ = json.Unmarshal(text, &network) // embedded and tested
+	_ = json.Unmarshal(text, &network) // can't fail: the file is embedded and tested
 	for _, p := range network.Plugins {
 		if !anyHas(p.Type, "/opt/cni/bin", "/usr/lib/cni") { // where isolator-cni looks
 			return fmt.Sprintf("the CNI plugin %s isn't in /opt/cni/bin or /usr/lib/cni; on Debian, install containernetworking-plugins", p.Type)

@@ -110,7 +110,7 @@ func (c *Cluster) schedule(ctx context.Context, master string) {
 			cmd.Cancel, cmd.WaitDelay = input.Close, stopTimeout
 			err = cmd.Run()
 		}
-		if backoff.Sleep(ctx, poll) != nil { // Ctrl-C can reach the scheduler first
+		if backoff.Sleep(ctx, poll) != nil { // pause, because Ctrl-C can stop the scheduler just before ctx ends
 			return
 		}
 		if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() > 0 {

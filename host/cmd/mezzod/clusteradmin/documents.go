@@ -42,7 +42,7 @@ func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, 
 
 // RecoverFile returns the value of --recover, which DocumentClient adds to a command.
 func RecoverFile(cmd *cobra.Command) string {
-	file, _ := cmd.Flags().GetString("recover") // a command without the flag doesn't recover
+	file, _ := cmd.Flags().GetString("recover") // the result is "" if the command has no such flag
 	return file
 }
 

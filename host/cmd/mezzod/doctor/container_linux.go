@@ -162,7 +162,7 @@ func (c *containerTrial) runProbe(ctx context.Context, image string, plan probe.
 	case failed:
 		return named("container", []Finding{failure("mezzo logs "+ended.ID,
 			"a container of the team %s doesn't run here: %s\nThe task's output and the agent's log may say more.", c.api.team, ended.Message)})
-	case ended.State != mesos.TaskState_TASK_FINISHED.String(): // a policy refused it, or somebody killed it
+	case ended.State != mesos.TaskState_TASK_FINISHED.String(): // a policy refused the task, or somebody killed it
 		return notTried(errors.New(ended.Message))
 	}
 	result, err := c.readResult(ctx, status.FrameworkID, ended)
@@ -180,7 +180,7 @@ func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	if !isOnNetwork(c.agent) {
 		return plan
 	}
-	plan.NameVariable = "MEZZO_NAME" // each instance of a service has its full name there
+	plan.NameVariable = "MEZZO_NAME" // this variable holds a service instance's full DNS name
 	host, port, _ := net.SplitHostPort(c.api.address)
 	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
 	if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() }); i >= 0 { // containers can't reach loopback
@@ -196,7 +196,7 @@ func (c *containerTrial) job(image string, plan probe.Plan) object {
 	if isOnNetwork(c.agent) {
 		task["networks"] = []string{clusternet.Name}
 	} else if !c.hasPeers {
-		delete(task, "networks") // the cluster may know no networks at all
+		delete(task, "networks") // the cluster may have no networks at all
 	}
 	if plan.Volume != "" {
 		task["volume"] = []object{{"path": plan.Volume, "name": c.jobName(), "team_prefix": true, "anonymous": true, "size": "16MiB"}}

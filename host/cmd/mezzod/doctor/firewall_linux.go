@@ -55,7 +55,7 @@ func checkClusterPorts(ctx context.Context, s *config.Settings, c *clusterSettin
 	}
 	needs := network.Needs{Address: network.AddressOf(ctx, host)}
 	for _, reserved := range c.ReservedPorts {
-		port, _ := strconv.Atoi(reserved.String()) // the plugin's schema has integers
+		port, _ := strconv.Atoi(reserved.String()) // the plugin's schema allows only integers
 		needs.Services = append(needs.Services, port)
 	}
 	needs.Range, _ = lastRange(s.Agent.WorkDir) // checkRange reports the error

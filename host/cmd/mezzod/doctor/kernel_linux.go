@@ -173,7 +173,7 @@ func (m machine) checkMappedOverlay(ctx context.Context, folder, backend string)
 // newerKernel returns the command that installs the newest kernel that the distribution has.
 func (m machine) newerKernel() string {
 	switch {
-	case slices.Contains(strings.Fields(m.read("/etc/os-release")), "ID=ubuntu"): // an upgrade keeps the release's first kernel
+	case slices.Contains(strings.Fields(m.read("/etc/os-release")), "ID=ubuntu"): // a plain upgrade keeps the release's original kernel series
 		return `apt-get update && apt-get install "linux-generic-hwe-$(lsb_release -rs)" && reboot`
 	case m.has("/etc/debian_version"):
 		return "apt-get update && apt-get full-upgrade && reboot"

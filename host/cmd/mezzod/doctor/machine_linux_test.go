@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// machineWith returns a machine with these files. A text that starts with -> is a link, and one that starts with #! a program.
+// machineWith returns a machine with the given files. Content that starts with "->" makes a symlink, and "#!" makes an executable.
 func machineWith(t *testing.T, files map[string]string) machine {
 	t.Helper()
 	m := machine(t.TempDir())

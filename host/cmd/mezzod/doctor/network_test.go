@@ -84,7 +84,7 @@ func TestPlainRegistries(t *testing.T) {
 	expect(t, "error: refused $ ", checkRegistries(t.Context(), images, nil))
 }
 
-// The first connection, which is for HTTPS, gets no answer at all.
+// The server closes the first connection, which is the HTTPS attempt, without responding.
 func TestInsecureRegistryWithoutHTTPS(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

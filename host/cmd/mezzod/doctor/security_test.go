@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// test/setup checks a real cluster, with the settings of a new one and of an old one.
+// This test uses made-up clusters. The tests in test/setup check a real cluster, with both new and old settings.
 func TestSecurityFindings(t *testing.T) {
 	t.Parallel()
 	teams := func(teams map[string]team.Team) Cluster {

@@ -39,7 +39,7 @@ func (e entry) lacksWireGuard() bool {
 }
 
 func (t *trial) documents() *replica.Replica {
-	documents, _ := replica.Open(daemon.DocumentDir(t.settings.Agent.WorkDir)) // on error, it still has the readable documents
+	documents, _ := replica.Open(daemon.DocumentDir(t.settings.Agent.WorkDir)) // on error, the replica still has the readable documents
 	return documents
 }
 

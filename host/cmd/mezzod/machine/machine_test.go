@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
-// A test can't set the machine's clock, so this master only claims another time.
+// A test can't set the machine's clock, so the fake master reports a wrong time instead.
 func TestJoinWithWrongClock(t *testing.T) {
 	t.Parallel()
 	for role, skew := range map[join.Role]time.Duration{join.AgentRole: -time.Hour, join.MasterRole: 2 * time.Minute} {
@@ -56,7 +56,7 @@ func TestShippedFilesAreRecognized(t *testing.T) {
 	}
 }
 
-// A folder that is a link to another disk stays one, and is then as good as empty.
+// If a folder is a symlink to another disk, setAside keeps the link and moves the content. The folder then counts as empty.
 func TestSetAsideKeepsLinks(t *testing.T) {
 	t.Parallel()
 	disk, link := t.TempDir(), filepath.Join(t.TempDir(), "agent")

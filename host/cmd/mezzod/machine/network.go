@@ -109,7 +109,7 @@ func (m *Machine) foundNetwork(ctx context.Context, r *record) error {
 		return err
 	}
 	if hasContainers() && !r.AgentOnNetwork {
-		r.NetworkRange = NoNetwork // as the default network, it would leave all jobs with an image waiting
+		r.NetworkRange = NoNetwork // otherwise, all jobs with an image would default to this network, and never start
 		m.say("So the cluster doesn't get that network, and containers use their machines' own. docs/networks.md says how to add it later.")
 		return nil
 	}

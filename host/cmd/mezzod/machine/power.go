@@ -27,7 +27,7 @@ func (m *Machine) syncFolders() error {
 		return fmt.Errorf("sync the machine's folders: %w", err)
 	}
 	for _, dir := range []string{m.config, m.data} {
-		_ = atomicfile.SyncDir(filepath.Dir(dir)) // a user with --dir may not be allowed to read it
+		_ = atomicfile.SyncDir(filepath.Dir(dir)) // with --dir, the user may not be allowed to read the parent folder
 	}
 	return nil
 }

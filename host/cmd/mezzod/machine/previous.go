@@ -25,7 +25,7 @@ const asideMark = "old-"
 // isShipped reports whether a configuration file is unchanged since a package installed it. The files of earlier
 // releases count too, because an upgrade doesn't replace them.
 func isShipped(d daemon, text []byte) bool {
-	released := []string{ // 0.1.0
+	released := []string{ // checksums of release 0.1.0's files
 		"6968076afc00c5fc3814204703c4deea4a2fc8141d2b2d5b2dabe92202a18bc3",
 		"972136ff504c5f4fcfa35aebf75b8785411c067b3a7d65e60ca4c720a9e0a41b",
 		"2aee00bc1b8460535d15f15f0f072d3e87fdc6eecf3793da27d1d65561c70bd7",
@@ -123,7 +123,7 @@ func sameFile(a, b string) bool {
 // volumes returns the paths of the agent's local and persistent volumes, relative to its folder.
 func (m *Machine) volumes() (paths []string) {
 	for _, folder := range []string{filepath.Join("plugins", "volume-local", "volumes"), filepath.Join("volumes", "roles")} {
-		entries, _ := os.ReadDir(filepath.Join(m.dataDir(agent), folder)) // most machines have none
+		entries, _ := os.ReadDir(filepath.Join(m.dataDir(agent), folder)) // most machines don't have this folder
 		for _, e := range entries {
 			path := filepath.Join(folder, e.Name())
 			if !strings.HasPrefix(e.Name(), ".") && hasData(filepath.Join(m.dataDir(agent), path)) {
@@ -161,7 +161,7 @@ func setAside(paths ...string) (folders []string, _ error) {
 			folder = filepath.Join(path, name)
 			err = moveContent(folder, path)
 		}
-		if err == nil { // otherwise, a power loss could undo the move, but not the record's removal on another disk
+		if err == nil { // without a sync, a power loss could undo the move even though the record, on another disk, is gone
 			err = errors.Join(atomicfile.SyncDir(folder), atomicfile.SyncDir(filepath.Dir(folder)))
 		}
 		if err != nil {

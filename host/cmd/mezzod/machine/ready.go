@@ -178,7 +178,7 @@ func checkHealth(ctx context.Context, address string) error {
 	unverified := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // see above
 	resp, err := (&http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: unverified, DisableKeepAlives: true}}).Do(req)
 	if err != nil {
-		return errors.Unwrap(err) // without the URL
+		return errors.Unwrap(err) // drop the URL from the message
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusOK {
@@ -212,7 +212,7 @@ func (m *Machine) keyClient(r *record) (*client.Client, error) {
 func (m *Machine) knownMasters(r *record) []string {
 	var learned transport.Masters
 	if documents, err := replica.Open(daemons.DocumentDir(m.dataDir(agent))); err == nil {
-		_ = json.Unmarshal(documents.Get(transport.MastersKey).Data, &learned) // a new agent has none
+		_ = json.Unmarshal(documents.Get(transport.MastersKey).Data, &learned) // a new agent doesn't have this document
 	}
 	return learned.Before(r.Masters)
 }

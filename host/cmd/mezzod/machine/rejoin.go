@@ -28,11 +28,11 @@ type formerAgent struct {
 func (m *Machine) formerAgents() (all []formerAgent) {
 	// setAside can't move a mount point, so in that case the old data is inside the agent's folder instead of next to it.
 	for parent, below := range map[string]string{m.data: string(agent), m.dataDir(agent): ""} {
-		entries, _ := os.ReadDir(parent) // both have just been written to
+		entries, _ := os.ReadDir(parent) // both folders were just written to, so they're readable
 		for _, e := range entries {
 			date, aside := strings.CutPrefix(e.Name(), asideMark)
 			if dir := filepath.Join(parent, e.Name(), below); aside && exists(dir) {
-				cas, _ := tlsconfig.ReadCAs(bootstrap.AgentCAFile(dir)) // without CAs, it counts as another cluster's
+				cas, _ := tlsconfig.ReadCAs(bootstrap.AgentCAFile(dir)) // without CAs, the folder counts as another cluster's
 				all = append(all, formerAgent{dir: dir, date: date, cas: cas})
 			}
 		}
@@ -95,7 +95,7 @@ func (m *Machine) takeVolumes(former formerAgent) error {
 // mergeVolumes adds a former agent's volumes to the current agent's. If names collide, the newer volume wins, because jobs used it last.
 func (m *Machine) mergeVolumes(former formerAgent) error {
 	from, to := volumeFolder(former.dir), volumeFolder(m.dataDir(agent))
-	if sameFile(from, to) { // both lead to the same disk
+	if sameFile(from, to) { // both paths lead to the same folder
 		return nil
 	}
 	if err := os.MkdirAll(to, 0o700); err != nil {

@@ -31,7 +31,8 @@ func newCA(t *testing.T) (string, *record) {
 	return string(ca), r
 }
 
-// machineWith returns a machine that has some files, by their paths. CA and VOLUMES stand for the paths in an agent's folder.
+// machineWith returns a machine with the given files, keyed by path. In a path, CA stands for the agent's CA file, and
+// VOLUMES for its volume folder.
 func machineWith(t *testing.T, files map[string]string) *Machine {
 	t.Helper()
 	dir := t.TempDir()
@@ -44,7 +45,7 @@ func machineWith(t *testing.T, files map[string]string) *Machine {
 	return &Machine{config: dir, data: dir, log: io.Discard}
 }
 
-// wantVolumes has a machine take its volumes back, twice, and compares what its agent has then.
+// wantVolumes calls returnVolumes twice, and then checks that the agent has the wanted volumes.
 func wantVolumes(t *testing.T, m *Machine, r *record, want map[string]string) {
 	t.Helper()
 	if err := errors.Join(m.returnVolumes(r), m.returnVolumes(r)); err != nil {
@@ -60,7 +61,7 @@ func wantVolumes(t *testing.T, m *Machine, r *record, want map[string]string) {
 	}
 }
 
-// The folders are as release 0.2.0 leaves them, which never brought a volume back.
+// The test's folders are laid out as release 0.2.0 leaves them. That release never restored a volume.
 func TestVolumesReturnOnlyToTheirCluster(t *testing.T) {
 	t.Parallel()
 	ours, r := newCA(t)

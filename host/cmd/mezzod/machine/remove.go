@@ -75,7 +75,7 @@ func survey(ctx context.Context, c *client.Client) (all target, _ error) {
 	if err := c.GetJSON(ctx, nil, members.CertificatesPath, &all.agents); err != nil {
 		return all, fmt.Errorf("list the agents: %w", err)
 	}
-	listed, err := editSchedulers(ctx, c, "list the job schedulers", slices.Clone) // without a change, it only reads
+	listed, err := editSchedulers(ctx, c, "list the job schedulers", slices.Clone) // the edit changes nothing, so this only reads
 	all.schedulers = listed.Schedulers
 	return all, err
 }
@@ -107,7 +107,7 @@ func (t target) find(name string) (found target, _ error) {
 			certificates[a.Certificate] = true
 		}
 	}
-	for _, a := range t.agents { // a machine can register under any name
+	for _, a := range t.agents { // also match by certificate, because a machine can register under any name
 		if isRevocable(a.Certificate) && certificates[a.Certificate] && !slices.Contains(found.agents, a) {
 			found.agents = append(found.agents, a)
 		}

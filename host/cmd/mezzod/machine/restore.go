@@ -43,7 +43,7 @@ func (m *Machine) Restore(ctx context.Context, o RestoreOptions) error {
 		return fmt.Errorf("%w. Nothing changed", err)
 	}
 	o.brought = []string{m.secretFile()}
-	if own, _ := os.ReadFile(m.keyFile()); bytes.Equal(own, backup.key) { // most machines have none
+	if own, _ := os.ReadFile(m.keyFile()); bytes.Equal(own, backup.key) { // most machines have no key file yet
 		o.brought = append(o.brought, m.keyFile())
 	}
 	return m.setUp(ctx, o.Options, restoring{m, o, backup})
@@ -77,7 +77,7 @@ func (s restoring) resume(r *record) error {
 		return err
 	case fingerprint == r.Fingerprint && r.Restored.Equal(s.backup.Taken):
 		return nil
-	case fingerprint == r.Fingerprint && !r.Restored.IsZero() && r.State == preparing: // nothing has run with the other backup
+	case fingerprint == r.Fingerprint && !r.Restored.IsZero() && r.State == preparing: // no daemon has used the earlier backup yet
 		r.Restored = s.backup.Taken
 		return nil
 	}
@@ -100,7 +100,7 @@ func (s restoring) prepare(ctx context.Context, r *record) error {
 // to that data. Setting it aside instead could fill the disk.
 func (s restoring) discardAttempt() error {
 	for _, dir := range []string{s.dataDir(master), s.dataDir(scheduler)} {
-		entries, _ := dataIn(dir) // the first attempt has no folder
+		entries, _ := dataIn(dir) // on the first attempt, the folder doesn't exist
 		for _, e := range entries {
 			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 				return fmt.Errorf("remove an unfinished restore: %w", err)

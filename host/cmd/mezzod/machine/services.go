@@ -89,11 +89,11 @@ func (systemd) running(ctx context.Context, d daemon) bool {
 }
 
 func (systemd) dismissAgent(ctx context.Context) {
-	_ = systemctl(ctx, "kill", "--kill-who=main", "--signal=USR1", agent.unit()) // it may have exited
+	_ = systemctl(ctx, "kill", "--kill-who=main", "--signal=USR1", agent.unit()) // the agent may have exited
 }
 
 func (systemd) whyEnded(ctx context.Context, d daemon) string {
-	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint is enough
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // errors don't matter
 	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
 }
 

@@ -223,7 +223,7 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 			return Result{}, err
 		}
 	}
-	if r.State == starting { // the machine's cluster can no longer change
+	if r.State == starting { // from now on, the machine's cluster can't change, so it's safe to restore that cluster's volumes
 		if err := m.returnVolumes(r); err != nil {
 			return Result{}, err
 		}

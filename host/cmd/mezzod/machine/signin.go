@@ -95,7 +95,7 @@ func pipeFor(uid int, text string) (*os.File, error) {
 		return nil, err
 	}
 	defer in.Close()
-	_ = out.Chown(uid, -1) // only Linux needs and allows it
+	_ = out.Chown(uid, -1) // only Linux needs and allows chown on a pipe
 	_, _ = in.WriteString(text + "\n")
 	return out, nil
 }

@@ -137,7 +137,7 @@ func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error
 
 // claim creates a daemon's empty pid file, and returns it locked.
 func (s *supervisor) claim(d daemon) (*os.File, error) {
-	_ = os.Remove(s.pidFile(d)) // other processes briefly lock an old file to check it
+	_ = os.Remove(s.pidFile(d)) // use a new file, because other processes may briefly lock the old one to check it
 	file, err := os.OpenFile(s.pidFile(d), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (s *supervisor) signal(ctx context.Context, d daemon, signal os.Signal) {
 		return
 	}
 	if process, err := os.FindProcess(pid); err == nil {
-		_, _ = process.Signal(signal), process.Release() // it may have exited
+		_, _ = process.Signal(signal), process.Release() // the daemon may have exited
 	}
 }
 

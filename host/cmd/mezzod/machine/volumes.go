@@ -28,7 +28,7 @@ func volumeFolder(agentDir string) string { return filepath.Join(volumePlugin(ag
 
 // volumeFiles returns the names of the volumes' files and folders. It skips volumes that the plugin hasn't finished creating.
 func volumeFiles(folder string) (files []string) {
-	entries, _ := os.ReadDir(folder) // most machines have none
+	entries, _ := os.ReadDir(folder) // most machines don't have this folder
 	for _, e := range entries {
 		if e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), "@") {
 			files = append(files, e.Name())
@@ -40,7 +40,7 @@ func volumeFiles(folder string) (files []string) {
 // volumeNames returns the names by which tasks know the volumes in a folder.
 func volumeNames(folder string) (names []string) {
 	for _, file := range volumeFiles(folder) {
-		name, _ := url.PathUnescape(file) // an error leaves it empty
+		name, _ := url.PathUnescape(file) // on error, name is empty
 		names = append(names, cmp.Or(name, file))
 	}
 	return names
@@ -76,7 +76,7 @@ func (m *Machine) linkVolumeFolder() error {
 	if len(volumeFiles(configured)) == 0 || sameFile(configured, link) || !exists(filepath.Dir(link)) {
 		return nil
 	}
-	if os.Remove(link) != nil { // it has volumes from before the operator chose another folder
+	if os.Remove(link) != nil { // the default folder has volumes from before the operator chose another folder
 		if _, err := setAside(link); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func parseRoute(m *syscall.NetlinkMessage, interfaces map[int]string) (r Route, 
 	}
 	switch header.Type {
 	case syscall.RTN_UNICAST:
-		r.Interface = "several" // a route with several next hops names none
+		r.Interface = "several" // the fallback for a route with several next hops, which names no interface
 	case syscall.RTN_BLACKHOLE, syscall.RTN_UNREACHABLE, syscall.RTN_PROHIBIT:
 		r.Interface = nowhere
 	default:

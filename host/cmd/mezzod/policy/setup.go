@@ -60,7 +60,7 @@ func toolsOf(file string, shared bool) (_ plugin.Spec, settings *config.Settings
 		case file == "" && shared:
 			s.Config = sharedSetting{}
 		case file == "":
-			s.Config = nil // it has no config block
+			s.Config = nil // the default authorizer has no config block
 		}
 		return s, settings, nil
 	}
