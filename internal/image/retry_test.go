@@ -29,7 +29,7 @@ func pullFrom(t *testing.T, r *awkward.Registry, change func(*image.Sources)) (f
 	return folder, i, err
 }
 
-// signedIn lets the agent sign in to a registry with the password "pass", and follow it to its other servers.
+// signedIn lets the agent sign in to a registry with the password "pass", and reach the registry's object store and token server.
 func signedIn(r *awkward.Registry) func(*image.Sources) {
 	return func(s *image.Sources) {
 		s.DockerConfig, s.Redirects = auth(r.Host, "user", "pass"), map[string][]string{r.Host: {r.StoreHost, r.RealmHost}}
@@ -152,7 +152,7 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// A registry leads the agent to a private address only if the operator has allowed that address for that registry.
+// A registry can send the agent to a private address only if the operator has allowed that address for that registry.
 func TestPrivateAddresses(t *testing.T) {
 	t.Parallel()
 	for _, q := range []awkward.Quirks{{Store: "127.0.0.2", Password: "pass"}, {Realm: "127.0.0.2", Password: "pass"}} {

@@ -26,7 +26,7 @@ type Service struct {
 
 	mu      sync.Mutex
 	current *session // nil unless the store is open
-	broken  error    // why the last attempt to open it has failed
+	broken  error    // why the last attempt to open the store failed
 }
 
 var _ isolator.ImageStore = (*Service)(nil)
@@ -152,7 +152,7 @@ func (s *Service) call(ctx context.Context, container string, f func(context.Con
 	defer cancel(nil)
 	defer context.AfterFunc(open.ctx, func() { cancel(errNotOpen) })()
 	err := s.containers.Do(ctx, container, 1, func() error {
-		if ctx.Err() != nil { // the container may have been released since
+		if ctx.Err() != nil { // the container may have been released while this call was waiting
 			return ctx.Err()
 		}
 		return f(ctx, open)

@@ -106,7 +106,7 @@ func storeIn(t *testing.T) isolator.OpenImagesRequest {
 	return isolator.OpenImagesRequest{Settings: isolator.ImageSettings{Folder: t.TempDir()}}
 }
 
-// Only a call with memory may pull or copy, because the agent has put that through its queue.
+// A call may pull or copy an image only if it has a memory limit, which shows that the call went through the agent's queue.
 func TestServiceDownloadsOnlyWithMemory(t *testing.T) {
 	t.Parallel()
 	for backend, cached := range map[string]error{"overlay": nil, "copy": sdk.Errorf(sdk.NotFound, "")} {
@@ -117,7 +117,7 @@ func TestServiceDownloadsOnlyWithMemory(t *testing.T) {
 			t.Errorf("%s: without memory: %v", backend, err)
 		}
 		s.mustPrepare("first", name)
-		p := s.mustPrepare("first", name) // as after a lost answer
+		p := s.mustPrepare("first", name) // a retry, as if the first response had been lost
 		if string(p.Passwd) != "etc/passwd" || p.Unreadable != "" || !slices.Equal(p.Image.Entrypoint, []string{"/run"}) || p.Mount.Destination != "/" {
 			t.Errorf("%s: got %+v", backend, p)
 		}
@@ -134,7 +134,7 @@ func TestServiceDownloadsOnlyWithMemory(t *testing.T) {
 	}
 }
 
-// The next process keeps what containers use, whether their views say so or the agent does.
+// After a restart, the service keeps the images that containers use. It learns of them from the containers' folders or from the agent.
 func TestServiceKeepsImagesAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	r, h := storeIn(t), newHub(t)
@@ -174,7 +174,7 @@ func TestServiceKeepsImagesAcrossRestarts(t *testing.T) {
 	}
 }
 
-// A pull that a plugin's replacement interrupts can be tried again. One that the registry refuses can't.
+// A pull can be retried if it was interrupted because the plugin was replaced, but not if the registry refused it.
 func TestServiceErrors(t *testing.T) {
 	t.Parallel()
 	r, h := storeIn(t), newHub(t)

@@ -42,7 +42,7 @@ func (l Login) trust() *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if l.CA != "" {
 		c.RootCAs = x509.NewCertPool()
-		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // if it's damaged, no server is trusted
+		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // if the CA is damaged, no server is trusted
 	}
 	return c
 }
@@ -55,7 +55,7 @@ func (l Login) addCredentials(c *leader.Config) error {
 	}
 	current := &token{login: l}
 	c.Principal, c.Token = "", func() string {
-		text, _ := current.get() // if it has expired, the server says so
+		text, _ := current.get() // if the token has expired, the server reports that
 		return text
 	}
 	_, err := current.get()
@@ -128,6 +128,6 @@ func (l Login) reload() (Login, bool) {
 func (l Login) update(change func(*Login)) {
 	if saved, ok := l.reload(); ok {
 		change(&saved)
-		_ = saved.Store() // commands work with a read-only folder, too
+		_ = saved.Store() // ignore errors, so that commands still work if the folder is read-only
 	}
 }

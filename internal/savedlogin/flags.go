@@ -80,7 +80,7 @@ func (f *Flags) fit(l Login) bool {
 	if f.given.CAFile == "" {
 		return true
 	}
-	file, _ := os.ReadFile(f.given.CAFile) // leader.Login reports the error
+	file, _ := os.ReadFile(f.given.CAFile) // if the file can't be read, leader.Login reports that later
 	saved := certificates([]byte(l.CA))
 	return slices.ContainsFunc(certificates(file), func(cert string) bool { return slices.Contains(saved, cert) })
 }

@@ -151,7 +151,7 @@ func Names() (names []string) {
 
 // Current returns the name of the login that commands use by default, or "" if there is none.
 func Current() string {
-	text, _, _ := read(currentFile) // programs that run without a home have no logins
+	text, _, _ := read(currentFile) // ignore errors: a program without a home folder just has no logins
 	return strings.TrimSpace(text)
 }
 

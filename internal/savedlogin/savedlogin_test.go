@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// isolate gives a test its own logins, and hides the variables of whoever runs it.
+// isolate gives a test its own folder for logins, and clears any MEZZO_ environment variables.
 func isolate(t *testing.T) {
 	t.Helper()
 	for _, variable := range os.Environ() {

@@ -56,11 +56,11 @@ func New(base context.Context, h http.Handler, limits Limits, log *slog.Logger) 
 		Handler:           h,
 		ReadHeaderTimeout: limits.HeaderTimeout,
 		IdleTimeout:       limits.IdleTimeout,
-		MaxHeaderBytes:    limits.Header + 8<<10, // net/http's refusal names no limit, so leave the usual cases to Limit
+		MaxHeaderBytes:    limits.Header + 8<<10, // leave a margin so that Limit refuses first; net/http's error doesn't name the limit
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ErrorLog:          slog.NewLogLogger(serverLog{log.Handler()}, slog.LevelError),
 
-		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
+		DisableGeneralOptionsHandler: true, // net/http's "OPTIONS *" handler would keep an unauthenticated client's connection open
 	}
 }
 

@@ -156,7 +156,7 @@ func Java_org_apache_mesos_Log_00024Reader_finalize(e env, this value) {
 //export Java_org_apache_mesos_Log_00024Writer_initialize
 func Java_org_apache_mesos_Log_00024Writer_initialize(e env, this, log value, timeout int64, unit value, retries int32) {
 	defer e.catch()
-	attempts := time.Duration(max(retries, 1)) // one long attempt does the same as several
+	attempts := time.Duration(max(retries, 1)) // instead of retrying, make one attempt with a longer timeout
 	writer, _, err := within(min(e.duration(timeout, unit), forever/attempts)*attempts, logs.of(e, log).Elect)
 	writers.set(e, this, &election{writer, err})
 }

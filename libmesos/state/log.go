@@ -167,7 +167,7 @@ func (l *Log) sweep(begin uint64) {
 	names, _, err := l.zk.conn.Children(l.zk.Node)
 	var deletes []any
 	for _, name := range names {
-		if name < entryNode(begin) { // letters come after digits
+		if name < entryNode(begin) { // this skips the writer and bounds nodes, because letters sort after digits
 			deletes = append(deletes, &zk.DeleteRequest{Path: l.zk.path(name), Version: -1})
 		}
 	}

@@ -28,8 +28,8 @@ type logStorage struct {
 	mu      sync.Mutex
 	writer  *Writer // if nil, the fields below are invalid
 	records changes
-	live    int // bytes that the records need in the log
-	logged  int // bytes that are in the log
+	live    int // bytes that the current records would take in a compacted log
+	logged  int // bytes that the log takes now, including garbage
 }
 
 // NewLogState returns a State that keeps its variables in log. Closing the State closes the log.

@@ -21,7 +21,7 @@ type Writer struct {
 
 	mu       sync.Mutex
 	bounds   Bounds
-	revision int32 // of the node with the bounds
+	revision int32 // the ZooKeeper version of the bounds node
 	failure  error
 }
 

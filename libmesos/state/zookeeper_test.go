@@ -14,7 +14,7 @@ func TestUnknownNamesDoNotFailTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	const unknown = "no..such:2181" // such a name fails without a query
+	const unknown = "no..such:2181" // this name is invalid, so resolving it fails without a DNS query
 	for servers, valid := range map[string]bool{unknown: true, unknown + "," + server.Addr().String(): true, "": false, "a:1:2": false} {
 		z, err := connect(ZooKeeper{Servers: servers, Timeout: time.Minute}, slog.New(slog.DiscardHandler))
 		if (err == nil) != valid {
@@ -24,7 +24,7 @@ func TestUnknownNamesDoNotFailTheStart(t *testing.T) {
 			defer z.close()
 		}
 	}
-	conn, err := server.Accept() // the server with an address is still tried
+	conn, err := server.Accept() // the client still connects to the server whose address is valid
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestChoose(t *testing.T) {
 		{"windows/amd64:10.0.26100", ltsc2025, ltsc2019 + " " + ltsc2022},
 		{"windows/amd64:10.0.26200", ltsc2025, ltsc2019 + " " + ltsc2022},
 		{"windows/amd64:10.0.26200", ltsc2022, ltsc2019 + " linux/amd64"},
-		{"windows/amd64:10.0.20348", ltsc2019, ltsc2016 + " " + ltsc2025}, // for Hyper-V
+		{"windows/amd64:10.0.20348", ltsc2019, ltsc2016 + " " + ltsc2025}, // an older build can still run under Hyper-V
 	} {
 		machine, err := v1.ParsePlatform(c.machine)
 		if err != nil {

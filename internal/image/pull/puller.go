@@ -24,7 +24,7 @@ type puller struct {
 	room       *unpack.Room
 	downloaded atomic.Int64 // bytes
 	total      atomic.Int64 // bytes to download; 0 if that's unknown
-	describing atomic.Bool  // responses are JSON, such as manifests, and are kept in memory
+	describing atomic.Bool  // set while the pull fetches JSON, such as manifests, which is kept in memory
 
 	// loaded holds the endpoint settings if their certificates were read in advance. Otherwise it's nil.
 	loaded *endpoint.Settings

@@ -24,7 +24,7 @@ const longestPause = 2 * time.Minute
 // a wrapped io.EOF for the normal end of the data.
 type transientError struct {
 	text  string
-	after time.Duration // from Retry-After
+	after time.Duration // the delay that Retry-After asks for
 }
 
 // Error implements error.
@@ -43,7 +43,7 @@ func busy(r *http.Response) error {
 		return nil
 	}
 	answer, ok := errors.AsType[*transport.Error](transport.CheckError(r))
-	if !ok { // its body is cut off
+	if !ok { // the response's body was cut off
 		answer = &transport.Error{StatusCode: r.StatusCode}
 	}
 	return &transientError{text: statusText(answer) + advice, after: retryAfter(r.Header.Get("Retry-After"))}

@@ -58,7 +58,7 @@ type schedulers struct {
 	wire   *wire
 	access clusterimage.Access
 	urls   []*url.URL
-	// preferred is the index of the scheduler that has served the last request.
+	// preferred is the index of the scheduler that served the last request.
 	preferred atomic.Int64
 }
 

@@ -127,7 +127,7 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 		return response, err
 	}
 	response.Body = &blob{session: s, request: r, tries: tries, body: response.Body}
-	if s.describing.Load() { // wire's limit applies only per attempt
+	if s.describing.Load() { // limit the JSON's total size here, because wire only limits each attempt
 		response.Body = s.job.Memory.JSON(response.Body)
 	}
 	return response, nil
@@ -135,7 +135,7 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 
 // send makes one attempt to request the content, starting at offset.
 func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
-	r = r.Clone(r.Context()) // signedIn adds Authorization to it, which the next attempt's redirects must not inherit
+	r = r.Clone(r.Context()) // signedIn adds Authorization to the request, and the next attempt's redirects must not inherit it
 	r.URL.Scheme = cmp.Or(s.scheme, r.URL.Scheme)
 	if offset > 0 {
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
@@ -151,7 +151,7 @@ type guarded struct{ *wire }
 
 // RoundTrip implements http.RoundTripper.
 func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
-	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry})        // after a redirect, or for a token
+	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry})        // true for a redirect or a token server
 	if g.job.Sources.Isolated && endpoint.IsLoopback(r.URL) && r.URL.Host != g.registry { // a task can run a registry at a forwarded port
 		elsewhere = true
 	}

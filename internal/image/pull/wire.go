@@ -15,7 +15,7 @@ import (
 // received. It returns a *transientError for failures that are worth retrying.
 type wire struct {
 	*puller
-	registry   string   // whose TLS settings apply
+	registry   string   // the registry whose TLS settings apply
 	transports sync.Map // *http.Transport by host
 }
 

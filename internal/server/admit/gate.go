@@ -14,7 +14,7 @@ type Gate struct {
 	mu       sync.Mutex
 	classes  [classes]class
 	accounts map[accountKey]*account
-	spare    *account // an empty account to reuse; most last for a single request
+	spare    *account // an empty account to reuse, because most accounts last for only one request
 	ledger
 	stats stats
 }
@@ -39,17 +39,17 @@ type account struct {
 	key     accountKey
 	bytes   int64
 	open    int
-	tickets list.List      // oldest first, without those that were shed
-	users   int            // tickets that aren't done
-	flows   [classes]*flow // nil until they are used
+	tickets list.List      // the account's tickets, oldest first; shed tickets are removed
+	users   int            // number of tickets that aren't done
+	flows   [classes]*flow // by class; each flow is nil until it's first used
 }
 
 // flow tracks one principal's requests in one class.
 type flow struct {
 	seats  int
-	wide   int           // how many of its seated requests have several seats
+	wide   int           // number of running requests that hold more than one seat
 	queue  list.List     // of *Ticket
-	place  *list.Element // in class.waiting
+	place  *list.Element // the flow's entry in class.waiting
 	active bool
 }
 
@@ -78,7 +78,7 @@ func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64,
 	g.mu.Lock()
 	t.account = g.accountOf(accountKey{principal, c == Strangers})
 	g.enter(t, cost)
-	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // two of the largest leave room for small requests
+	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // the cap leaves seats free even if two huge requests run
 	if err := g.wait(t, request); err != nil {
 		t.Done()
 		return nil, err
@@ -151,7 +151,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 			return
 		}
 		g.mu.Lock()
-		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // the ledger isn't draining by itself
+		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // waiting hasn't freed enough memory, so try shedding
 			g.makeRoom(t, 0)
 			g.dispatch()
 		}

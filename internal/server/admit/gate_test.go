@@ -212,7 +212,7 @@ func TestLedgerShrinksNearMemoryLimit(t *testing.T) {
 	})
 }
 
-// Whatever requests do, all end, and leave nothing behind.
+// Requests make random calls. Every request must end, and leave nothing behind in the gate.
 func TestRandomRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

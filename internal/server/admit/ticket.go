@@ -10,17 +10,17 @@ import (
 type Ticket struct {
 	gate    *Gate
 	account *account
-	request bool            // it came through Admit, not Await
+	request bool            // the ticket came from Admit, not Await
 	ctx     context.Context //nolint:containedctx // the ticket is the request's lifetime
 	cancel  context.CancelCauseFunc
 
 	// The gate's lock guards the fields below.
 	class          Class
-	width          int   // how many seats it needs
+	width          int   // number of seats that the request needs
 	cost           int64 // bytes that aren't charged yet
 	bytes          int64
 	seated, done   bool
-	listed, queued *list.Element // in its account, and in its flow's queue
+	listed, queued *list.Element // the ticket's entries in account.tickets and flow.queue
 	ready          chan struct{}
 }
 

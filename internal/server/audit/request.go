@@ -12,7 +12,7 @@ import (
 // Request tracks an HTTP request so that a refusal gets exactly one audit record. Conclude writes the record if the handler hasn't.
 type Request struct {
 	settled atomic.Bool
-	// Only the handler's goroutine uses these.
+	// Only the handler's goroutine uses these fields.
 	action, object, refusal string
 }
 

@@ -80,7 +80,7 @@ func TestFloodPushesOutOnlyFloods(t *testing.T) {
 	if !slices.Equal(got, []string{"before", "after"}) || !result.OldestOverflow.After(result.Oldest) {
 		t.Errorf("after the flood: %+v", result)
 	}
-	_, got = find(t, a, "principal=loud&limit=3000") // that takes several files
+	_, got = find(t, a, "principal=loud&limit=3000") // these records span several files
 	for i, object := range got {
 		if len(got) != 3000 || strings.TrimSpace(object) != fmt.Sprint(flood-3000+i) {
 			t.Fatalf("record %d of %d is %.10s", i, len(got), object)

@@ -41,7 +41,7 @@ type limited struct {
 
 	most   int
 	log    *slog.Logger
-	warned time.Time // only for Accept
+	warned time.Time // when the last warning was logged; only Accept uses it
 
 	mu        sync.Mutex
 	open      int
@@ -152,7 +152,7 @@ type conn struct {
 
 	of   *limited
 	from netip.Addr // zero on a Unix socket
-	// The listener's lock protects the rest.
+	// The listener's lock guards the fields below.
 	idle    *list.Element
 	removed bool
 }

@@ -168,7 +168,7 @@ func (f *failing) Accept() (net.Conn, error) {
 	return f.pipes.Accept()
 }
 
-// Clients of a Unix socket have no address, so they can have all connections.
+// Clients of a Unix socket have no address, so the limit per address doesn't apply to them.
 func TestAcceptGoesOnAfterErrors(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestAcceptGoesOnAfterErrors(t *testing.T) {
 		raw.dial()
 		first := <-accepted
 		first.Close()
-		first.Close() // counts once
+		first.Close() // closing twice must free only one slot
 		for range 10 {
 			raw.dial()
 		}

@@ -71,7 +71,7 @@ func TestOnlyTheHandshakeHasATimeout(t *testing.T) {
 	})
 }
 
-// A port scanner can't fill the log: each client and reason is logged once a minute, and so many of them.
+// A port scanner can't fill the log: each client and reason is logged once a minute, up to maxLogged lines in all.
 func TestFailedHandshakesAreLimited(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -142,7 +142,7 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 		return Identity{}, err
 	}
 	defer stranger.Done()
-	if now := c.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request has asked meanwhile
+	if now := c.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request just checked them
 		return now, nil
 	}
 	who, err := c.askMaster(ctx, credentials, 8*time.Second)
@@ -171,7 +171,7 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 		return Identity{}, errForgotten
 	case time.Since(known.asked) < identityTime:
 		return known, nil
-	case c.outages.Load() != outages: // otherwise, each request in line would wait for the same frozen master
+	case c.outages.Load() != outages: // an outage was found while we waited; don't wait for the same frozen master again
 		return c.remember(credentials, known)
 	}
 	if who, err := c.askMaster(ctx, credentials, time.Second); err == nil {
@@ -214,7 +214,7 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 		}
 		return who, server.NewError(http.StatusUnauthorized, who.Problem)
 	}
-	if !c.Remember(who) { // anybody may have an account with the identity provider, and could evict the credentials that matter
+	if !c.Remember(who) { // otherwise, anybody with an account at the identity provider could evict the credentials that matter
 		c.identities.Remove(key)
 		return who, nil
 	}

@@ -35,7 +35,7 @@ func fromPage(r *http.Request) bool { return r.Header.Get("X-Requested-With") ==
 // Challenge returns the WWW-Authenticate field for a response with status 401.
 func Challenge(r *http.Request, realm string) string {
 	if fromPage(r) {
-		return strings.TrimSpace(sessionScheme) // for Basic, the browser would ask in its own dialog
+		return strings.TrimSpace(sessionScheme) // a Basic challenge would make the browser show its own password dialog
 	}
 	return fmt.Sprintf("Basic realm=%q", realm)
 }
@@ -123,7 +123,7 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
-	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) { // the master would have the provider return to https
+	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) { // the provider would redirect back to https
 		return server.NewError(http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file")
 	}
 	out, rename := signInRequest(ctx, r, master)

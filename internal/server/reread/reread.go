@@ -24,7 +24,7 @@ type Value[T any] struct {
 
 	mu     sync.Mutex
 	looked time.Time
-	seen   [sha256.Size]byte // of the contents, because tools that copy files preserve their times
+	seen   [sha256.Size]byte // a hash of the files' contents; modification times won't do, because copying tools preserve them
 }
 
 // New calls load to read the files for the first time. If load fails, New returns its error.

@@ -18,7 +18,7 @@ func TestEscapedSizeCoversQuotedText(t *testing.T) {
 	}
 }
 
-// A panic in the new goroutine would end the whole process.
+// OnOwnStack must pass a panic on to its caller. A panic that stayed in the new goroutine would crash the whole process.
 func TestPanicReachesTheServer(t *testing.T) {
 	t.Parallel()
 	defer func() {

@@ -22,7 +22,7 @@ func Forward(w http.ResponseWriter, r *http.Request, target *url.URL, peers http
 			p.SetURL(target)
 			p.Out.Header.Set(forwardedHeader, "1")
 			p.Out.Header[addressHeader] = p.In.Header[addressHeader]
-			p.Out.Header.Del("Origin")                                   // already checked, and the leader has another address
+			p.Out.Header.Del("Origin")                                   // we've checked Origin, and it wouldn't match the leader's address
 			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {

@@ -1,4 +1,4 @@
-// Package atomicfile writes files so that a crash leaves either the old content or the new one. It imports only the standard library.
+// Package atomicfile writes files so that a crash leaves either the old or the new content. It imports only the standard library.
 package atomicfile
 
 import (
@@ -68,7 +68,7 @@ func writerOf(data []byte) func(io.Writer) error {
 // finish writes the temporary file f, which must have mode 0600, and renames it to path. After an error, it removes f.
 func finish(f *os.File, path string, mode fs.FileMode, write func(io.Writer) error) error {
 	err := write(f)
-	if err == nil && mode != 0o600 { // a backup may go to a file system that has no modes
+	if err == nil && mode != 0o600 { // skip a needless chmod, because a backup may go to a file system that has no modes
 		err = f.Chmod(mode)
 	}
 	if err == nil {
@@ -79,7 +79,7 @@ func finish(f *os.File, path string, mode fs.FileMode, write func(io.Writer) err
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // the first error says what is wrong
+		_ = os.Remove(f.Name()) // best effort; err is the error to report
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// wantOnly checks that a file has some content, and that nothing else is in its folder.
+// wantOnly checks that a file has the given content, and that nothing else is in its folder.
 func wantOnly(t *testing.T, path, content string) {
 	t.Helper()
 	if got, err := os.ReadFile(path); string(got) != content {

@@ -6,7 +6,7 @@ import (
 )
 
 func TestLimitHeap(t *testing.T) {
-	const own = 1 << 50 // the runtime reads the variable only when it starts
+	const own = 1 << 50 // set the limit directly, because the runtime reads GOMEMLIMIT only at startup
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(own))
 	t.Setenv("GOMEMLIMIT", "off")
 	if LimitHeap(); debug.SetMemoryLimit(-1) != own {

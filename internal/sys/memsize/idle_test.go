@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// held returns how much of the heap the system doesn't have back, and how often it has been collected.
+// held returns how many bytes of the heap haven't been returned to the system, and the number of garbage collections so far.
 func held() (bytes uint64, collections uint32) {
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
 	return s.HeapSys - s.HeapReleased, s.NumGC
 }
 
-// A busy program is left alone. One that has come to rest returns its garbage, also that in pools, and does so only once.
+// A busy program is left alone. Once it's idle, it returns its garbage to the system, including buffers in pools, and does so only once.
 func TestReturnWhenIdle(t *testing.T) { // not parallel: the heap is the whole program's
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ func TestGarbagePercent(t *testing.T) {
 	}
 }
 
-// gogc collects garbage until GOGC has a value, or for a number of times, and returns the last value.
+// gogc runs the garbage collector until GOGC has the given value, but at most the given number of times. It returns GOGC's last value.
 func gogc(until uint64, times int) uint64 {
 	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	for range times {
@@ -55,7 +55,7 @@ func gogc(until uint64, times int) uint64 {
 }
 
 func TestPace(t *testing.T) {
-	const own = 77 // the runtime reads the variable only when it starts
+	const own = 77 // set the percentage directly, because the runtime reads GOGC only at startup
 	defer debug.SetGCPercent(debug.SetGCPercent(own))
 	live := make([]byte, 2*smallHeap)
 	defer runtime.KeepAlive(live)

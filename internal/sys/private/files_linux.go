@@ -58,7 +58,7 @@ type view struct {
 	opener Opener
 	opened []int
 	top    string // the container's / as this process sees it, without a trailing slash
-	covers []bind // the container's own folders
+	covers []bind // the mounts of the container's private folders
 }
 
 // bind is a mount to make. The source is a path as this process sees it, and the target is a path in the container.
@@ -83,7 +83,7 @@ func (v *view) close() {
 
 // resolve converts a path returned by v.open to the file's path in the container, with symlinks resolved.
 func (v *view) resolve(opened string) string {
-	path, _ := os.Readlink(opened) // it's open
+	path, _ := os.Readlink(opened) // can't fail, because the file is open
 	return strings.TrimPrefix(path, v.top)
 }
 
@@ -102,7 +102,7 @@ func (v *view) replaceFolders(f Files) error {
 		return err
 	}
 	for _, path := range f.MountPoints {
-		if source, err := v.open(path); err == nil { // otherwise, it's created later, or the mount reports the error
+		if source, err := v.open(path); err == nil { // if this fails, the path is created later, or the mount reports the error
 			if _, err := v.makeMountPoint(bind{source, path}); err != nil {
 				return err
 			}
@@ -136,7 +136,7 @@ func (v *view) makeCovers(folder string) error {
 		}
 		cover := bind{in + "/" + strconv.Itoa(i), v.resolve(machine)}
 		if slices.ContainsFunc(v.covers, func(b bind) bool { return strings.HasPrefix(cover.target+"/", b.target+"/") }) {
-			continue // it's a link to an earlier one
+			continue // this folder is a symlink into a folder that's already covered
 		}
 		if err := unix.Mkdir(cover.source, 0o700); err != nil && err != unix.EEXIST {
 			return errors.New("make a folder in " + folder + ": " + err.Error())
@@ -201,7 +201,7 @@ func (v *view) mount(b bind, flags, restrictions uintptr) error {
 		err = unix.Mount(b.source, target, "", unix.MS_BIND|flags, "")
 	}
 	if err == nil && restrictions != 0 {
-		if target, err = v.open(b.target); err == nil { // now it's the new mount
+		if target, err = v.open(b.target); err == nil { // open the target again to get the new mount
 			err = Restrict(target, restrictions)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 // Process is a handle for a process. A signal sent through its pidfd can't reach any other process.
 type Process struct {
 	PID   int
-	Start uint64 // in ticks since boot; tells it from a later process with the same ID
-	Child bool   // it's a child of this process, which must wait for it
+	Start uint64 // the start time in ticks since boot, which distinguishes the process from a later one with the same PID
+	Child bool   // the process is our child, so we must wait for it
 	pidfd *os.File
 }
 
@@ -188,7 +188,7 @@ func StartTime(pid int) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	const startField = 19 // after the name, which can contain anything
+	const startField = 19 // counted from the end of the process's name, which can contain spaces and parentheses
 	fields := bytes.Fields(line[bytes.LastIndexByte(line[:n], ')')+1 : n])
 	if len(fields) <= startField {
 		return 0, fmt.Errorf("/proc/%d/stat has no start time", pid)

@@ -16,7 +16,7 @@ type Process struct {
 	PID   int
 	Start uint64 // not used here
 	Child bool
-	done  chan struct{} // closed when it has ended
+	done  chan struct{} // closed when the process has ended
 }
 
 // Close does nothing here.

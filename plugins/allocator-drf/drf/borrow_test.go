@@ -27,7 +27,7 @@ func TestLendsUpToTheLimit(t *testing.T) {
 	w.run(5)
 	w.expect(borrower, 9, 5)
 
-	// What an ordinary task frees is ordinary room again.
+	// When an ordinary task ends, its resources go into ordinary offers again, not borrowed ones.
 	for _, task := range w.tasks {
 		if !task.borrowed {
 			w.end(task)

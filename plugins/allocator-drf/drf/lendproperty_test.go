@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// lendRun is a random history of a cluster with 24 GPUs, three guarantees and two more borrowers.
+// lendRun is a random test run on a cluster with 24 GPUs. Four roles have guarantees, and two more roles only borrow.
 type lendRun struct {
 	*lendWorld
 	random    *rand.Rand
@@ -75,7 +75,7 @@ func (r *lendRun) step() {
 	}
 }
 
-// account is a role's GPUs, worked out from the host's books alone.
+// account sums up a role's GPUs. It's computed from the test's own records, independently of the allocator.
 type account struct{ used, missing, firm, reclaimable int64 }
 
 // accountOf returns the account of a role and its descendants. The empty role stands for the cluster.
@@ -124,7 +124,7 @@ func (r *lendRun) checkPool(name string, size int64, a account) {
 // checkNotices checks that no task has been ended before its framework had a notice on that agent for the whole time.
 func (r *lendRun) checkNotices() {
 	for _, t := range r.ended {
-		if first, found := r.noticed[t]; !found || r.now.Sub(first) < 9*time.Second { // it looks only once a second
+		if first, found := r.noticed[t]; !found || r.now.Sub(first) < 9*time.Second { // not 10: the test checks only once a second
 			r.Fatalf("task %s was ended at %s, with a notice since %s", t.id, r.now, first)
 		}
 	}
@@ -137,7 +137,7 @@ func (r *lendRun) checkNotices() {
 	}
 }
 
-// checkRecall has both owners ask for the rest of their guarantees, and checks that they get it in time, and that no more is taken.
+// checkRecall makes both owners request the rest of their guarantees. They must get the GPUs in time, and no extra tasks may be preempted.
 func (r *lendRun) checkRecall() {
 	for _, team := range r.teams {
 		team.holds = false

@@ -22,7 +22,7 @@ type lendWorld struct {
 	offers   []allocator.Allocation
 	tasks    []*lendTask
 	notices  map[noticeKey]allocator.Notice
-	ended    []*lendTask // at a deadline
+	ended    []*lendTask // the tasks that were ended at a notice's deadline
 	launched int
 	// offered is called for each offer, after it has been added to offers.
 	offered func(allocator.Allocation)
@@ -38,9 +38,9 @@ func compareNoticeKeys(a, b noticeKey) int {
 type lendTeam struct {
 	allocator.Framework
 	wants     []resource.Resources
-	requested bool // it sends requests, and launches all that it wants at once
+	requested bool // the framework sends requests, and launches all of its wanted tasks at once
 	since     time.Time
-	holds     bool // it doesn't answer offers
+	holds     bool // the framework holds offers without answering them
 }
 
 type lendTask struct {
@@ -93,7 +93,7 @@ func (w *lendWorld) team(role string, borrowing allocator.Borrowing) *lendTeam {
 	return t
 }
 
-// owner adds a framework that sends requests, and waits for nothing yet.
+// owner adds a framework that sends requests. Its first request is empty.
 func (w *lendWorld) owner(role string) *lendTeam {
 	t := w.team(role, allocator.BorrowingUnwanted)
 	w.request(t, 0, "")
@@ -179,7 +179,7 @@ func (w *lendWorld) due() []*lendTask {
 	})
 }
 
-// named returns the running tasks that notices name.
+// named returns the running tasks that are listed in a notice.
 func (w *lendWorld) named() []*lendTask {
 	return slices.DeleteFunc(slices.Clone(w.tasks), func(t *lendTask) bool {
 		return !slices.Contains(w.notices[noticeKey{t.team.ID, t.agent}].Tasks, t.id)
@@ -260,7 +260,7 @@ func (t *lendTask) borrowing() []allocator.Update {
 	return []allocator.Update{allocator.Borrowed{Framework: t.team.ID, Agent: t.agent, Task: t.id, Resources: t.resources, Since: t.since}}
 }
 
-// settle ends a framework's offers on an agent.
+// settle removes a framework's offers on an agent, and returns the unused resources to the allocator.
 func (w *lendWorld) settle(framework, agent string, used resource.Resources, filter *allocator.Filter) {
 	all, borrowed := w.offersOf(framework, agent)
 	w.offers = slices.DeleteFunc(w.offers, func(p allocator.Allocation) bool { return p.Framework == framework && p.Agent == agent })

@@ -13,7 +13,7 @@ const (
 	eightGPUs = "cpus:4;mem:1000;gpus:8"
 )
 
-// forSeeds runs a test with several orders of agents, on four agents with 8 GPUs each. The role "owner" is guaranteed 16 of the GPUs.
+// forSeeds runs a test with several random seeds, on four agents with 8 GPUs each. The role "owner" is guaranteed 16 of the GPUs.
 func forSeeds(t *testing.T, lend string, test func(w *lendWorld, owner, borrower *lendTeam)) {
 	t.Helper()
 	t.Parallel()
@@ -35,7 +35,7 @@ func (w *lendWorld) suppress(team *lendTeam) {
 	w.update(allocator.FrameworkChanged{Framework: suppressed})
 }
 
-// startOne launches a task with one GPU on the first offer that has one, and declines the others. It borrows only if it has to.
+// startOne launches a one-GPU task on the first offer that has a GPU, and declines the other offers. The task borrows only if it has to.
 func (w *lendWorld) startOne(team *lendTeam) {
 	w.Helper()
 	w.want(team, 1, oneGPU)

@@ -59,7 +59,7 @@ func TestPastUseCountsTowardShares(t *testing.T) {
 		want          int
 	}{{0, time.Minute, 10}, {day, time.Minute, 0}, {day, day, 5}, {day, 20 * day, 10}} {
 		w := afterLongUse(t, c.halfLife, c.ago)
-		w.framework("again", "heavy/new") // a new subrole is no fresh start
+		w.framework("again", "heavy/new") // switching to a new subrole doesn't erase past use
 		w.framework("light", "light")
 		got := 0
 		for _, p := range w.tick() {

@@ -17,9 +17,9 @@ import (
 // busyPool is a cluster with two frameworks. "small", in role a, fills it with tasks of one CPU. "big", in role b, waits for larger ones.
 type busyPool struct {
 	*world
-	tasks   []allocator.Allocation           // of small, the oldest first
+	tasks   []allocator.Allocation           // small's tasks, oldest first
 	running map[[2]string]resource.Resources // by framework and agent
-	held    []allocator.Allocation           // offers to others that they haven't answered
+	held    []allocator.Allocation           // unanswered offers to frameworks other than small
 }
 
 func newBusyPool(t testing.TB, agents, cpus int) *busyPool {
@@ -48,7 +48,7 @@ func (p *busyPool) occupy(o allocator.Allocation, all resource.Resources) {
 	p.update(allocator.InUse{Framework: o.Framework, Agent: o.Agent, Resources: all.Allocate(o.Role)})
 }
 
-// step lets a second pass. Small uses all the CPUs that it's offered.
+// step lets a second pass. The framework "small" uses all the CPUs that it's offered.
 func (p *busyPool) step() {
 	for _, o := range p.tick() {
 		if o.Framework != "small" {
@@ -74,7 +74,7 @@ func (p *busyPool) end(i int) {
 	p.step()
 }
 
-// churn ends n tasks, the oldest first. Big declines what it's offered, unless that's enough for a task with so many CPUs.
+// churn ends up to n tasks, oldest first. It returns true as soon as "big" gets an offer with the given CPUs. Smaller offers are declined.
 func (p *busyPool) churn(n int, cpus float64) (fits bool) {
 	for range n {
 		p.end(0)
@@ -129,7 +129,7 @@ func (p *busyPool) wantWaiter(role string, code allocator.ReasonCode, keptCPUs f
 	}
 }
 
-// heldTasks returns how many tasks with so many CPUs fit into a framework's offers.
+// heldTasks returns how many tasks with the given number of CPUs fit into a framework's offers.
 func (p *busyPool) heldTasks(framework string, cpus int) (n int) {
 	byAgent := map[string]int{}
 	for _, o := range p.held {
@@ -348,7 +348,7 @@ func TestTwoRequestsDontWaitForEachOther(t *testing.T) {
 	}
 }
 
-// Whatever happens, the books add up: nothing beyond the fair share is kept, and nothing stays kept after the last request.
+// After random changes, the totals must still be right: nothing beyond the fair share is kept, and nothing stays kept once requests end.
 func TestKeptRoomAddsUp(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
@@ -394,7 +394,7 @@ func (p *busyPool) disturb(random *rand.Rand) {
 	}
 }
 
-// An ordinary offer has all of the agent's free memory, which makes the role's dominant share larger than the other's.
+// An ordinary offer has all of the agent's free memory, so holding one makes big's dominant share larger than small's.
 func TestHeldOfferDoesNotStopTheRestOfARequest(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
@@ -435,7 +435,7 @@ func TestTooLargeRequestDoesNotStopOneThatFits(t *testing.T) {
 		if p.ask("big", "b", 1, "cpus:4"); !p.churn(4, 4) {
 			t.Fatalf("%s: got %+v, want an offer", name, p.share("b"))
 		}
-		p.wait(12) // it doesn't use that either
+		p.wait(12) // big doesn't use this offer either
 		p.churn(2, 4)
 		p.wantWaiter("b", request.ReasonBackingOff, 0)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// hoard has big ask for the whole agent again and again, and hold its offers for some seconds each time. It calls meanwhile before it returns
-// them. The result is how many seconds pass until small gets to run a task, or the limit.
+// hoard makes "big" request the whole agent over and over, and hold its offers for the given number of seconds each time. It calls
+// meanwhile while the offers are held. It returns how many seconds pass until "small" gets to run a task, and gives up at the limit.
 func (p *busyPool) hoard(amounts string, hold, limit int, meanwhile func()) (seconds int) {
 	small := scheduler("small", "a")
 	small.Suppressed = small.Roles
@@ -87,7 +87,7 @@ func TestOnePrincipalHasLimitedRequests(t *testing.T) {
 	}
 }
 
-// All teams' waiters have to fit into one message.
+// The waiters of all teams have to fit into one message, so a request can't make its waiter large by inventing resource names.
 func TestSharesLeaveOutMadeUpResources(t *testing.T) {
 	t.Parallel()
 	p := newBusyPool(t, 1, 8)

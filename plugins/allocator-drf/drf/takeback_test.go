@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
-// allLent returns two agents whose 8 GPUs are all borrowed. The tasks have started one after the other.
+// allLent returns a world with two agents whose 8 GPUs are all borrowed. The borrowing tasks started one after the other.
 func allLent(t *testing.T) (w *lendWorld, borrower *lendTeam) {
 	t.Helper()
 	w = newLendWorld(newWorld(t))
@@ -114,7 +114,7 @@ func TestTakesBackTheCPUsBesideTheGPUs(t *testing.T) {
 	w.request(owner, 1, "cpus:12;mem:100;gpus:1")
 	w.run(2)
 	w.expectTaken(2, 0)
-	w.end(w.tasks[0]) // its CPUs are kept from the rival
+	w.end(w.tasks[0]) // the rival must not get this task's CPUs
 	w.run(10)
 	w.expect(owner, 1, 0)
 }
@@ -220,7 +220,7 @@ func TestSeveralOwners(t *testing.T) {
 	w.run(3)
 	w.request(firm, 4, gpuTask)
 	w.run(2)
-	w.expect(firm, 4, 0) // neither of the others has got what had to stay free
+	w.expect(firm, 4, 0) // neither a nor b got the GPUs that had to stay free for firm
 	w.run(3)
 	w.expect(a, 4, 0)
 	w.run(3)
@@ -268,7 +268,8 @@ func TestSubrolesLendUnderTheirParentsLimit(t *testing.T) {
 	w.expectTaken(0, 2)
 }
 
-// A subrole's task has to go because of the parent's limit. The owner fits in its place, so the younger task outside stays.
+// A subrole's task must be preempted because of the parent's limit. The owner fits in that task's place, so the younger task in
+// another role keeps running.
 func TestTakesOneTaskForBothTheLimitAndTheAgent(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))
@@ -322,11 +323,11 @@ func TestOwnerWithoutRequests(t *testing.T) {
 	owner := w.team("owner", allocator.BorrowingUnaware)
 	w.want(owner, 6, gpuTask)
 	w.run(1)
-	w.expectTaken(0, 0) // it may still send a request
+	w.expectTaken(0, 0) // the owner may still send a request
 	w.run(14)
-	w.expect(owner, 6, 0) // it has declined CPUs without GPUs, which doesn't count
+	w.expect(owner, 6, 0) // the owner has only declined offers without GPUs, which doesn't count
 	w.run(30)
-	w.expect(borrower, 2, 2) // it has declined GPUs, so they are lent again
+	w.expect(borrower, 2, 2) // the owner has declined GPUs, so they are lent again
 	w.expectTaken(0, 8)
 	w.want(owner, 2, gpuTask)
 	w.run(15)
@@ -340,7 +341,7 @@ func TestOwnerThatDeclinedAnOfferWithoutMemory(t *testing.T) {
 	w.addAgents(1, "cpus:5;mem:1024")
 	w.guarantee("owner", "cpus:4", "", "cpus:4")
 	borrower := w.team("borrower", allocator.BorrowingUnwanted)
-	borrower.holds = true // an offer of one CPU and all memory
+	borrower.holds = true // the borrower holds an offer of one CPU and all the memory
 	w.run(3)
 	owner := w.team("owner", allocator.BorrowingUnaware)
 	w.want(owner, 4, task)
@@ -373,7 +374,7 @@ func TestUnusedRequestBacksOff(t *testing.T) {
 	w.want(borrower, 1000, gpuTask)
 	owner := w.owner("owner")
 	w.request(owner, 4, gpuTask)
-	owner.wants = nil // it declines all offers, but its request stands
+	owner.wants = nil // the owner declines all offers, but doesn't withdraw its request
 	w.run(75)
 	w.expect(borrower, 8, 8)
 	w.expectTaken(0, 4)

@@ -65,7 +65,7 @@ func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err erro
 // New writes them itself. A simulator must call UsageChanges about once a second, write the changes atomically, and
 // pass them to UpdateDocuments. In a simulation, the documents' owner is "drf".
 func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
-	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // or a spent budget would never be renewed
+	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // stale totals would keep a budget spent forever
 		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil
 	}
 	a.record(func(r *usage.Recorder) { changes, err = r.Changes(now) })
@@ -94,7 +94,7 @@ func (a *Allocator) keepWriting(ctx context.Context) {
 	pause, logged := backoff.Backoff{First: writeTick, Last: writeRetry}, ""
 	for pause.Wait(ctx) == nil {
 		switch err := a.writeUsage(ctx); {
-		case err == nil || errors.Is(err, document.ErrConflict): // the newer documents are on their way
+		case err == nil || errors.Is(err, document.ErrConflict): // after a conflict, the newer documents will arrive soon
 			pause.Reset()
 			logged = ""
 		case ctx.Err() == nil && err.Error() != logged:

@@ -36,18 +36,18 @@ const (
 // trainingJob is one task, or a gang whose tasks start and stop together.
 type trainingJob struct {
 	submitted   time.Time
-	count, gpus int // so many tasks, with so many GPUs each
+	count, gpus int // the number of tasks, and the GPUs per task
 	preemptible bool
-	work        time.Duration // that is left
+	work        time.Duration // the training time that's left
 
 	state      trainingState
-	until      time.Time // when it has saved or restored its checkpoint; zero if it has none
+	until      time.Time // when the job finishes saving or restoring its checkpoint; zero if it has no checkpoint
 	tasks      []*lendTask
-	entitled   time.Time // since when it has waited although it fits into the team's guarantee, or zero
-	skipsUntil time.Time // when it stops waiting for a better offer; zero if it hasn't had room yet
+	entitled   time.Time // when the job began to wait even though it fits into the team's guarantee, or zero
+	skipsUntil time.Time // when the job stops waiting for a better offer; zero if no agent has had room for it yet
 }
 
-// scenario is a variant of the workload. A shorter one has the first jobs of a longer one.
+// scenario is a variant of the workload. A short scenario has the same first jobs as a longer one.
 type scenario struct {
 	length time.Duration
 	lend   bool
@@ -88,9 +88,9 @@ type workload struct {
 	*lendWorld
 	queues []*trainingQueue
 
-	// These are in GPUs times steps. The first two count only while the demand is at least the pool.
+	// These fields are in GPU-steps. The first two only count the steps in which there's demand for the whole pool.
 	wanted, usedWhileWanted, used, lost int
-	waits                               []time.Duration // of jobs within their team's guarantee
+	waits                               []time.Duration // how long jobs within their team's guarantee had to wait
 	interruptions                       int
 }
 
@@ -128,7 +128,7 @@ func runWorkload(t testing.TB, s scenario) *workload {
 	return w
 }
 
-// advance lets a job run for a step. The due tasks get SIGTERM.
+// advance lets a job run for one step. Tasks whose deadline has come get SIGTERM.
 func (w *workload) advance(q *trainingQueue, j *trainingJob, due []*lendTask) {
 	switch {
 	case j.state == jobQueued:

@@ -19,13 +19,13 @@ type trainingQueue struct {
 	w         *workload
 	team      *lendTeam
 	guarantee int
-	sizes     map[int]resource.Resources // of a task, by its GPUs
-	submitted map[packing.Size]int       // counts the tasks so far
+	sizes     map[int]resource.Resources // a task's resources, by its number of GPUs
+	submitted map[packing.Size]int       // the number of tasks submitted so far, by size
 
 	future, jobs []*trainingJob // in the order of submission
 	requested    []*trainingJob
-	since        time.Time // when the request last changed, or something was being taken back for it
-	most         int       // limits the jobs of a request after a larger one has got nothing; 0 is no limit
+	since        time.Time // when the request last changed, or when resources were last being taken back for it
+	most         int       // the most jobs in a request, set after a larger request got nothing; 0 means no limit
 }
 
 func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueue {
@@ -53,7 +53,7 @@ func (q *trainingQueue) refresh() {
 	q.startPatience()
 }
 
-// startPatience begins the wait for a better offer of each job that has room for the first time. It revives offers when a wait is over.
+// startPatience makes a job start waiting for a better offer when an agent first has room for it. It revives offers when a wait is over.
 func (q *trainingQueue) startPatience() {
 	used := map[string]int{}
 	for _, t := range q.w.tasks {
@@ -161,8 +161,8 @@ func (q *trainingQueue) start(j *trainingJob, agents []string, rooms map[string]
 	}
 }
 
-// ranking compares the agents for a task, by the job scheduler's rules. A task that borrows avoids the team's tasks that don't, and the
-// other way around. Then it goes where fragmentation grows least, and then to the fewest free GPUs.
+// ranking orders the agents for a task by the job scheduler's rules. First, it keeps a team's borrowing and ordinary tasks on separate
+// agents. Next, it prefers the agent where fragmentation grows least, and then the agent with the fewest free GPUs.
 type ranking struct {
 	free   map[string]resource.Resources
 	mixes  map[string]int
@@ -208,7 +208,7 @@ func sizeOf(r resource.Resources) packing.Size {
 	return packing.Size{CPUs: int64(r.Amount("cpus")), Mem: int64(r.Amount("mem")), GPUs: int64(r.Amount("gpus"))}
 }
 
-// wanted returns the waiting jobs that fit into the unmet guarantee, or else the first one.
+// wanted returns the waiting jobs that fit into the unmet guarantee. If none fits, it returns the first waiting job.
 func (q *trainingQueue) wanted() (jobs []*trainingJob) {
 	unmet := q.guarantee
 	for _, j := range q.jobs {
@@ -234,7 +234,7 @@ func (q *trainingQueue) wanted() (jobs []*trainingJob) {
 	return jobs
 }
 
-// request says what the team waits for. It halves a request for which nothing has been taken back in 4 seconds.
+// request tells the allocator what the team is waiting for. It halves the request if nothing has been taken back for it in 4 seconds.
 func (q *trainingQueue) request() {
 	takingBack := func(o *preemption.Owner) bool { return o.Client.Role == q.team.ID && !o.Until.IsZero() }
 	if slices.ContainsFunc(q.w.a.preemptor.Owners, takingBack) {

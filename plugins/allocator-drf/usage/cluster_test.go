@@ -21,10 +21,10 @@ type cluster struct {
 	now       time.Time
 	documents document.Set
 	writes    uint64
-	leader    *Recorder // nil while there is none
+	leader    *Recorder // nil while there is no leader
 	back      map[string]bool
 	away      int // agents that the leader still expects
-	// frameworks have one role each, and cpus are by agent and framework.
+	// Each framework has one role. The cpus map is keyed by agent and then by framework.
 	frameworks map[string]allocator.Framework
 	cpus       map[string]map[string]int
 	used       map[string]float64 // CPU-hours by role
@@ -135,7 +135,7 @@ func (c *cluster) changes() []document.Change {
 	return changes
 }
 
-// commit compares and swaps, like the masters.
+// commit applies the changes atomically if their versions match, as the masters do.
 func (c *cluster) commit(changes []document.Change) (u document.Update, ok bool) {
 	c.Helper()
 	for _, change := range changes {

@@ -30,7 +30,7 @@ type gap struct {
 func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	left = slices.Clone(gaps)
 	for i := range left {
-		left[i].Missing = joined(left[i].Missing) // a copy
+		left[i].Missing = joined(left[i].Missing) // joined makes a copy, so the caller's rows aren't modified
 	}
 	for _, report := range reports {
 		report.Amounts = maps.Clone(report.Amounts)

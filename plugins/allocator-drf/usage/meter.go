@@ -12,7 +12,7 @@ import (
 
 // meter tracks which resources frameworks occupy, and for how long.
 type meter struct {
-	frameworks map[string]key                   // by ID, without a role
+	frameworks map[string]key                   // by framework ID; the keys' role is empty
 	occupied   map[string]map[string]occupation // by agent and framework
 	accounts   map[key]*account                 // only keys that currently occupy resources
 	// measured holds each account's usage up to its last change.

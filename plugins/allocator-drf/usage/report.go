@@ -36,7 +36,7 @@ func (r *Recorder) Usage(q allocator.UsageRequest) (allocator.Usage, error) {
 // PastUse returns the average usage of each role's own frameworks, by role and resource name. Older usage decays exponentially:
 // a role that has always used 4 CPUs has an average of 4, and the average drops to 2 one half-life after the role stops.
 func (r *Recorder) PastUse(now time.Time, halfLife time.Duration) map[string]map[string]float64 {
-	const forgotten = 10 // half-lives
+	const forgotten = 10 // the number of half-lives after which usage is ignored
 	weight := func(t time.Time) float64 { return math.Exp2(-float64(now.Sub(t)) / float64(halfLife)) }
 	byRole := map[string]amounts{}
 	for _, p := range r.store.periods {

@@ -32,7 +32,7 @@ func (a *Authorizer) reload(ctx context.Context) {
 	a.switching.Lock()
 	defer a.switching.Unlock()
 	a.local.offer(p, err)
-	if a.documents != nil || !a.config.Shared { // the first documents may say that the folder no longer applies
+	if a.documents != nil || !a.config.Shared { // with shared policies, wait for the first documents, which may replace the local policies
 		a.activate(ctx)
 	}
 }
@@ -54,7 +54,7 @@ func (a *Authorizer) activate(ctx context.Context) {
 		a.log.Warn("no policies; refusing all decisions", "error", err)
 	case err != nil:
 		a.log.Error("new policies rejected; still using the previous ones", "error", err, "revision", next.revision)
-	case next != previous && (previous == nil || next.revision != previous.revision || teams != a.loggedTeams): // not for each new usage
+	case next != previous && (previous == nil || next.revision != previous.revision || teams != a.loggedTeams): // don't log usage updates
 		for _, w := range next.warnings() {
 			a.log.Warn("warning about the policies", "warning", w)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// However a policy names a subject's users, they are among the constants. Those of other subjects and other fields aren't.
+// A subject's users are among the constants, however the policy refers to them. Other subjects' users aren't.
 func TestConstantsNameUsers(t *testing.T) {
 	t.Parallel()
 	const noPredicate = `regex.match("^task-", input.object.id)`

@@ -62,7 +62,7 @@ func TestLaunchesAreCachedUnlessTheyAreLogged(t *testing.T) {
 	}
 }
 
-// Random policies decide alike about objects that differ only in other fields.
+// A random policy must give the same decision for two objects that differ only in fields that aren't in DependsOn.
 func TestOtherFieldsDoNotChangeALaunch(t *testing.T) {
 	t.Parallel()
 	r, checked := rand.New(rand.NewPCG(3, 4)), 0

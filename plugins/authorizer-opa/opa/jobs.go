@@ -123,7 +123,7 @@ func (p *policy) markerFindings(c *ast.Compiler) (out []authorizer.Finding) {
 			}
 		}
 	}
-	allow := c.GetRulesExact(ast.MustParseRef("data." + p.entry + ".allow")) // the module of the verdict has been parsed with this name
+	allow := c.GetRulesExact(ast.MustParseRef("data." + p.entry + ".allow")) // can't panic: the verdict module parsed this name
 	for _, r := range reachable(c, allow, func(*ast.Rule) bool { return false }) {
 		if name := jobActionIn(r); name != "" {
 			out = append(out, warning("no_marker", r.Location,

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// expectWarning loads policies, which must work, and checks that there is one finding with the text, or none if that is empty.
+// expectWarning loads policies, which must compile. It expects one finding that contains want, or no findings if want is empty.
 func expectWarning(t *testing.T, what, dir, want string) {
 	t.Helper()
 	p, err := load(t.Context(), []string{dir}, "mezzo.authz", time.Now())

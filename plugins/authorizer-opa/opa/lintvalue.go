@@ -231,7 +231,7 @@ func (s *scope) field(v value, name string, t *ast.Term) value {
 		when = " with this action"
 	}
 	var nested []string
-	for _, owner := range []string{"executor", "framework"} { // the nearest first
+	for _, owner := range []string{"executor", "framework"} { // suggest the executor's field first
 		if o := v.schema.Properties[owner]; o != nil && o.Properties[name] != nil {
 			nested = append(nested, owner+"."+name)
 		}

@@ -57,7 +57,7 @@ func hasValue(r *ast.Rule) bool {
 
 func entryRules(c *ast.Compiler, entry string) (all []*ast.Rule) {
 	for _, name := range []string{"allow", "deny", "reason"} {
-		ref := ast.MustParseRef("data." + entry + "." + name) // the module of the verdict has been parsed with this name
+		ref := ast.MustParseRef("data." + entry + "." + name) // can't panic: compiling the verdict module parsed this name
 		all = append(all, c.GetRulesDynamicWithOpts(ref, ast.RulesOptions{IncludeHiddenModules: true})...)
 	}
 	return all

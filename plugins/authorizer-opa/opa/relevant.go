@@ -30,7 +30,7 @@ func (t *trace) excludes(ctx context.Context, m *ast.Module, condition string) b
 	}
 	c := t.policy.compiler
 	compiled, err := c.QueryCompiler().WithContext(ast.NewQueryContext().WithPackage(m.Package)).Compile(body.Copy())
-	if err != nil { // it needs the rule's variables
+	if err != nil { // the condition depends on the rule's variables
 		return false
 	}
 	if action, more := readsOfInput(c, compiled, map[*ast.Rule]bool{}); !action || more {

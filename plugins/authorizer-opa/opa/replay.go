@@ -25,7 +25,7 @@ func (a *Authorizer) Replay(ctx context.Context, r authorizer.ReplayRequest) (au
 		return authorizer.ReplayReport{}, err
 	}
 	c := a.replaying.Load()
-	if revision, _ := fingerprint(paths); c == nil || c.revision != revision { // policyAt reports the error
+	if revision, _ := fingerprint(paths); c == nil || c.revision != revision { // if fingerprint fails, policyAt reports the error
 		p, err := a.policyAt(ctx, paths)
 		if err != nil {
 			return authorizer.ReplayReport{}, err

@@ -95,7 +95,7 @@ func TestReplayComparesLoggedFilters(t *testing.T) {
 	}
 }
 
-// The cache, predicates and residuals must not change a result, not even hide a conflict.
+// The cache, predicates and residuals must not change any result. They must not hide a conflict either.
 func TestReplayAgreesWithDecisions(t *testing.T) {
 	t.Parallel()
 	conflicting := policyDir(t, `most := 4 if input.object.user == "root"
@@ -170,7 +170,7 @@ func TestShadow(t *testing.T) {
 	})
 }
 
-// The objects of a list have only the fields that the policies in force read.
+// A list's objects have only the fields that the active policies read, so a shadow policy that reads other fields is uncertain.
 func TestShadowOfAList(t *testing.T) {
 	t.Parallel()
 	for field, want := range map[string]string{"labels": "denied", "volumes": "uncertain"} {

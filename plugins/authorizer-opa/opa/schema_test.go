@@ -66,7 +66,7 @@ func TestOPAChecksWithTheSchemas(t *testing.T) {
 	}
 }
 
-// matches asks OPA's validator.
+// matches reports whether a document matches a schema, according to OPA's validator.
 func matches(t *testing.T, schema, document string) bool {
 	t.Helper()
 	results, err := rego.New(rego.Query("json.match_schema(input[0], input[1])[0] = x"), rego.StrictBuiltinErrors(true),
@@ -107,7 +107,7 @@ func TestSchemasValidateDocuments(t *testing.T) {
 	}
 }
 
-// The schema of all objects has one entry for each name.
+// The combined schema for all kinds of objects has only one entry per field name.
 func TestFieldsOfOneNameHaveOneType(t *testing.T) {
 	t.Parallel()
 	seen := map[string]authorizer.FieldInfo{}

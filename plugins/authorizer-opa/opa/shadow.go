@@ -35,8 +35,8 @@ const (
 type shadow struct {
 	path, entry string
 	log         *slog.Logger
-	process     *shadowProcess // used only by work; nil after it ends, until the next load
-	teams       teams          // the teams that the process has; used only by work
+	process     *shadowProcess // used only by the work method; nil from when the process ends until the next load
+	teams       teams          // the teams that the process has; used only by the work method
 	changed     chan struct{}
 	queue       chan shadowed
 	queuedBytes atomic.Int64

@@ -113,9 +113,9 @@ func ServeShadow() {
 	}
 	runtime.GOMAXPROCS(1)
 	debug.SetMemoryLimit(shadowMemory * 3 / 4)
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o600) // it shares the plugin's cgroup, and must be the first to go
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o600) // if the plugin's cgroup runs out of memory, kill this process first
 	jobs, busy := make(chan shadowJob), time.NewTicker(time.Hour)
-	go func() { // it also ends the process when the plugin has died
+	go func() { // this goroutine also exits the process if the plugin dies
 		for in := json.NewDecoder(os.Stdin); ; {
 			var job shadowJob
 			if in.Decode(&job) != nil {

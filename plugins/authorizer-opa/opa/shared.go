@@ -38,7 +38,7 @@ func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) err
 		return a.unpack(now.Data)
 	case now.Revision() != before.Revision():
 		if a.pushed == nil {
-			a.pushed = &candidate{policy: a.current.Load()} // it stays in force if the first push is rejected
+			a.pushed = &candidate{policy: a.current.Load()} // the current policy stays active if the first push is rejected
 		}
 		a.pushed.offer(compilePushed(ctx, now.Data, a.config.Package))
 	}

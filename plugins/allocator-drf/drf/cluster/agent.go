@@ -16,19 +16,19 @@ type Agent struct {
 	Uses    []Use
 	Used    resource.Resources // sum of all uses, without allocation role
 	free    resource.Resources // cached result of Available
-	Kept    resource.Resources // for requests
+	Kept    resource.Resources // resources that are set aside for requests
 	Fresh   bool               // whether free is up to date
 	bytes   int                // cached result of AvailableBytes, or 0
-	Filters []Filter           // sorted by the number of their client
-	expired uint64             // the last call of Expire that removed its filters
-	refused *Refusal           // of the latest filter
-	charges []*charge          // for refused, one for each principal
+	Filters []Filter           // sorted by Client.Number
+	expired uint64             // the value of State.Expires when Expire last cleaned up Filters
+	refused *Refusal           // the resources of the latest filter
+	charges []*charge          // what each principal is charged for the refused field
 	Loans   []*Loan            // the parts of the uses that are borrowed
-	Spare   vector.Vector      // unreserved total minus use, if there are guarantees
+	Spare   vector.Vector      // the free, unreserved amounts; only tracked if there are guarantees
 	// Passed has a bit for each client that has declined this agent in the current round. A round ends when all clients have been asked.
 	Passed   bits
-	Restarts int              // how often Passed was cleared before all had been asked
-	Index    int              // in State.AgentList
+	Restarts int              // how often Passed was cleared before all clients had been asked
+	Index    int              // the agent's index in State.AgentList
 	wastes   map[string]waste // by principal
 
 	occupants []occupant
@@ -40,11 +40,11 @@ type Agent struct {
 	// Weight scales the Effort charged for checking this agent against a client. It grows with the agent's number of resources.
 	Weight int
 
-	Candidate bool // in State.Candidates
-	Prompt    bool // in State.Prompt
-	Declined  bool // it's in State.Prompt only because of declined offers
-	declines  int  // how many more declined offers may put it in State.Prompt
-	Held      bool // in State.held
+	Candidate bool // the agent is in State.Candidates
+	Prompt    bool // the agent is in State.Prompt
+	Declined  bool // the agent is in State.Prompt only because of declined offers
+	declines  int  // how many more declined offers may put the agent in State.Prompt
+	Held      bool // the agent is in State.held
 	Gone      bool
 }
 
@@ -52,8 +52,8 @@ type Agent struct {
 type Use struct {
 	Client    *Client
 	Resources resource.Resources   // without allocation role
-	offers    []resource.Resources // the latest ones, which the framework may have used since
-	Asked     uint64               // the last sweep that asked to rescind its offers
+	offers    []resource.Resources // the latest offers; the framework may have used them since
+	Asked     uint64               // the number of the last sweep that asked to rescind this Use's offers
 }
 
 func newAgent(a allocator.Agent) *Agent {
@@ -194,7 +194,7 @@ func (st *State) RemoveAgent(id string) {
 	st.orphan(ag)
 	st.countTotal(ag, -1)
 	st.forgetLoans(ag)
-	ag.Gone, ag.Filters = true, nil // expiries keep the agent in memory
+	ag.Gone, ag.Filters = true, nil // drop the filters, because State.Expiries can keep the agent in memory
 	delete(st.Agents, id)
 	last := st.AgentList[len(st.AgentList)-1]
 	st.recheck(ag.Index)

@@ -50,15 +50,15 @@ func effortOf(minimums []resource.Quantities) int {
 // Effort tracks the work that the allocator has recently done for a principal.
 type Effort struct {
 	principal  string
-	frameworks int // that share it
+	frameworks int // number of frameworks that share this Effort
 	since      time.Time
 	Spent      int
-	throttled  bool   // in State.Throttled
-	Expiries   int    // of its filters
-	Refused    int    // bytes that the resources of its filters take
-	visit      uint64 // the last one that compared its filters or skipped its clients
-	Compares   int    // in that visit
-	Skips      int    // in that visit
+	throttled  bool   // this Effort is in State.Throttled
+	Expiries   int    // number of the principal's entries in State.Expiries
+	Refused    int    // bytes taken by the resources in the principal's filters
+	visit      uint64 // the last visit that compared the principal's filters or skipped its clients
+	Compares   int    // number of filters compared in that visit
+	Skips      int    // number of clients skipped in that visit
 }
 
 // Enter resets Compares and Skips if the allocator has begun a new visit to an agent.

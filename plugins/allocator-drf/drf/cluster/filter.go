@@ -38,7 +38,7 @@ func (a *Agent) refuse(now time.Time, c *Client, until time.Time) {
 	kept := slices.DeleteFunc(a.Filters[from:to], func(f Filter) bool {
 		return !f.Holds(now) || (!f.Until.After(until) && a.refused.Contains(f.Refused.Resources))
 	})
-	const most = 32 // otherwise, a client could pile them up by declining other ports each time
+	const most = 32 // filters per client; otherwise, a client could pile up filters by declining different ports each time
 	kept = slices.Delete(kept, 0, max(0, len(kept)+1-most))
 	a.Filters = slices.Replace(a.Filters, from+len(kept), to, Filter{Client: c, Refused: a.refused, Until: until, generation: c.Generation})
 }
@@ -71,7 +71,7 @@ type Expiry struct {
 	Agent      *Agent
 	client     *Client
 	charge     *charge // nil if there is no limit
-	generation uint64  // of the filter
+	generation uint64  // the filter's generation
 	number     uint64  // breaks ties
 }
 
@@ -123,7 +123,7 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	charged := ag.chargeTo(e)
 	if st.overcharged(e) && now.Sub(st.recounted).Abs() >= recountInterval {
 		st.recounted = now
-		latest, charges := ag.refused, ag.charges // Compact drops them if no filter has that refusal yet
+		latest, charges := ag.refused, ag.charges // save these, because Compact drops them if no filter uses that refusal yet
 		st.Compact()
 		ag.refused, ag.charges = latest, charges
 	}
@@ -190,7 +190,7 @@ type Refusal struct {
 
 // memoryOf estimates the size in bytes of a Refusal that holds the given resources.
 func memoryOf(r resource.Resources) int {
-	bytes := 64 + r.Size() // the rest is what structures take beyond their encoding
+	bytes := 64 + r.Size() // the constants estimate how much more the structs take than their encoding
 	for x := range r.All() {
 		bytes += 104 + 16*len(x.Set)
 		for i := range x.Reservations {

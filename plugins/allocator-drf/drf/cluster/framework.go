@@ -14,9 +14,9 @@ import (
 
 // Framework is a scheduler. If it hasn't subscribed, the allocator knows only which resources it uses.
 type Framework struct {
-	allocator.Framework      // without constraints, which the clients have
-	Known               bool // has subscribed
-	Requested           bool // has said what it waits for, even if that was nothing
+	allocator.Framework      // without its constraints, which are stored in the clients
+	Known               bool // the framework has subscribed
+	Requested           bool // the framework has sent its requests, even if the list was empty
 	Clients             []*Client
 	byRole              map[string]*Client
 	Effort              *Effort // shared with the other frameworks of the principal; nil if there is no limit
@@ -28,19 +28,19 @@ type Client struct {
 	Framework    *Framework
 	Role         string
 	Node         *share.Node[Client]
-	uses         int // number of agents where it uses something
+	uses         int // number of agents on which the client uses resources
 	Subscribed   bool
 	Suppressed   bool
-	CountsRanges bool                  // checking its own minimums may require counting ranges
+	CountsRanges bool                  // checking the client's minimums may require counting ranges
 	hasMinimum   bool                  // the framework has set its own minimum for the role
-	minimum      []resource.Quantities // cached, because each ask needs it
+	minimum      []resource.Quantities // the minimum offer sizes, cached because every check of an agent needs them
 	constraints  constraints
-	Effort       int    // to ask whether it can be offered an agent
-	Slot         int    // in Agent.Passed, or 0
+	Effort       int    // the cost of checking whether the client can be offered an agent
+	Slot         int    // the client's bit in Agent.Passed, or 0 if it has none
 	Generation   uint64 // filters of earlier generations are no longer in effect
 	Visit        uint64 // the last visit (see State.Visits) that considered the client
 
-	Occupied    vector.Vector // by its tasks and executors
+	Occupied    vector.Vector // what the client's tasks and executors occupy
 	Launched    vector.Vector // the sum of all increases of Occupied
 	BorrowVisit uint64        // the last visit that considered the client for a borrowed offer
 	lastDecline activity
@@ -116,7 +116,7 @@ func (st *State) drop(c *Client) {
 	st.Tree.Remove(c.Role, c.Node)
 	f.Clients = slices.Delete(f.Clients, i, i+1)
 	delete(f.byRole, c.Role)
-	c.Node = nil // filters and proposals may point to the client for a long time, and nobody pays for its memory anymore
+	c.Node = nil // free the node, because filters and proposals may keep the client in memory long after anybody is charged for it
 	if vector.IsSparse(len(f.Clients), cap(f.Clients)) {
 		f.Clients, f.byRole = append([]*Client(nil), f.Clients...), maps.Collect(maps.All(f.byRole))
 	}
@@ -170,7 +170,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	var left []*Client
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
-			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // tasks can keep the client, but don't pay for its memory
+			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // free these, since tasks can keep the client in memory
 			delete(st.DiskOnly, c)
 			delete(st.constrained, c)
 			unsubscribed(c)
@@ -229,7 +229,7 @@ func (st *State) RemoveFramework(id string, unsubscribed func(*Client)) {
 	if f == nil {
 		return
 	}
-	f.Framework, f.Known = allocator.Framework{ID: id, Principal: f.Principal}, false // its tasks keep their ports until they end
+	f.Framework, f.Known = allocator.Framework{ID: id, Principal: f.Principal}, false // keep Principal: tasks' ports still count against it
 	st.unsubscribe(f, nil, unsubscribed)
 	st.settle(f)
 	st.forgetIfUnused(f)

@@ -14,7 +14,7 @@ import (
 type Loan struct {
 	LoanKey
 	Agent      *Agent
-	Amounts    vector.Vector // of the resources that are neither reserved nor revocable
+	Amounts    vector.Vector // only resources that are neither reserved nor revocable
 	Since      time.Time
 	Preemption *Preemption // nil unless the task is being taken back
 }
@@ -132,7 +132,7 @@ func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 
 // Preemption says when a borrowing task has to end, and which role needs its resources.
 type Preemption struct {
-	Owner    string // a role
+	Owner    string // the role that needs the resources
 	Deadline time.Time
 	Needed   vector.Vector // the part of the task's resources that the owner needs
 }

@@ -35,7 +35,7 @@ func (a *Agent) untouched(c *Client, r resource.Resources) bool {
 		u.offers = slices.Delete(u.offers, i, i+1)
 		return true
 	}
-	u.offers = nil // it has used some of them
+	u.offers = nil // the client has used some of its offers
 	return false
 }
 

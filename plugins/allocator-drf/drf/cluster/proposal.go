@@ -14,7 +14,7 @@ type proposal struct {
 	agent     *Agent
 	client    *Client
 	resources resource.Resources
-	lentOn    *Agent // the agent whose loans include it; nil unless it's borrowed
+	lentOn    *Agent // the agent whose Loans include the proposal; nil unless the proposal is borrowed
 	uncounted bool   // no longer counted as allocated; see below
 }
 
@@ -59,7 +59,7 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	}
 	// The host is about to send an update that explains the refusal. Until then, a filter keeps the allocator from
 	// making the same proposal over and over.
-	if p.client.Subscribed { // a filter that holds must have a client in the tree
+	if p.client.Subscribed { // a filter that's in effect needs its client to be in the tree
 		st.FilterFor(now, p.agent, p.client, p.resources, 0)
 	}
 	// A tenant can cause refusals on purpose to make others wait for this agent. So count a refusal as an unused offer.

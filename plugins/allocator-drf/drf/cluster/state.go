@@ -39,12 +39,12 @@ type State struct {
 	// These say which agents the next cycle looks at; see mark.go.
 	Candidates []*Agent // marked for the next cycle
 	Prompt     []*Agent // marked for the next cycle, even if that comes before the interval is over
-	held       []*Agent // agents with resources that a quota didn't allow to offer
+	held       []*Agent // agents on which a quota is holding resources back
 	Urgent     bool     // the next cycle doesn't have to wait for the interval
 
 	// These limit the work for each principal; see effort.go.
 	Efforts   map[string]*Effort // by principal
-	Throttled []*Effort          // those that have run out
+	Throttled []*Effort          // the principals that have used up their budget
 	Reorder   bool               // Throttled has changed since the tree was last sorted
 	Visits    uint64             // number of times that a cycle has looked at an agent
 	Asked     int                // number of clients that the current call of Allocate has asked
@@ -60,8 +60,8 @@ type State struct {
 	lastID   uint64
 
 	BorrowingTasks int              // number of loans that are tasks
-	borrowed       vector.Vector    // what these tasks use
-	constrained    map[*Client]bool // the clients for which it's known which agents satisfy their constraints
+	borrowed       vector.Vector    // what the borrowing tasks use in total
+	constrained    map[*Client]bool // the clients that have cached which agents satisfy their constraints
 	DiskOnly       map[*Client]bool // the clients whose own minimum allows an offer of nothing but disk
 	Slots          slots
 	numbers        uint64
@@ -166,7 +166,7 @@ func (st *State) AddAllocated(framework, agent string, r resource.Resources) err
 			return fmt.Errorf("resources %s of framework %s have no allocation role", r, framework)
 		}
 		part := r.AllocatedTo(role).Unallocate()
-		if err := st.yield(ag, part.NonShared()); err != nil { // no proposal is in the way of a shared volume
+		if err := st.yield(ag, part.NonShared()); err != nil { // proposals never conflict over a shared volume
 			return err
 		}
 		if err := st.grant(ag, st.Client(framework, role), part); err != nil {
@@ -180,7 +180,7 @@ func (st *State) AddAllocated(framework, agent string, r resource.Resources) err
 func (st *State) Recover(now time.Time, u allocator.Recovered) error {
 	ag, f := st.Agents[u.Agent], st.Frameworks[u.Framework]
 	if ag == nil {
-		return nil // removed along with its uses
+		return nil // the agent was removed, and its uses with it
 	}
 	for _, role := range u.Resources.AllocationRoles() {
 		var c *Client
@@ -237,7 +237,7 @@ func (st *State) Convert(u allocator.Converted) error {
 	st.countTotal(ag, -1)
 	ag.set(changed)
 	st.countTotal(ag, 1)
-	if u.Framework != "" { // only now does the agent have what the framework gets
+	if u.Framework != "" { // do this after updating the agent, whose total must include the converted resources
 		if err := st.AddAllocated(u.Framework, u.Agent, u.To); err != nil {
 			return err
 		}

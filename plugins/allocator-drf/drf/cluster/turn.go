@@ -13,7 +13,7 @@ const restartsEach = 16
 // slots assigns small numbers to the clients that have passed, so that an agent needs only one bit per client. That
 // matters because a principal can make thousands of clients pass on every agent.
 type slots struct {
-	Clients []*Client // the client of slot n is at n-1
+	Clients []*Client // slot n belongs to Clients[n-1]
 	free    []int
 }
 
@@ -39,7 +39,7 @@ func (s *slots) release(agents []*Agent, clients []*Client) {
 			s.Clients[c.Slot-1], s.free, c.Slot = nil, append(s.free, c.Slot), 0
 		}
 	}
-	for i, word := range all { // 64 at a time, because there may be many clients and many agents
+	for i, word := range all { // clear 64 bits at a time, because there may be many clients and many agents
 		if word == 0 {
 			continue
 		}
@@ -79,11 +79,11 @@ const (
 
 // waste tracks how long a principal has held offers on an agent without using them.
 type waste struct {
-	round time.Duration // since all others were asked, or a task started or ended
+	round time.Duration // time wasted since all other principals were last asked, or since a task started or ended
 	// until is when the principal's wasted time drops back to zero. Each second without offers cancels one second of
 	// holding them. Unlike round, this field isn't reset when a task starts.
 	until time.Time
-	last  bool // it has exceeded grace, and comes last until then
+	last  bool // the principal has exceeded grace, so it's asked last until the time above
 }
 
 // Wasted records that all or part of an offer came back unused. An empty principal is ignored, because there's only one tenant then.
@@ -117,7 +117,7 @@ func (a *Agent) Wasters(now time.Time) (principals []string) {
 // Forgive resets the time that counts toward MaxRound, for all principals.
 func (a *Agent) Forgive(now time.Time) {
 	for principal, w := range a.wastes {
-		if w.until.After(now.Add(-grace)) { // it may still count for an offer that is out
+		if w.until.After(now.Add(-grace)) { // keep the entry, because it may still count toward an outstanding offer
 			a.wastes[principal] = waste{until: w.until, last: w.last}
 		} else {
 			delete(a.wastes, principal)

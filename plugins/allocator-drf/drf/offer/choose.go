@@ -21,9 +21,9 @@ type search struct {
 	plain   bool
 	skipped bool // a client has been skipped because it had passed
 
-	last        []string // principals that come after all others
-	skippedLast bool     // one of their clients has been skipped
-	askedAll    bool     // none of the others wants what is free
+	last        []string // the principals that are asked only after all others
+	skippedLast bool     // a client of one of those principals has been skipped
+	askedAll    bool     // all other principals have been asked, and none wants the free resources
 
 	reduced Reduction
 
@@ -48,7 +48,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 			s.run()
 		}
 	}
-	if s.askedAll && first { // later in a visit, only leftovers were refused, which doesn't count
+	if s.askedAll && first { // later searches in a visit only offer leftovers, so refusing those doesn't count
 		ag.Forgive(now)
 	}
 	return s.client, s.offer, s.borrowed
@@ -57,7 +57,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 // run asks the roles whose guarantee isn't met, then all other roles, and finally the roles that can borrow.
 func (s *search) run() {
 	if s.guarantees {
-		s.guarantees = false // unless it finds such a client
+		s.guarantees = false // set again below if any client is still below its guarantee
 		s.cluster.Tree.Walk(s.cluster.Tree.Root, s.cluster.BelowGuarantee, func(c *cluster.Client) bool {
 			s.guarantees = true
 			if !c.Node.Quota.Helps(s.agent.Spare) {
@@ -125,7 +125,7 @@ func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
 	var checked *cluster.Refusal
 	var covers, coversLimited bool
 	var forLimited resource.Resources
-	var waiting *cluster.Client // its principal has no effort left, so it won't be asked either
+	var waiting *cluster.Client // a client whose principal has no effort left, so it won't be asked either
 	for i := range ag.Filters {
 		f := &ag.Filters[i]
 		if f.Refused != checked {

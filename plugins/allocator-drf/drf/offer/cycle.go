@@ -14,15 +14,15 @@ import (
 type cycle struct {
 	agents []*cluster.Agent
 	at     int
-	prompt bool // it has only the agents that don't wait for the interval
+	prompt bool // the cycle covers only the agents that don't wait for the interval
 }
 
 // Offerer runs the offer cycles, which make both ordinary and borrowed offers.
 type Offerer struct {
 	cluster    *cluster.State
 	cycle      *cycle    // in progress, or nil
-	lastCycle  time.Time // the last full one
-	lastPrompt time.Time // the last cycle of any kind
+	lastCycle  time.Time // when the last full cycle began
+	lastPrompt time.Time // when the last cycle of any kind began
 	guarantees bool      // a client that wants offers may have less than its guarantee
 }
 
@@ -162,7 +162,7 @@ func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Alloca
 			out = make([]allocator.Allocation, 0, min(most, len(o.cycle.agents)-o.cycle.at))
 		}
 		out = append(out, proposed)
-		if ag.Available().IsEmpty() || ag.OnlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
+		if ag.Available().IsEmpty() || ag.OnlySparePortsFree() { // hardly anybody wants only ports, and asking every client is slow
 			return out, true, nil
 		}
 	}

@@ -38,7 +38,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 	}
 	switch satisfied, known := o.cluster.Satisfies(now, c, ag); {
 	case !known:
-		o.cluster.Mark(ag) // for the next cycle
+		o.cluster.Mark(ag) // try again in the next cycle
 		return refuse(allocator.ReasonShare)
 	case !satisfied:
 		return refuse(allocator.ReasonConstraint)
@@ -56,7 +56,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		return refuse(allocator.ReasonCapability)
 	}
 	if usable.Len() < free.Len() {
-		last = &Reduction{} // others may be able to use more
+		last = &Reduction{} // don't share the cache, because other clients may be able to use more
 	}
 	reused := last.reason != "" && last.quota == c.Node.Quota
 	if !reused {
@@ -79,7 +79,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		case v.capped:
 			v.Reason = reason
 		case forRole.Len() < free.Len() && cluster.Enough(o.cluster.Minimum(c), free):
-			v.Reason = allocator.ReasonReserved // the rest, such as ports, isn't worth an offer alone
+			v.Reason = allocator.ReasonReserved // the unreserved remainder, such as ports, is too little for an offer
 		}
 		return v
 	}

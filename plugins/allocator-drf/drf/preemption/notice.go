@@ -88,7 +88,7 @@ func (p *Preemptor) fillNotice(now time.Time, n *allocator.Notice, tasks []*clus
 		}
 	}
 	slices.Sort(n.Tasks)
-	n.Resources, _ = resource.New(lacking...) // a part of valid resources is valid
+	n.Resources, _ = resource.New(lacking...) // can't fail, because a subset of valid resources is also valid
 }
 
 func (p *Preemptor) wakeAt(at time.Time) {

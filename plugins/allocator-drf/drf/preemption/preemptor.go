@@ -31,7 +31,7 @@ type Preemptor struct {
 	Owners      []*Owner        // the owners that the last plan makes room for
 	targets     []*cluster.Loan // the tasks that are being taken back
 	sent        map[noticeKey]allocator.Notice
-	notices     []allocator.Notice // for the next calls of TakeBack
+	notices     []allocator.Notice // queued for the next calls of TakeBack
 	rescissions []allocator.Rescission
 }
 

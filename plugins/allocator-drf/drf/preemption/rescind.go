@@ -26,8 +26,8 @@ type sweep struct {
 	number uint64  // see cluster.Use.Asked
 	factor float64 // the next round asks for this multiple of what is lacking
 	begins time.Time
-	next   time.Time // of the next round
-	active bool      // something may be lacking
+	next   time.Time // when the next round is due
+	active bool      // a guarantee may be unmet, or a limit exceeded
 	rest   []allocator.Rescission
 }
 

@@ -16,16 +16,16 @@ type candidate struct {
 	reserved vector.Vector // the part of the room that is reserved for the owner's role
 	victims  []*victim
 	gpuUse   cluster.GPUUse  // zero unless the owner needs GPUs
-	cost     *preemptionCost // to fit one more of the piece that is being placed
+	cost     *preemptionCost // the cost of fitting one more copy of the piece that is being placed
 }
 
 // preemptionCost describes the victims that must be taken to fit more pieces of a request on a candidate.
 type preemptionCost struct {
-	pieces       int // 0 if none would fit
+	pieces       int // how many pieces would fit; 0 if none
 	tasks        int
 	sizes        [victimKinds]float64
 	oldest       time.Time
-	ordinaryGPUs int64 // of the candidate; see cluster.GPUUse
+	ordinaryGPUs int64 // the GPUs that ordinary tasks use on the candidate; see cluster.GPUUse
 }
 
 func (cand *candidate) lacking() vector.Vector {
@@ -168,7 +168,7 @@ func (cand *candidate) include(one *candidate) {
 			v.candidate, cand.victims = cand, append(cand.victims, v)
 		}
 	}
-	if one.Room.Get(vector.CPUs) > 0 && one.Room.Get(vector.Mem) > 0 { // no task could use the rest without them
+	if one.Room.Get(vector.CPUs) > 0 && one.Room.Get(vector.Mem) > 0 { // without cpus and mem, no task could use the agent's other resources
 		cand.Room.AddAll(one.Room.Beyond(one.reserved), 1)
 	}
 }
@@ -212,12 +212,12 @@ func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candid
 		}
 	}
 	for first := true; left > 0 && len(open) > 0; first = false {
-		if first || left < most { // room for more pieces than are left is wasted, which changes the order
+		if first || left < most { // sort again, because room beyond the remaining pieces doesn't count in a cost
 			sim.work += len(open)
 			slices.SortStableFunc(open, cheaper)
 		}
 		best := open[0]
-		o.victims = append(o.victims, sim.takeFor(o, best, piece)...) // empty if their role has since fallen to its guarantee
+		o.victims = append(o.victims, sim.takeFor(o, best, piece)...) // none if the victims' role is now down to its guarantee
 		left -= best.Add(piece, best.Room, left)
 		if open = open[1:]; updateCost(best) {
 			at, _ := slices.BinarySearchFunc(open, best, cheaper)

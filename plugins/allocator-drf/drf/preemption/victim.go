@@ -13,12 +13,12 @@ import (
 type victimKind int
 
 const (
-	overdueTask victimKind = iota // the host is already ending it
+	overdueTask victimKind = iota // the host is already ending the task
 	borrowedOffers
 	ordinaryOffers
 	notifiedTask
 	runningTask
-	otherOwnersTask // has a notice for another owner, who would have to wait anew
+	otherOwnersTask // the task has a notice for another owner, who would have to start waiting again
 	victimKinds
 )
 
@@ -123,7 +123,7 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 // its guarantee for a resource that the owner needs and has a guarantee for. A victim also qualifies if it's entirely
 // outside its role's guarantee, so that an owner can get CPUs to go with its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
-	if v.role == o.Client.Role { // only offers are taken: borrowed ones, and those of frameworks that have no request
+	if v.role == o.Client.Role { // in the owner's role, take only borrowed offers and the offers of frameworks that have no request
 		if v.task != nil || o.request == nil {
 			return false
 		}

@@ -24,8 +24,8 @@ type Set struct {
 
 	Source  map[string]allocator.Quota // what the host has sent
 	Lends   bool                       // a role lends, or something has been borrowed; until then, all balances are zero
-	Pool    balance                    // of the whole cluster
-	awaited []AwaitedAmount            // the entries of Role.awaited, of all roles
+	Pool    balance                    // the balance of the whole cluster
+	awaited []AwaitedAmount            // the amounts that NoteAwaited has recorded, for all roles
 }
 
 // Role is a role's quota. Nil stands for a role that no quota applies to.
@@ -246,8 +246,8 @@ func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bo
 	var (
 		excess = make([]resource.Resource, 0, 4)
 		reason allocator.ReasonCode
-		last   string // resources are sorted by name
-		given  int64  // of that name
+		last   string // the previous resource's name; resources are sorted by name
+		given  int64  // the amount given so far of the resource with that name
 	)
 	for x := range r.All() {
 		if x.Name != last {
@@ -269,7 +269,7 @@ func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bo
 	over, err := resource.New(excess...)
 	cut := r.Minus(over) // this doesn't read the ports, which can have thousands of ranges
 	if lost := func(name string) bool { return cut.Amount(name) == 0 && r.Amount(name) > 0 }; Ordinary(cut) && (lost("cpus") || lost("mem")) {
-		cut = resource.Resources{} // no task could use the rest, and others would lack it
+		cut = resource.Resources{} // without cpus or mem, no task could use the rest, so leave it for other roles
 	}
 	return cut, reason, err
 }

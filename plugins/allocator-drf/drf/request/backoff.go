@@ -27,7 +27,7 @@ type pauseScope int
 
 const (
 	allRequests   pauseScope = iota
-	largeRequests            // those that exceed the fair share
+	largeRequests            // requests that exceed the fair share
 )
 
 type pauseKey struct {
@@ -48,8 +48,8 @@ func (q *Queue) pauseOf(r *Request) (time.Time, pauseScope) {
 // attempt is the progress of a request since it got in line.
 type attempt struct {
 	began        time.Time
-	launched     vector.Vector // Client.Launched at that time
-	firstKept    time.Time     // when something was first kept, or zero
+	launched     vector.Vector // Client.Launched when the attempt began
+	firstKept    time.Time     // when resources were first kept for the request, or zero
 	mostKept     vector.Vector // the most that has been kept
 	grew         time.Time     // when mostKept last grew
 	atShareSince time.Time     // when the request reached its fair share and stopped growing, or zero
@@ -73,7 +73,7 @@ type launchCheck struct {
 	deadline  time.Time
 	keptFor   time.Duration
 	offered   []*Assignment // nil if the request was withdrawn before it was offered its room
-	preempted bool          // the request was an owner's, so tasks may have been preempted for it
+	preempted bool          // the request belonged to a preemption.Owner, so tasks may have been preempted for it
 	finished  bool          // the check has passed, or the deadline is over
 }
 

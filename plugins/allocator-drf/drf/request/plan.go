@@ -66,7 +66,7 @@ func (q *Queue) Unpin(r *Request) {
 // all kept room first.
 func (p *planner) plan() (plan []*Assignment, fits bool) {
 	p.seen = make(map[*cluster.Agent]*Candidate)
-	for _, c := range p.request.assignments { // among equals, the agents of the last plan stay
+	for _, c := range p.request.assignments { // start with the last plan's agents, so that they win ties
 		p.candidateOf(c.Agent)
 	}
 	for _, piece := range p.request.Pieces {

@@ -15,7 +15,7 @@ import (
 type state int
 
 const (
-	pending      state = iota // not considered yet since it changed or was served
+	pending      state = iota // the request hasn't been considered since it changed or was served
 	inactive                  // the framework is disconnected or has suppressed the role
 	Uncontended               // no other framework wants offers
 	overShare                 // the role already has its fair share

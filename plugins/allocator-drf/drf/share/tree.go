@@ -28,15 +28,15 @@ const selfName = "."
 type Tree[C any] struct {
 	Root      *Node[C]
 	Roles     map[string]*Node[C]
-	Total     vector.Vector // of the whole cluster
-	excluded  map[int]bool  // names that don't count towards shares
+	Total     vector.Vector // the whole cluster's resources
+	excluded  map[int]bool  // the resources that don't count toward shares, by their number in vector.Names
 	weights   map[string]float64
 	Stale     bool // all shares have to be recomputed, because the total or weights changed
 	Past      pastUse
 	takesPart func(*C) bool // whether a client belongs in the order
 
 	Random                        *rand.Rand
-	RandomRoles, RandomFrameworks bool // ignore their shares
+	RandomRoles, RandomFrameworks bool // order roles or frameworks randomly instead of by share
 }
 
 // Node is a role, the group of a role's own frameworks, or a framework in a role.
@@ -44,14 +44,14 @@ type Node[C any] struct {
 	// Walk reads these fields for every node on every agent, so they're kept together to share a cache line.
 	Client *C          // set for a framework in a role
 	order  []*Node[C]  // the active children, the smallest share first
-	Quota  *quota.Role // the nearest one that applies
+	Quota  *quota.Role // the nearest quota that applies to the node
 
 	name   string
 	Parent *Node[C]
 	Weight float64
 	Alloc  vector.Vector  // what's allocated here and below
 	shared map[string]int // number of uses of each shared volume (see SharedUse.Key), or nil
-	peak   int            // the most entries that shared has had since it was made
+	peak   int            // the most entries that the shared map has had since it was created
 	count  uint64         // number of allocations so far; breaks ties between equal shares
 	Share  float64
 	past   vector.Vector // average use, if that counts toward shares
@@ -64,7 +64,7 @@ type Node[C any] struct {
 	Fair     vector.Vector // see fair.go
 
 	Kids map[string]*Node[C]
-	most int // number of kids since the map was made
+	most int // the most entries that Kids has had since it was created
 }
 
 // NewTree returns a tree without roles.
