@@ -71,7 +71,7 @@ func (c *copyCommand) downloadIndex(ctx context.Context, t jobtask.Task, from, f
 		away.Store(t.Agent, err)
 	}
 	if err != nil {
-		_ = os.Remove(folder) // a folder that has files stays
+		_ = os.Remove(folder) // this removes the folder only if it's empty
 	}
 	return err
 }

@@ -57,12 +57,13 @@ func (e *evacuation) addWindow(ctx context.Context, timeout time.Duration) error
 func (e *evacuation) removeWindow(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	window, _, _ := e.scheduled(ctx) // the next drain or reactivation tries again
+	window, _, _ := e.scheduled(ctx) // on error, the next drain or reactivation removes the window
 	if window == nil {
 		return false
 	}
 	body, _ := json.Marshal(e.machines())
-	if err := e.client.Post(ctx, "/maintenance/cancel", body); err != nil && !leader.IsStatus(err, http.StatusBadRequest) { // or it's gone already
+	// A 400 status means that the window is already gone.
+	if err := e.client.Post(ctx, "/maintenance/cancel", body); err != nil && !leader.IsStatus(err, http.StatusBadRequest) {
 		e.say("cannot remove the drain from the maintenance schedule (run `mezzo maintenance cancel %s`): %v", e.host, err)
 	}
 	return true

@@ -107,7 +107,7 @@ func (f *forwarding) open(ctx context.Context, ports []*forwardedPort) error {
 	}
 	box, notRunning := f.client.Container(task)
 	if notRunning != nil && task.GetTaskId().GetValue() == f.ref {
-		return notRunning // an ID never means another task
+		return notRunning // unlike a name, a task ID can't refer to a later task, so there's no point in waiting
 	} else if notRunning != nil {
 		f.say("%v; connections will fail until %s runs", notRunning, f.ref)
 	}
@@ -179,7 +179,7 @@ func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 func (f *forwarding) carry(ctx context.Context, to *client.Forwarder, p *forwardedPort, conn net.Conn, end func(error)) {
 	tunnel, err := to.Connect(ctx, p.remote)
 	if err == nil {
-		_ = tunnel.Relay(ctx, conn) // resets are common, and the user's program gets them
+		_ = tunnel.Relay(ctx, conn) // connection resets are common, and the user's program sees them anyway
 		return
 	}
 	switch refusal, _ := errors.AsType[*leader.StatusError](err); {

@@ -22,7 +22,7 @@ func parseForwardedPorts(args []string) (all []*forwardedPort, err error) {
 	for _, arg := range args {
 		p := &forwardedPort{remote: arg}
 		if local, remote, found := strings.Cut(arg, ":"); found {
-			if p.local, p.remote = local, remote; local == "" { // as with kubectl
+			if p.local, p.remote = local, remote; local == "" { // as in kubectl, ":PORT" picks any free local port
 				p.local = "0"
 			}
 			_, err = strconv.ParseUint(p.local, 10, 16)

@@ -35,7 +35,6 @@ func (l *jobLookup) addSchedulerFlag(cmd *cobra.Command, o *Options) {
 	cmd.Flags().String("scheduler", "", "`ADDRESS` of the job scheduler, as for 'mezzo job' (env MEZZO_SCHEDULER)")
 }
 
-// addFlags adds the flags that choose one of a job's tasks.
 func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
 	l.addSchedulerFlag(cmd, o)
 	f := cmd.Flags()
@@ -62,7 +61,7 @@ func (l *jobLookup) connection() (args []string) {
 			return
 		}
 		value := f.Value.String()
-		if f.Name == "master" { // this flag doesn't keep its value
+		if f.Name == "master" { // this flag's Value doesn't store the addresses
 			value = strings.Join(l.login.Masters, ",")
 		}
 		args = append(args, "--"+f.Name+"="+value)

@@ -16,7 +16,7 @@ type jobFollower struct {
 	*logs
 
 	copying copiers
-	open    map[string]openTask // by ID, the tasks that haven't ended
+	open    map[string]openTask // the tasks that haven't ended, by ID
 	began   bool
 }
 
@@ -45,7 +45,7 @@ func (l *logs) followJob(ctx context.Context, ref string, flags []string) error 
 
 // isHidden reports whether the user may see a task's job, but not the task itself.
 func (l *logs) isHidden(ctx context.Context, t jobtask.Task) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the followers handle an unreachable agent
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // don't wait long: the file readers handle an unreachable agent
 	defer cancel()
 	_, _, err := fromScheduler(l.client, t).sandbox.Read(ctx, l.file, 0)
 	return errors.Is(l.jobs.explain(ctx, l.client, err), errOnlyJob)
@@ -66,7 +66,8 @@ func (f *jobFollower) handle(ctx context.Context, t jobtask.Task) {
 	}
 	close(one.ended)
 	delete(f.open, t.ID)
-	if t.Label == "" || !known { // an instance's lines come before its successor's, and ended tasks are read one at a time
+	// Wait for the last lines, so that they come before the next instance's lines, and so that ended tasks are read one at a time.
+	if t.Label == "" || !known {
 		for _, printed := range one.printed {
 			<-printed
 		}

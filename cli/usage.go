@@ -93,7 +93,7 @@ func (u *usageCommand) run(cmd *cobra.Command, o *Options) error {
 	if !u.ofJobs() {
 		ctx, cancel := context.WithTimeout(cmd.Context(), 3*time.Second)
 		defer cancel()
-		jobs, _ := u.readJobUsage(ctx, c, allocator.UsageRequest{Since: time.Now().UTC()}) // a cluster needn't have a job scheduler
+		jobs, _ := u.readJobUsage(ctx, c, allocator.UsageRequest{Since: time.Now().UTC()}) // the cluster may have no job scheduler
 		report.Budgets = jobs.Budgets
 	}
 	return o.Print(cmd.OutOrStdout(), report.rows(usageColumns(u.by), q.Step > 0))

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/quota"
 )
 
-// Result is what becomes of an Entry.
+// Result says what the migration does with an Entry.
 type Result string
 
 // The possible results. Kept means that the destination already has a different value, and keeps that value.
@@ -78,7 +78,7 @@ func (e Entry) key() string { return e.Kind + " " + e.Name }
 
 func quotaEntries(status *quota.QuotaStatus) (all State) {
 	configs := status.GetConfigs()
-	if len(configs) == 0 { // before Mesos 1.9, a quota has only guarantees, which are its limits, too
+	if len(configs) == 0 { // before Mesos 1.9, a quota has only guarantees, which also act as its limits
 		for _, info := range status.GetInfos() { //nolint:staticcheck // all that those versions have
 			amounts := map[string]*mesos.Value_Scalar{}
 			for _, r := range info.GetGuarantee() {

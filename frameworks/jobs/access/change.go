@@ -130,7 +130,7 @@ func (t *Team) refuseStep(ctx context.Context, state *job.State, s step, v verdi
 	}
 	visible, err := t.isVisible(ctx, state.Job(s.job))
 	what := s.verb + " " + s.target
-	if !visible && s.missing == nil && s.record != grantRecord { // whether it would be scaled or restarted depends on the hidden job
+	if !visible && s.missing == nil && s.record != grantRecord { // saying "scale" or "restart" would leak facts about the hidden job
 		what = opRun.verb + " " + s.target
 	}
 	refusal := t.refuse(ctx, s.record, s.target+s.detail, what, v)

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Claims (hosts, ports and front doors) rest on the team's rights, so a job keeps its claims when its author leaves. That's
+// Claims (hosts, ports and front doors) depend on the team's rights, so a job keeps its claims when its author leaves. That's
 // why the scheduler also queries the policies as the team, both when a user makes a claim and when the policies change.
 
 // askAsTeam returns an Authorize function that uses the team's own credentials.

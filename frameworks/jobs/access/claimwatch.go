@@ -70,7 +70,7 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 		w.checks[j.Name] = earlier[j.Name]
 	}
 	var failed error
-	for _, j := range jobs { // a job that fails, or keeps changing, must not shield the others
+	for _, j := range jobs { // keep going after an error, so that one job can't keep the others from being checked
 		failed = cmp.Or(w.check(ctx, j), failed)
 	}
 	return failed

@@ -17,7 +17,7 @@ var singleFields = []string{"user", "image", "seccomp_profile"}
 // per task, as if that task were the main task. Otherwise, a rule about task.image or labels would miss the other tasks.
 func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts []verdict, _ error) {
 	for len(verdicts) < len(objects) {
-		var copies []object // about one question's worth, because each job can have dozens of tasks
+		var copies []object // one batch of about MaxObjects copies; batching is needed because a job can have dozens of tasks
 		starts := []int{0}
 		for n := len(verdicts); n < len(objects) && len(copies) < remoteauth.MaxObjects; n++ {
 			copies = append(copies, forEachTask(objects[n])...)
@@ -44,7 +44,7 @@ func forEachTask(o object) (copies []object) {
 		return []object{o}
 	}
 	whole := fieldsOf(j)
-	tasks, executor := j.team.team.Preview(j.version) // in the order of the members
+	tasks, executor := j.team.team.Preview(j.version) // the tasks are in the same order as Task.Members
 	for n, m := range j.version.Spec.Task.Members() {
 		own, _ := describeTasks(tasks[n:n+1], executor)["task"].(map[string]any)
 		task, _ := j.tasks["task"].(map[string]any)
@@ -55,7 +55,7 @@ func forEachTask(o object) (copies []object) {
 		fields := maps.Clone(whole)
 		fields["task"], fields["labels"] = present(task), job.Merge(j.version.Spec.Task.Labels, m.Task.Labels)
 		copies = append(copies, plainObject{authorizer.FieldsOf(present(fields)), j.standing()})
-		if pod := &j.version.Spec.Task; n == 0 && pod.IsPod() && pod.Seccomp != "" { // its executor has a profile of its own
+		if pod := &j.version.Spec.Task; n == 0 && pod.IsPod() && pod.Seccomp != "" { // the pod's executor has its own seccomp profile
 			fields, task = maps.Clone(fields), maps.Clone(task)
 			fields["task"], task["seccomp_profile"] = task, pod.Seccomp
 			copies = append(copies, plainObject{authorizer.FieldsOf(fields), j.standing()})

@@ -130,7 +130,7 @@ type Permit struct {
 // ForScheduler decides whether a caller may access a part of the scheduler, such as Metrics.
 func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part string) (Permit, error) {
 	action := authorizer.ViewScheduler
-	if part == Backup || part == Audit { // both have what is private to each team
+	if part == Backup || part == Audit { // backups and audit records contain every team's private data
 		action = authorizer.ManageScheduler
 	}
 	o := plainObject{authorizer.FieldsOf(present(map[string]any{"part": part, "membership": membership})), Standing{Membership: membership}}

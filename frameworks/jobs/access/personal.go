@@ -191,7 +191,7 @@ func userRefusal(s *job.Spec, users []string) string {
 		return fmt.Sprintf("the team's tasks run as the person who starts them, but %s isn't among its users in teams.hcl", s.Person)
 	}
 	for _, task := range s.Task.AllTasks() {
-		if task.User != s.Person { // a Docker parameter that names a different user than Task.User is invalid
+		if task.User != s.Person { // no need to check Docker parameters: one that names a different user than Task.User is invalid
 			return fmt.Sprintf("the team's tasks run as the person who starts them, so this job can only run as %s; remove its user", s.Person)
 		}
 	}

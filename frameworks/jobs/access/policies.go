@@ -43,7 +43,7 @@ type Authorize func(ctx context.Context, credentials string, q remoteauth.Questi
 // Policies gets authorization decisions from the cluster's policies. It's safe for concurrent use.
 type Policies struct {
 	authorize Authorize
-	turns     turn.Lines // by team and principal, because all teams have the same principal in a cluster without logins
+	turns     turn.Lines // keyed by team as well as principal, because without logins all teams have the same principal
 	answers   *lru.Cache[answerKey, remembered]
 	epoch     *atomic.Int64
 	// absent is set if the most recent answer came from a master that has no policies for jobs.
@@ -76,7 +76,7 @@ func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 
 // NewPolicies returns Policies with an empty cache. Whenever the teams change, the caller must change epoch to expire the cache.
 func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
-	answers, _ := lru.New[answerKey, remembered](maxAnswers) // the size is valid
+	answers, _ := lru.New[answerKey, remembered](maxAnswers) // can't fail: the size is positive
 	return &Policies{authorize: authorize, answers: answers, epoch: epoch}
 }
 
@@ -92,7 +92,8 @@ func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (re
 	}
 	ticket := admit.From(ctx)
 	class, seated := ticket.Seated()
-	if !seated || class != admit.Reads { // a change keeps its seats, because they limit how many reach the team's loop
+	// Only reads give up their admission seats while they wait. For changes, the seats limit how many reach the team's loop at once.
+	if !seated || class != admit.Reads {
 		return p.askInTurn(ctx, c, q, key, cacheable)
 	}
 	ticket.Pause()
@@ -128,7 +129,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q remoteauth.Questio
 		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
 	case !optional || isAboutCaller(err):
 		return answer, undecided(err)
-	case !absent && p.answered.Load() != answered: // not an outage: the caller's own questions may have delayed this one
+	case !absent && p.answered.Load() != answered: // the master answered others, so it's up; the caller's own questions may be the delay
 		return answer, fmt.Errorf("%w: the master is too busy to ask the policies about this request; try again", job.ErrUnavailable)
 	default:
 		next = next.inOutage(q, epoch)

@@ -172,7 +172,7 @@ func (t *Team) sift(ctx context.Context, action authorizer.Action, objects []obj
 	}
 	size := len(objects)
 	if action == authorizer.ViewJobEndpoints {
-		size = 1 // only answers about one object are remembered for an outage
+		size = 1 // ask about one object at a time, because only such answers are cached for use in an outage
 	}
 	for batch := range slices.Chunk(objects, size) {
 		verdicts, err := t.policies.filter(ctx, t.caller, action, answer, batch)

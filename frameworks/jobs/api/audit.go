@@ -72,7 +72,7 @@ type wrongSecrets struct {
 }
 
 func newWrongSecrets() *wrongSecrets {
-	addresses, _ := lru.New[string, *rate.Limiter](maxAddresses) // the size is valid
+	addresses, _ := lru.New[string, *rate.Limiter](maxAddresses) // can't fail: the size is positive
 	return &wrongSecrets{all: rate.NewLimiter(rate.Every(intervalOfAll), burstOfAll), addresses: addresses}
 }
 

@@ -63,7 +63,7 @@ func (c *Client) PushImage(ctx context.Context, p Push) (sent int64, _ error) {
 	if p.Job != nil {
 		offer.Job = *p.Job
 	}
-	for round := 0; ; round++ { // the next round waits for the copies, and finds what a new leader lacks
+	for round := 0; ; round++ { // each later round waits for replication, and finds any blobs that a new leader lacks
 		lacking, size, err := c.offerBlobs(ctx, offer, blobs)
 		if err != nil || len(lacking) == 0 {
 			return sent, err

@@ -15,13 +15,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// flakyScheduler breaks off the second transfer, and takes three offers to copy each upload.
+// flakyScheduler aborts the second transfer. It reports each upload as still being copied for the first three requests.
 type flakyScheduler struct {
 	sync.Mutex
 
 	transfers    int
 	largestOffer int64
-	// offersLeft has the uploads that have arrived.
+	// offersLeft maps each upload that has arrived to the number of requests left until it counts as stored.
 	offersLeft map[string]int
 }
 

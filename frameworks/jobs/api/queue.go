@@ -26,7 +26,7 @@ type QueuedJob struct {
 	Demand  Demand `json:"demand"`
 	// Waiting says why the instances are waiting.
 	Waiting string `json:"waiting,omitempty"`
-	// Start estimates the latest time at which the next instance will have room. It's left out if the jobs' timeouts allow no estimate.
+	// Start estimates when, at worst, resources will be free for the next instance. It's left out if the jobs' timeouts allow no estimate.
 	Start time.Time `json:"estimated_start,omitzero"`
 }
 

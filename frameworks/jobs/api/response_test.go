@@ -61,7 +61,7 @@ func TestEndpointsKeepNoOldState(t *testing.T) {
 	runtime.KeepAlive(team)
 }
 
-// pacedClient reads one piece of a response for each value on read.
+// pacedClient is a slow client. It accepts one write of the response for each value sent on the read channel.
 type pacedClient struct {
 	*httptest.ResponseRecorder
 

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// The masters use TLS, and the scheduler's first one doesn't lead. test/web signs in with a real master.
+// The masters use TLS, and the scheduler is configured with a master that isn't the leader. The tests in test/web use a real master.
 func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 	t.Parallel()
 	leading := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -47,7 +47,7 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 			}
 			w, r := httptest.NewRecorder(), httptest.NewRequest(method, "http://jobs:5055"+path, nil)
 			r.TLS, r.Header = state, header
-			(&Server{Masters: masters, Peers: peers}).Handler().ServeHTTP(w, r) // another scheduler each time
+			(&Server{Masters: masters, Peers: peers}).Handler().ServeHTTP(w, r) // each request goes to a new scheduler
 			return w
 		}
 		if got := send(http.MethodPost, remoteauth.SessionPath, http.Header{}).Header().Get("Set-Cookie"); got != want {

@@ -56,7 +56,7 @@ func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffe
 			return false, err
 		}
 		err = c.sendUpload(ctx, digest, offer, content, progress)
-		_ = content.Close() // only read from
+		_ = content.Close() // the content was only read, so a Close error doesn't matter
 		if status, answered := errors.AsType[*leader.StatusError](err); answered && (status.Status != http.StatusServiceUnavailable || attempt == maxSends) {
 			return false, plainError{status}
 		}

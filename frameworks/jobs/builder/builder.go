@@ -101,7 +101,7 @@ func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (
 	if err := b.run(ctx, dir, append(args, arguments(build)...)); err != nil {
 		return nil, err
 	}
-	id, err := os.ReadFile(idFile) // another build may have taken the tag
+	id, err := os.ReadFile(idFile) // use the image's ID, because another build may have taken over the tag
 	if err != nil {
 		return nil, fmt.Errorf("read the image's ID: %w", err)
 	}

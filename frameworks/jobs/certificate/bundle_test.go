@@ -42,7 +42,7 @@ func (i identity) certificatePEM() string { return encode("CERTIFICATE", i.certi
 
 func (i identity) both() string { return i.keyPEM() + i.certificatePEM() }
 
-// sign makes a certificate that lasts for 90 days. The zero identity has it sign itself.
+// sign makes a certificate that lasts for 90 days. If i is the zero identity, the certificate is self-signed.
 func (i identity) sign(key crypto.Signer, name string, hosts ...string) identity {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, DNSNames: hosts, IPAddresses: []net.IP{{127, 0, 0, 1}}, IsCA: len(hosts) == 0, BasicConstraintsValid: true,

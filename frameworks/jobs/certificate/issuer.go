@@ -41,7 +41,7 @@ func newIssuer(settings job.ACME, key crypto.Signer) *issuer {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if settings.CA != "" {
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(settings.CA)) // the job's normalization has checked it
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(settings.CA)) // the CA was validated along with the job
 	}
 	return &issuer{settings: settings, key: key, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
 }
@@ -95,7 +95,7 @@ func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
 		return nil, err
 	}
 	if err != nil && !i.contactSent {
-		_, _ = client.UpdateReg(ctx, account) // certificates don't depend on the address
+		_, _ = client.UpdateReg(ctx, account) // ignore errors: orders work even if the e-mail address is out of date
 	}
 	i.contactSent = true
 	return client, nil

@@ -126,7 +126,7 @@ func (k *Keeper) put(changes map[string][]byte, name string, h host) {
 		changes[hostPrefix+name] = nil
 		delete(k.hosts, name)
 	default:
-		changes[hostPrefix+name], _ = json.Marshal(h) // only plain values
+		changes[hostPrefix+name], _ = json.Marshal(h) // can't fail: a host has only plain values
 		k.hosts[name] = h
 	}
 }
@@ -168,7 +168,7 @@ func (o outdatedCertificates) add(h host, size int) bool {
 
 // review updates a host's team, and loads its certificate from the claim's secret. It reports whether the secret has a valid certificate.
 func (k *Keeper) review(h *host, c Claim, now time.Time) bool {
-	if h.Own.PEM != "" { // format 5 of the store has a copy for each host
+	if h.Own.PEM != "" { // convert from store format 5, in which each host has its own copy of the PEM text
 		own, text := h.Own.split()
 		h.Own, k.texts[own.Digest] = own, text
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// world is a store, and the demand on a keeper whose passes the test calls.
+// world holds a Keeper, its store and its Demand. The test runs the Keeper's passes itself.
 type world struct {
 	*testing.T
 
@@ -74,7 +74,7 @@ func (w *world) after(d time.Duration) []string {
 	return must(w.keeper.pass(w.now))
 }
 
-// order carries out the orders that are due after some time, and returns how many there were.
+// order lets d pass, runs the certificate orders that are then due, and returns how many there were.
 func (w *world) order(ctx context.Context, d time.Duration) int {
 	var running sync.WaitGroup
 	due := w.after(d)
@@ -90,7 +90,7 @@ func (w *world) stored() Stored { return Read(w.state(StoreName)) }
 
 func (w *world) served(host string) string { return string(w.stored().tls().Certificates[host]) }
 
-// expect checks what the doors get for a claim's host, and what its team is told.
+// expect checks the certificate that the front doors get for a claim's host, and the problem that the claim's team sees.
 func (w *world) expect(c Claim, served, problem string) {
 	w.Helper()
 	if got := w.served(c.Host); got != served {
@@ -140,7 +140,7 @@ func TestFirstTeamOfHostChooses(t *testing.T) {
 	w.setSecret("first", ofFirst)
 	w.setSecret("second", ofSecond)
 	w.after(0)
-	w.demand.Claims = []Claim{second, first} // as after the first team has replaced its job
+	w.demand.Claims = []Claim{second, first} // this is the order after the first team replaces its job
 	w.after(time.Second)
 	w.expect(first, ofFirst, "")
 	w.expect(second, ofFirst, "another team had this host first")

@@ -35,7 +35,7 @@ func serveLoopbackDNS(t *testing.T) (address string) {
 	return conn.LocalAddr().String()
 }
 
-// startPebble runs an ACME server that checks its challenges at the doors, and refuses some nonces.
+// startPebble runs an ACME server that validates challenges against the given front doors, and rejects some nonces.
 func startPebble(t *testing.T, doors *httptest.Server) *job.ACME {
 	t.Helper()
 	if _, err := exec.LookPath("pebble"); err != nil && os.Getenv("CI") == "" {
@@ -76,7 +76,7 @@ func TestPebble(t *testing.T) {
 	doors := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
 		token := path.Base(r.URL.Path)
 		if token != trialToken {
-			depose() // the first leader goes in the middle of its order
+			depose() // the first leader loses leadership in the middle of its certificate order
 		}
 		isLoading := token == trialToken && trials.Add(1) < 3
 		if isLoading || token != trialToken && strings.HasPrefix(r.Host, lost.Host) {

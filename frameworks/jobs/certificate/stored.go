@@ -70,7 +70,7 @@ type Stored struct{ entries map[string][]byte }
 func Read(state *job.State) Stored { return Stored{state.Secrets} }
 
 func (s Stored) host(name string) (h host) {
-	_ = json.Unmarshal(s.entries[hostPrefix+name], &h) // a host without an entry has nothing
+	_ = json.Unmarshal(s.entries[hostPrefix+name], &h) // if there's no entry, h stays zero
 	return h
 }
 

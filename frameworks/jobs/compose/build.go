@@ -28,10 +28,10 @@ func (s *service) build() {
 		Context: s.relative(take(&c.Context)), DockerfileInline: take(&c.DockerfileInline), Target: take(&c.Target),
 		Args: orNil(take(&c.Args).ToMapping()), Platform: owner.Platform,
 	}
-	if name := take(&c.Dockerfile); name != "Dockerfile" { // Podman's default can also be Containerfile
+	if name := take(&c.Dockerfile); name != "Dockerfile" { // leave out the default name, so that Podman can also find a Containerfile
 		b.Dockerfile = name
 	}
-	if platforms := take(&c.Platforms); len(platforms) == 1 { // with several, build only the agents' platform
+	if platforms := take(&c.Platforms); len(platforms) == 1 { // if there are several, build only for the agents' platform
 		b.Platform = cmp.Or(b.Platform, platforms[0])
 	}
 	b.Options = slices.Concat(buildOptions(&c), s.buildInputs(&c, k))

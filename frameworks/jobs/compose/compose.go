@@ -44,7 +44,7 @@ type Storage string
 
 // The ways to store a writable mounted file.
 const (
-	InVolume Storage = "volume" // writes last, but the service is tied to one machine
+	InVolume Storage = "volume" // writes persist, but the service is tied to one machine
 	InCopy   Storage = "copy"   // each instance has a read-only copy
 )
 

@@ -40,7 +40,7 @@ func mustLoad(t *testing.T, all files, options compose.Options) *compose.Project
 	return p
 }
 
-// web returns a file whose service web has more keys, from line 4 on.
+// web returns a Compose file with one service, web. The given keys are added to the service, starting at line 4.
 func web(keys string) string {
 	return "services:\n  web:\n    image: nginx\n    " + strings.ReplaceAll(keys, "\n", "\n    ") + "\n"
 }
@@ -54,7 +54,7 @@ func wantIn(t *testing.T, got string, want ...string) {
 	}
 }
 
-// wantJob looks for parts of a job's JSON, in which ' stands for " and DIR for the project's folder.
+// wantJob checks that a job's JSON contains each wanted string. In those strings, ' stands for " and DIR stands for the project's folder.
 func wantJob(t *testing.T, p *compose.Project, name string, want ...string) {
 	t.Helper()
 	n := slices.IndexFunc(p.Jobs, func(s job.Spec) bool { return s.Name == name })

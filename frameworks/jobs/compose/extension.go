@@ -32,7 +32,7 @@ func (s *service) decodeExtension(x extension) extension {
 		return x
 	}
 	// Convert the settings to JSON, so that the HCL decoder can read them like the blocks of a job file.
-	text, _ := json.MarshalIndent(settings, "", "\t") // compose-go has done the same to check the file
+	text, _ := json.MarshalIndent(settings, "", "\t") // can't fail: compose-go has already encoded the settings to validate the file
 	file, problems := hcljson.Parse(text, extensionKey)
 	if !problems.HasErrors() {
 		problems = gohcl.DecodeBody(file.Body, nil, &x)

@@ -17,7 +17,6 @@ func take[T any](field *T) T {
 
 func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }
 
-// Reasons that several keys share.
 const (
 	oneNetwork   = `all services are on the network "cluster", which chooses their addresses`
 	agentsDNS    = "the agent's network configuration sets up DNS"

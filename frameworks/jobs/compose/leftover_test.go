@@ -9,7 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// unchanging are the keys that rightly change neither the jobs nor the notes.
+// unchanging lists the keys that are expected to change neither the jobs nor the notes, each with the reason.
 var unchanging = map[string]string{
 	"name": "it's the key of the service", "profiles": "compose-go applies it", "extends": "compose-go applies it",
 	"env_file": "compose-go applies it", "label_file": "compose-go applies it", "init": "every container has one",

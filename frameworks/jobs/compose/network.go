@@ -104,7 +104,7 @@ func (s *service) publish(p *types.ServicePortConfig, k key) {
 		s.refuse(k, "a published port needs a number up to 65535, and the protocol tcp or udp")
 		return
 	}
-	s.task.NoPortCheck = true // files also publish ports that are rarely open, such as a debugger's
+	s.task.NoPortCheck = true // Compose files often publish ports that are rarely open, such as a debugger's
 	port := job.Port{Name: label(take(&p.Name)), Prefer: int(published), Listen: int(take(&p.Target))}
 	port.Keep = published != 0 && !isRange
 	if protocol == "udp" {

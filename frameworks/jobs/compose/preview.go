@@ -54,7 +54,7 @@ func (s *service) makePreview() {
 		} else {
 			r.Host = s.result.Name + "." + name
 		}
-		if r.Secret != "" { // that certificate is for another host
+		if r.Secret != "" { // the secret's certificate is for the original host
 			r.TLS, r.Secret = "", ""
 		}
 	}

@@ -99,7 +99,7 @@ func (s *service) gpus(r *types.Resources) {
 		}
 		capabilities = append(capabilities, s.requestGPUs(d, k)...)
 	}
-	if len(capabilities) > 0 { // as under Docker, they override the service's own variable
+	if len(capabilities) > 0 { // as under Docker, the capabilities override the service's own NVIDIA_DRIVER_CAPABILITIES
 		s.task.Env = job.Merge(s.task.Env, map[string]string{"NVIDIA_DRIVER_CAPABILITIES": strings.Join(capabilities, ",")})
 	}
 	if take(&c.Runtime) == "nvidia" && s.task.GPUs == 0 {

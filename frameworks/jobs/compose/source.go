@@ -145,7 +145,7 @@ func (all *sources) readReferences(from *source) error {
 			return err
 		}
 		if s.firstTab != 0 {
-			return s.tabError() // compose-go reads this file by itself
+			return s.tabError() // we can't replace the tabs, because compose-go reads this file directly
 		}
 		all.others = append(all.others, s)
 		if err := all.readReferences(s); err != nil {

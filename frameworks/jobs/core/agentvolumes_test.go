@@ -13,19 +13,19 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// agentVolumes is the part of a world that has the agents' local volumes.
+// agentVolumes is the part of a world that simulates the agents' local volumes.
 type agentVolumes struct {
 	// stored has the volumes by host and name.
 	stored map[string]map[string]*storedVolume
-	// released agents know no IDs, and create whatever is missing.
+	// released makes the agents act like an older release: they ignore volume IDs, and create any missing volume.
 	released bool
-	// imageVolumes has the paths of VOLUME, by image.
+	// imageVolumes maps each image to its VOLUME paths.
 	imageVolumes map[string][]string
 	created      int
 	begun        []transfer.Run
 }
 
-// storedVolume has the commands of the tasks that have written to it.
+// storedVolume is a volume on an agent. It records the commands of the tasks that have written to it.
 type storedVolume struct {
 	id     string
 	writes []string

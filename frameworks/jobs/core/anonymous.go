@@ -75,12 +75,12 @@ func inheritVolumes(s, stored *job.Spec) {
 		switch {
 		case n < 0 && old.Anonymous && s.KeepImageVolumes && isForImage(stored, old) && !s.Task.Mounts(old.Path) && len(s.Task.Volumes) < job.MaxVolumes:
 			s.Task.Volumes = append(s.Task.Volumes, old)
-		case n >= 0 && old.Anonymous && old.Name == s.Task.Volumes[n].Name: // the commands of 0.2.0 drop the setting
+		case n >= 0 && old.Anonymous && old.Name == s.Task.Volumes[n].Name: // the 0.2.0 CLI drops the Anonymous field
 			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = true, false
 		case n < 0 || !s.Task.Volumes[n].Anonymous || !old.Local():
 		case old.Anonymous:
 			s.Task.Volumes[n].Name = old.Name
-		case old.Name == s.Task.Volumes[n].Name: // Compose's anonymous volumes were named ones until 0.2.0
+		case old.Name == s.Task.Volumes[n].Name: // until 0.2.0, Compose's anonymous volumes were stored as named volumes
 			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = false, old.Shared
 		}
 	}

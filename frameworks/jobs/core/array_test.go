@@ -18,7 +18,7 @@ func (w *world) array(count, parallel int, task, more string) {
 	w.submit(`job "a" { type = "batch"; count = %d; max_parallel = %d; task { command = "x"; %s } %s }`, count, parallel, task, more)
 }
 
-// finish ends all tasks, and lets a second pass. It counts the successes of each index.
+// finish ends all tasks, and then advances the clock by one second. It adds each index's successes to the successes map.
 func (w *world) finish(successes map[int]int, fails func(index int) bool) {
 	for _, p := range step.Sorted(w.tasks) {
 		if i := p.Instance; !p.killed && fails(i.Index) {
@@ -48,7 +48,7 @@ func (w *world) checkOnce(successes map[int]int, count int) {
 
 func noIndex(int) bool { return false }
 
-// Whatever happens, each index succeeds once, and the cap holds.
+// Whatever happens, each index succeeds exactly once, and the number of tasks never exceeds the job's parallel limit.
 func TestEachIndexSucceedsOnce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -81,7 +81,7 @@ func TestEachIndexSucceedsOnce(t *testing.T) {
 			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1)); w.checkStore() },
 		})
 		w.machines[0].Closed, w.machines[1].Closed = false, false
-		for range 2 { // indexes that have failed make the first run fail
+		for range 2 { // submit twice, because indexes that failed earlier can make the first run fail
 			submit(t)
 			for n := 0; n < 100 && w.state.Job("a").LastRun().Phase.Active(); n++ {
 				w.finish(successes, noIndex)

@@ -13,7 +13,7 @@ import (
 
 const atMostOne = "at_most_one = true;"
 
-// oneCopyEach returns a world with the service web, which fails the test if two tasks ever have the same index.
+// oneCopyEach returns a world that runs the service web. The test fails if two tasks ever have the same index.
 func oneCopyEach(t rapid.TB, count int) *world {
 	w := newWorld(t, "r", "r", "r")
 	w.always = func() {
@@ -80,7 +80,7 @@ func TestAtMostOneGoesOnAfterAbandon(t *testing.T) {
 	w.pass(10)
 	w.equal(w.serving("web"), "map[v1:1]")
 
-	// The old copy turns up, and is slow to end. No further one starts meanwhile.
+	// The abandoned task reappears, and is slow to end. No new instance may start in the meantime.
 	w.report(old, mesos.TaskState_TASK_RUNNING, nil)
 	w.report(w.state.Instances("web")[0].ID, mesos.TaskState_TASK_FAILED, nil)
 	w.pass(10)

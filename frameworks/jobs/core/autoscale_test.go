@@ -15,9 +15,9 @@ import (
 type scaled struct {
 	*world
 
-	// cpuTime is what each task has used so far.
+	// cpuTime is the CPU time that each task has used so far.
 	cpuTime map[string]float64
-	// silent agents don't answer.
+	// silent maps each agent that doesn't answer to its error message.
 	silent map[string]string
 }
 
@@ -39,7 +39,8 @@ func (w *scaled) run(command, more string) { w.submit("%s", w.file(command, more
 
 func (w *scaled) job() *job.Job { return w.state.Job("web") }
 
-// rounds lets the instances that serve share some CPUs and MB, and returns the count after each round. The others are very busy.
+// rounds runs n rounds of measurements, and returns the job's count after each round. The serving instances split the given
+// CPU and memory (MB) usage evenly. Instances that aren't serving report very high usage.
 func (w *scaled) rounds(n int, cpus, mem float64) (counts []int) {
 	for range n {
 		w.pass(10)
@@ -83,7 +84,7 @@ func TestAutoscaleByCPU(t *testing.T) {
 func TestLargerResultWins(t *testing.T) {
 	t.Parallel()
 	w := newScaled(t, `autoscale { max = 10; cpu = 50; mem = 50; down_after = "0s" }; count = 3`)
-	w.equal(w.rounds(2, 0, 10), "[3 1]") // memory alone can't shrink it
+	w.equal(w.rounds(2, 0, 10), "[3 1]") // the first round has no CPU rate, and memory alone can't scale the job down
 	w.equal(w.rounds(3, 1, 150), "[3 3 3]")
 	w.contains(w.job().Scaling.Decision, "mem was at 150%")
 	w.equal(w.rounds(1, 2.5, 150), "[5]")

@@ -14,7 +14,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 		return
 	}
 	if e.Claims != nil && slices.ContainsFunc(e.Claims.Lost, func(claim string) bool { return !claims.HasLost(claim) }) {
-		e.Resumed = c.Now // another job may have taken its routes meanwhile
+		e.Resumed = c.Now // the job regains a claim, but another job may have taken its routes in the meantime
 	}
 	e.Claims = claims
 	c.cache.Touch(e)

@@ -13,7 +13,7 @@ func mounting(names ...string) (blocks string) {
 	return blocks
 }
 
-// The jobs a and b have no volume in common, but the job that starts last needs both of theirs, and one of the racks.
+// Jobs a and b share no volume. But the job that starts last needs both of their volumes, and must run in a specific rack.
 func TestJobsWithSharedVolumesStayTogether(t *testing.T) {
 	for rack, host := range map[string]string{"a": "a0", "b": "a1", "c": "a2"} {
 		t.Run(rack, func(t *testing.T) {

@@ -29,12 +29,12 @@ func TestFailuresDuringAnotherJobsPullDoNotCount(t *testing.T) {
 		w.equal(w.state.Job("other/web").Deployment.Phase, "failed")
 
 		pulling.away = false
-		w.pass(45) // the pause has stayed short
+		w.pass(45) // the proxy's backoff stayed short, so 45 seconds is enough
 		w.equal(w.state.Job("shop/proxy").Deployment.Phase, "failed")
 	}
 }
 
-// startChain runs web, which comes after a finished migration, which comes after db.
+// startChain runs three jobs: db, then a migration that depends on db, then web, which waits for the migration to finish.
 func startChain(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t, "r")

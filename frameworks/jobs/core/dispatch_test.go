@@ -96,7 +96,7 @@ func TestParameterizedJobsAndEndedDispatchesCountAsNoInstances(t *testing.T) {
 	w.submit(withParameters, "t", "x", "cpus = 100", "count = 10000")
 	for n := range 5 {
 		_, err := w.dispatch("t", fmt.Sprint(n), "1")
-		if w.must(err); n == 3 { // one more would exceed the team's memory
+		if w.must(err); n == 3 { // end a dispatch, because one more would exceed the team's memory limit
 			w.Runs.End(w.cache.Jobs["t/dispatch-0"], job.Failed, "")
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 const drainTimeout = 5 * time.Minute
 
-// drain does what `mezzo agent drain` does before it has the agent kill its tasks.
+// drain does what `mezzo agent drain` does before it tells the agent to kill its tasks.
 func (w *world) drain(agents ...int) {
 	for _, n := range agents {
 		a := &w.machines[n]
@@ -20,7 +20,7 @@ func (w *world) drain(agents ...int) {
 	}
 }
 
-// drained waits until the report about an agent has nothing left, and returns its notes.
+// drained waits until an agent's drain report shows no instances left, and returns the report's notes.
 func (w *world) drained(agent string, seconds int) string {
 	w.Helper()
 	for range seconds {
@@ -181,7 +181,7 @@ func TestDrainGivesUpOnReplacements(t *testing.T) {
 	w.pass(20)
 	w.cache.Jobs["web"].Current().Spec.Task.Command = "false"
 	for _, p := range w.tasks {
-		p.away = true // so that it doesn't fail, too
+		p.away = true // keep the running task from failing along with its replacements
 	}
 	w.drain(0)
 	w.pass(int(drainTimeout.Seconds()) - 10)

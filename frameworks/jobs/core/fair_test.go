@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// submitAs submits jobs to the first team for a person, without letting time pass.
+// submitAs submits jobs to the first team on behalf of a person. It doesn't run the simulation.
 func (m *market) submitAs(person string, specs ...job.Spec) {
 	m.Helper()
 	m.author = person
@@ -114,7 +114,7 @@ func TestPersonWithShortJobsKeepsAShare(t *testing.T) {
 	m.expectRunning(map[string]int{"alice": 1, "bob": 1})
 }
 
-// While room is kept for alice's job, bob's usage falls below hers. He must not get that room back.
+// While resources are being saved for alice's job, bob's usage falls below hers. He must not get those resources back.
 func TestLargeJobStartsBesideAnotherPersonsStream(t *testing.T) {
 	t.Parallel()
 	for name, big := range map[string]job.Spec{"a job": batchJob("big", 1, 7, 999), "a gang": batchJob("big", 7, 1, 999, ganged)} {

@@ -36,7 +36,7 @@ func TestServiceWithoutRetriesLeft(t *testing.T) {
 	w.equal(w.launches, "4")
 }
 
-// Without retries, a service survives the loss of a machine, but not a crash. Running it again starts it.
+// Without retries, a service survives the loss of a machine, but not a crash. Submitting the job again restarts it.
 func TestServiceWithoutRetries(t *testing.T) {
 	w, policy := guarded(t), `restart { when = "failure"; retries = 0 }`
 	end := func(state mesos.TaskState) {

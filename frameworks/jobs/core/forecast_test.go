@@ -16,7 +16,7 @@ func TestForecast(t *testing.T) {
 	for name, tt := range map[string]struct {
 		// The first job starts on two agents with 8 GPUs each, and the others wait.
 		jobs []job.Spec
-		// minutes has the estimates, rounded down.
+		// minutes maps each job to its estimated wait in minutes, rounded down.
 		minutes map[string]int
 	}{
 		"one after another": {
@@ -61,7 +61,7 @@ func TestForecast(t *testing.T) {
 	}
 }
 
-// In a queue of gangs that keep to their timeouts, none starts later than its estimate.
+// If all gangs in the queue end within their timeouts, no gang starts later than its estimate.
 func TestForecastHolds(t *testing.T) {
 	t.Parallel()
 	for seed := range *seeds {

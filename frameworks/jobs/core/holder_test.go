@@ -20,7 +20,7 @@ import (
 // sharingWorld is a world whose agents can share their GPUs. After each step, it checks that no GPU is overfilled.
 type sharingWorld struct{ *world }
 
-// newSharingWorld has an agent for each number of GPUs.
+// newSharingWorld returns a world with one agent per entry in gpus. Each entry is that agent's number of GPUs.
 func newSharingWorld(t rapid.TB, gpus ...int) sharingWorld {
 	w := sharingWorld{newWorld(t, slices.Repeat([]string{"rack"}, len(gpus))...)}
 	for n, count := range gpus {
@@ -38,7 +38,7 @@ func newSharingWorld(t rapid.TB, gpus ...int) sharingWorld {
 	return w
 }
 
-// fill returns the thousandths that tasks use, by holder.
+// fill returns how much of each holder's GPU is in use, in thousandths of a GPU.
 func (w sharingWorld) fill() map[string]int {
 	used := map[string]int{}
 	for id, p := range w.tasks {
@@ -51,7 +51,7 @@ func (w sharingWorld) fill() map[string]int {
 	return used
 }
 
-// wantFill checks the thousandths in use on each shared GPU, in ascending order.
+// wantFill checks how much of each shared GPU is in use. List the amounts in thousandths of a GPU, in ascending order.
 func (w sharingWorld) wantFill(want ...int) {
 	w.Helper()
 	if got := slices.Sorted(maps.Values(w.fill())); !slices.Equal(got, want) {
@@ -177,7 +177,7 @@ func TestANewLeaderKeepsHoldersAndFillsThem(t *testing.T) {
 	w.compact()
 	w.restart()
 	w.run("b", 2, 0.25, "")
-	w.wantFill(750) // the holder may have ended meanwhile
+	w.wantFill(750) // b waits for reconciliation, because the holder may have ended during the failover
 	w.reconcile()
 	w.pass(2)
 	w.wantFill(1000)
@@ -219,7 +219,7 @@ func TestARestoreEndsNewerPartsBeforeItReusesTheirRoom(t *testing.T) {
 	w.restart()
 	w.reconcile()
 	for _, p := range w.tasks {
-		p.away = true // they are slow to end
+		p.away = true // the tasks are slow to end
 	}
 	w.run("c", 1, 0.5, "")
 	for _, p := range w.tasks {
@@ -338,7 +338,7 @@ func TestUsageCountsPartsButNotHolders(t *testing.T) {
 	w.contains(w.state.Apply(job.Change{Metered: start}).Ledger(start.Add(time.Hour)), "gpus:0.75 ")
 }
 
-// newSharingCounter has agents that can share their GPUs.
+// newSharingCounter returns a counter whose agents can share their GPUs.
 func newSharingCounter(t *testing.T) *counter {
 	t.Helper()
 	c := newCounter(t)

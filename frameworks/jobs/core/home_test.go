@@ -8,7 +8,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// scaledEarlier returns a stored job that was scaled from 2 to 1 while index 0 didn't serve, so that index 1 on a0 was left.
+// scaledEarlier returns a world with a job that an older release scaled from 2 to 1. Index 0 wasn't serving at the time, so the
+// instance that remains is index 1, on a0.
 func scaledEarlier(t *testing.T, then func(*world)) *world {
 	return storedEarlier(t, func(w *world) {
 		w.db(2, "v1", localVolume, "")

@@ -10,7 +10,7 @@ import (
 
 const reader = `job "dump" { task { command = "dump"; volume "d" { name = "data"; read_only = true } } }`
 
-// onAllAgents runs a test with agents that check the IDs of volumes, and with those of a release that doesn't.
+// onAllAgents runs a test twice: with agents that check volume IDs, and with agents of an older release that don't.
 func onAllAgents(t *testing.T, test func(*world)) {
 	t.Parallel()
 	for _, released := range []bool{false, true} {
@@ -85,7 +85,7 @@ func TestSystemJobKeepsItsVolumes(t *testing.T) {
 	})
 }
 
-// A release has stored homes, but no records and no holds.
+// State from an older release has homes, but no volume records and no holds.
 func TestVolumesOfAReleaseGetRecords(t *testing.T) {
 	onAllAgents(t, func(w *world) {
 		w.db(2, "v1", localVolume, "")
@@ -148,7 +148,7 @@ func TestServiceKeepsItsVolumeFromWaitingJobs(t *testing.T) {
 			w.must(err)
 			w.contains(r.Note, `preview can't start yet: db writes to the volume "data", and keeps it until it's stopped`)
 			w.always = func() { w.equal(len(w.state.Instances("preview")), "0") }
-			for range 3 { // with growing pauses
+			for range 3 { // the backoff grows with each crash
 				w.crash("db")
 				w.pass(3)
 				w.restart()
@@ -218,7 +218,7 @@ func TestAnonymousVolumeIsEmptyAfterItsMachineIsLost(t *testing.T) {
 	w.db(1, "v1", anonymousVolume, "")
 	rejoin := w.lose("a0")
 	w.pass(30)
-	rejoin() // there was no other place
+	rejoin() // no other machine could run db, so it waited for this one
 	w.pass(10)
 	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v1", "v1"}})
 	w.equal(w.state.Job("db").Emptied, "")

@@ -27,7 +27,7 @@ func (w *world) downgrade() {
 	w.restart()
 }
 
-// A package or a client of the API could send a build, which nothing would carry out.
+// A package or an API client could submit a job with a build block, but the scheduler never builds images.
 func TestBuildIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")

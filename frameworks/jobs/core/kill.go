@@ -38,7 +38,7 @@ func killReason(s *mesos.TaskStatus) job.KillReason {
 	case reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED:
 		return job.Preempted
 	case reason == mesos.TaskStatus_REASON_CONTAINER_LIMITATION && s.GetSource() == mesos.TaskStatus_SOURCE_AGENT &&
-		strings.HasPrefix(s.GetMessage(), gpupart.GPUFailed): // an executor can't send a status with that source
+		strings.HasPrefix(s.GetMessage(), gpupart.GPUFailed): // an executor can't fake this, because it can't use SOURCE_AGENT
 		return job.GPUFailed
 	case s.GetState() == mesos.TaskState_TASK_KILLED && s.Healthy != nil && !s.GetHealthy():
 		return job.Unhealthy

@@ -15,7 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// counter has one team, and makes only the offers that a test names. Other teams use all of its three agents, of 8 GPUs each.
+// counter is a fake master for one team. It makes only the offers that a test asks for. It has three agents with 8 GPUs each,
+// which are fully used by other teams.
 type counter struct {
 	*Core
 	testing.TB
@@ -24,7 +25,7 @@ type counter struct {
 	agents []fleet.Agent
 	serial int
 	last   Output
-	// answered has the offers that were answered, and killed the jobs of the tasks that were killed.
+	// answered lists the IDs of the offers that were answered. killed lists the job name of each task that was killed.
 	answered, killed []string
 }
 
@@ -103,7 +104,7 @@ func (c *counter) offer(agent int, ordinary, borrowed string) {
 	c.step()
 }
 
-// lend offers an agent whose GPUs are all lent.
+// lend makes an offer for an agent in which all GPUs are borrowed from another role.
 func (c *counter) lend(agent int) { c.offer(agent, "cpus:64;mem:100000;ports:[1000-2000]", "gpus:8") }
 
 func (c *counter) takeBack(agent, amounts string, deadline time.Time) {
@@ -214,7 +215,7 @@ func TestLowestPriorityAndYoungestGiveBack(t *testing.T) {
 	c.expect([]any{c.killed, c.last.Vacated}, "[[idle] [notice]]")
 	c.failOver(c.Now)
 	c.takeBack("a0", "gpus:2", deadline)
-	c.report("idle", mesos.TaskState_TASK_FINISHED, nil) // after a checkpoint
+	c.report("idle", mesos.TaskState_TASK_FINISHED, nil) // the task saves a checkpoint and exits with 0
 	c.takeBack("a0", "gpus:2", deadline)
 	c.expect(c.killed, "[idle]")
 	run := c.state.Job("idle").LastRun()
@@ -282,7 +283,7 @@ func TestRequestHasTheUnmetGuarantee(t *testing.T) {
 	c.step()
 	c.expect([]any{c.request(), strings.HasSuffix(c.state.Job("more").Waiting, "is being taken back")}, "[3x2 3x1 true]")
 	c.pass(10)
-	c.Queue.SetRequestStatus(queue.RequestStatus{}) // the whole doesn't fit
+	c.Queue.SetRequestStatus(queue.RequestStatus{}) // the whole request doesn't fit
 	c.step()
 	c.expect(c.request(), "3x2")
 
@@ -346,7 +347,7 @@ func TestLeftoversDoNotMakeAGangGiveBackItsRoom(t *testing.T) {
 	c.expect(len(c.answered), "0")
 	c.offer(1, "cpus:4;mem:1000;gpus:4;ports:[1000-1100]", "")
 	c.offer(1, "cpus:4;mem:1000;gpus:4", "")
-	c.expect(len(c.answered), "2") // to get them as one
+	c.expect(len(c.answered), "2") // agent 1's two offers are declined, so that they come back as one offer
 }
 
 // offerAll offers GPUs of several agents at once, with all of their CPUs and memory.
@@ -375,7 +376,7 @@ func TestBorrowersAndOtherInstancesKeepApart(t *testing.T) {
 	c.failOver(c.Now)
 	start("own2", false, []int{7, 6, 8}, "a0")
 	start("own3", false, []int{0, 6, 8}, "a2")
-	start("own4", false, []int{0, 6, 0}, "a1") // mixing is better than waiting
+	start("own4", false, []int{0, 6, 0}, "a1") // mixing borrowed and non-borrowed GPUs on a machine is better than waiting
 }
 
 func TestBorrowedAndOtherSharedGPUsKeepApart(t *testing.T) {
@@ -383,7 +384,7 @@ func TestBorrowedAndOtherSharedGPUsKeepApart(t *testing.T) {
 	start := func(name string, borrowed bool, gpus []int, want string) {
 		t.Helper()
 		c.submit(batchJob(name, 1, 0, 1, part(0.75), preemptible))
-		for n, free := range gpus { // only GPUs are lent, so the holder borrows and the part doesn't
+		for n, free := range gpus { // only GPUs are lent, so the holder task borrows, but the instance that shares its GPU doesn't
 			a := c.agents[n]
 			a.Free = roomOf(fmt.Sprint("cpus:64;mem:100000;gpus:", free*step.Rank(!borrowed)))
 			c.Queue.Offered(fleet.Offer{ID: a.ID, Agent: a})

@@ -19,8 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// market is a master with several teams. Unlike a world, it makes an offer to one team at a time, and keeps filters and quotas. A task's
-// command is the number of seconds that it runs. It checks the rules for gangs and preemption as time passes.
+// market simulates a master with several teams. Unlike a world, it offers resources to one team at a time, and enforces filters and
+// quotas. As time passes, it checks the rules for gangs and preemption. A task's command is the number of seconds that the task runs.
 type market struct {
 	testing.TB
 
@@ -31,11 +31,12 @@ type market struct {
 	tasks  map[string]*simTask
 	offers map[string]*simOffer
 	serial int
-	// author is who submits jobs.
+	// author is the user who submits the jobs.
 	author string
-	// crashes is the chance that a scheduler is killed after a step that launches or kills, and failures that a task fails in a second.
+	// crashes is the chance that a scheduler is killed at each point where it launches or kills tasks.
+	// failures is the chance that a task fails in any given second.
 	crashes, failures float64
-	// seen counts what has happened, so that a test can tell that it has tried something.
+	// seen counts events by kind, so that a test can check that it really exercised a case.
 	seen map[string]int
 }
 
@@ -45,11 +46,12 @@ type tenant struct {
 	name  string
 	state *job.State
 	quota map[string]float64
-	// sibling is a team whose tasks count toward the quota, too.
+	// sibling is another team whose tasks also count toward this team's quota.
 	sibling *tenant
 	wanting bool
 	filters map[string]filter
-	// broken has since when a gang has had only some of its tasks, and started when a job first had any.
+	// broken maps each gang that has only some of its tasks to the time at which that began.
+	// started maps each job to the time at which its first task was launched.
 	broken, started map[string]time.Time
 }
 
@@ -75,7 +77,7 @@ type simOffer struct {
 	since time.Time
 }
 
-// newMarket returns agents with 8 GPUs each, in racks of four.
+// newMarket returns a market whose agents have 8 GPUs each, in racks of four.
 func newMarket(t testing.TB, seed uint64, agents, teams int) *market {
 	t.Helper()
 	m := &market{
@@ -126,7 +128,7 @@ func (m *market) kill(t *tenant, id string) {
 	}
 }
 
-// batchJob returns a job whose instances take some GPUs for some seconds.
+// batchJob returns a job whose instances each use the given number of GPUs for the given number of seconds.
 func batchJob(name string, instances, gpus, seconds int, changes ...func(*job.Spec)) job.Spec {
 	s := job.Spec{Name: name, Type: job.Batch, Count: &instances, Restart: &job.Restart{}, Task: job.Task{Command: strconv.Itoa(seconds), CPUs: float64(gpus), GPUs: gpus}}
 	for _, change := range changes {
@@ -154,7 +156,7 @@ func (m *market) submit(t *tenant, s job.Spec) {
 	if err := s.Normalize(); err != nil {
 		m.Fatal(err)
 	}
-	m.now = m.now.Add(time.Millisecond) // the order of the queue
+	m.now = m.now.Add(time.Millisecond) // give each job its own time, so that the queue is in submission order
 	t.Advance(m.now)
 	if _, err := t.Submit(job.Submission{Jobs: []job.Spec{s}, Author: m.author}); err != nil {
 		m.Fatal(err)
@@ -183,7 +185,7 @@ func (m *market) step(t *tenant) {
 	m.Fatal("the core doesn't come to rest")
 }
 
-// carryOut returns false if the scheduler is killed midway.
+// carryOut applies a step's output as a master would. It returns false if the scheduler is killed midway.
 func (m *market) carryOut(t *tenant, out Output) bool {
 	for _, ev := range out.Events {
 		m.checkPreemption(t, ev)
@@ -251,7 +253,7 @@ func (m *market) checkPreemption(t *tenant, ev job.Event) {
 	}
 }
 
-// list returns the agents, without what tasks use.
+// list returns the agents. Their free resources exclude what tasks are using.
 func (m *market) list() (all []*fleet.Agent) {
 	used := map[string]fleet.Amounts{}
 	for _, p := range m.tasks {
@@ -264,7 +266,7 @@ func (m *market) list() (all []*fleet.Agent) {
 	return all
 }
 
-// unused returns what tasks leave of a team's quota.
+// unused returns the part of a team's quota that tasks aren't using.
 func (m *market) unused(t *tenant) map[string]float64 {
 	left := maps.Clone(t.quota)
 	for name := range left {
@@ -288,7 +290,7 @@ func (m *market) headroom(t *tenant) fleet.Amounts {
 	return left
 }
 
-// allocate offers each agent's free resources to a team, and returns whether there were any.
+// allocate offers each agent's free resources to a team, and reports whether it made any offer.
 func (m *market) allocate() (offered bool) {
 	for _, a := range m.list() {
 		for _, o := range m.offers {
@@ -324,7 +326,7 @@ func (m *market) pass(seconds int) {
 			t.Advance(m.now)
 			t.Queue.Listing()
 		}
-		lists := make([][]*fleet.Agent, len(m.teams)) // they are out of date when they arrive
+		lists := make([][]*fleet.Agent, len(m.teams)) // list the agents before runTasks, so that the lists are stale when they arrive
 		for n := range lists {
 			lists[n] = m.list()
 		}

@@ -30,7 +30,7 @@ func withMembersOf(t *testing.T, task string) *world {
 	return w
 }
 
-// keepQuorum checks from now on that two members of db serve, and that no two tasks have the same index.
+// keepQuorum makes the world check from now on that at least two members of db are serving, and that no two tasks share an index.
 func (w *world) keepQuorum() {
 	w.always = func() {
 		taken := map[int]bool{}
@@ -71,7 +71,7 @@ func TestMembersWaitForTheOffersOfOtherMachines(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := guarded(t)
 			w.always = func() {}                         // checkWriters doesn't know anonymous volumes
-			w.before = func() { w.last.Wanting = false } // no offers but the following
+			w.before = func() { w.last.Wanting = false } // make no offers except those below
 			w.submit("%s", service("db", 3, "v1", anonymousVolume, ""))
 			for _, n := range test.offering {
 				w.pass(1)
@@ -87,7 +87,7 @@ func TestMembersWaitForTheOffersOfOtherMachines(t *testing.T) {
 func TestMembersShareMachinesIfTheyMust(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a", "b", "c")
-	w.machines[1].Host = w.machines[0].Host // a second agent of that machine
+	w.machines[1].Host = w.machines[0].Host // two agents on one machine
 	w.machines[1].Port++
 	w.pass(1)
 	w.submit("%s", service("db", 4, "v1", anonymousVolume, ""))
@@ -234,7 +234,7 @@ func TestUpdateSparesMembersDuringAnElection(t *testing.T) {
 	w.setReady(1, false)
 	w.pass(25)
 	w.equal(w.running(), "[0:v1@a0 1:v1@a1 2:v2@a2]")
-	w.pass(15) // they have really failed, and the update may be the cure
+	w.pass(15) // by now the two members count as failed, and the update may fix them
 	w.equal(w.running(), "[0:v2@a0 1:v2@a1 2:v2@a2]")
 }
 

@@ -48,7 +48,7 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 		state.Healthy = new(s.GetHealthy())
 	}
 	c.cache.Edit(i)
-	i.Containers = slices.Clone(i.Containers) // the store has the old list
+	i.Containers = slices.Clone(i.Containers) // copy the slice, because the store still refers to the old one
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	c.noteHostname(i, s)
 	if phase == job.Running && i.Started.IsZero() {

@@ -97,7 +97,7 @@ func TestKeptPortNamesNoOtherTeam(t *testing.T) {
 	w.contains(w.state.Job("web").Waiting, "; a task of another team or framework has port 80 on a0")
 }
 
-// The list of agents can be older than the end of an instance.
+// The agent list can be stale, and still show the port of an ended instance as in use.
 func TestUpdateBlamesNobodyForItsOwnPort(t *testing.T) { //nolint:paralleltest // guarded does that
 	w := guarded(t)
 	w.db(1, "v1", localVolume+`; no_port_check = true; port "http" { prefer = 1050; keep = true }`, "")

@@ -74,7 +74,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 // resultAfterBreak returns the operation whose stream broke, or nil. It waits briefly for the scheduler to record the cause.
 func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	for began := time.Now(); ; {
-		v, _ := a.volumeWithOperation(ctx, id) // the caller has the stream's error
+		v, _ := a.volumeWithOperation(ctx, id) // if the lookup fails, the caller still has the stream's error
 		if v == nil {
 			return nil
 		}

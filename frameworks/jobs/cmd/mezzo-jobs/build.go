@@ -94,7 +94,7 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 	} else if err := b.agents.check(build.Platform); err != nil {
 		return err
 	}
-	key, _ := json.Marshal(build) // can't fail: it has only strings
+	key, _ := json.Marshal(build) // can't fail: a build has only strings
 	image := b.images[string(key)]
 	if image == nil {
 		warn("building %s with %s", spec.Name, b.builder)

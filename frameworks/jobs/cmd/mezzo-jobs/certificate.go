@@ -7,7 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// describeCertificate describes a host's certificate, and any problem with it, in one line.
 func describeCertificate(c job.CertificateStatus, now time.Time) string {
 	text := "none"
 	if c.Source != "" {

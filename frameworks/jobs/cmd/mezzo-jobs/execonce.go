@@ -94,7 +94,7 @@ func borrowVolumes(s *job.Spec, running bool) {
 		v := &t.Volumes[n]
 		v.Backup = nil
 		switch {
-		case v.Anonymous: // the scheduler deletes a volume with this name together with the job
+		case v.Anonymous: // with this name, the scheduler deletes the volume together with the one-off job
 			v.Anonymous, v.Name = false, v.Name+"-"+path.Base(s.Name)
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)

@@ -79,7 +79,7 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 		up.Digest, up.File = earlier.Digest, earlier.File
 	}
 	if up.Sync && earlier.Sync {
-		up.Owner = earlier.Owner // the same files have another owner on a colleague's machine
+		up.Owner = earlier.Owner // keep the deployed owner, because the same files have a different owner on a colleague's machine
 	}
 	switch {
 	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // sendUploads reports the error

@@ -32,7 +32,7 @@ type forwarder struct {
 func loginFlags(cmd *cobra.Command, login *leader.Login) (args []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch {
-		case f.Name == "master": // this flag doesn't keep its value
+		case f.Name == "master": // this flag's Value doesn't store the addresses
 			args = append(args, "--master="+strings.Join(login.Masters, ","))
 		case cmd.InheritedFlags().Lookup(f.Name) != nil && !slices.Contains([]string{"scheduler", "team", "output"}, f.Name):
 			args = append(args, "--"+f.Name+"="+f.Value.String())
@@ -55,7 +55,7 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 	child := exec.CommandContext(ctx, mezzoPath(), slices.Concat(args, f.login, []string{"--", task.ID, "0:" + port})...) //nolint:gosec // ours
 	var complaint bytes.Buffer
 	child.Stderr = &complaint
-	_, inErr := child.StdinPipe() // the child ends when this closes, even if we're killed
+	_, inErr := child.StdinPipe() // the child exits when its stdin closes, even if we're killed
 	out, outErr := child.StdoutPipe()
 	if err := errors.Join(inErr, outErr, child.Start()); err != nil {
 		return "", fmt.Errorf("run mezzo forward: %w", err)

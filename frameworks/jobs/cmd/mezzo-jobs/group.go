@@ -99,7 +99,7 @@ func (a *app) listGroup(ctx context.Context, group string, filter ownerFilter) e
 		whole, err := a.statusOf(ctx, s.Name)
 		if err == nil {
 			members[n] = whole
-		} else if !leader.IsStatus(err, http.StatusNotFound) { // it has just been purged
+		} else if !leader.IsStatus(err, http.StatusNotFound) { // a 404 means that the job has just been purged
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (i imageCommands) login(ctx context.Context, host, user string) error {
 	if err != nil {
 		return err
 	}
-	value, _ := json.Marshal(login) // it has only strings
+	value, _ := json.Marshal(login) // can't fail: a login has only strings
 	secret := job.LoginSecret(endpoint.Canonical(host))
 	if err := i.submit(ctx, job.Submission{Secrets: map[string][]byte{secret: value}}); err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 // exitNotRun is the exit code for a command that didn't run to completion. `docker run` uses the same code.
 const exitNotRun = 125
 
-const exitNotRead = 141 // from `mezzo logs`, if nobody reads its output any more, as after `| head`
+const exitNotRead = 141 // the exit code of `mezzo logs` when its output pipe closes, as after `| head`
 
 // exitError makes the program exit with the given code. If cause is nil, no message is printed.
 type exitError struct {
@@ -93,7 +93,7 @@ func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, er
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
 		time.AfterFunc(o.spec.Task.KillTimeout.Value()+20*time.Second, cancel)
-		_ = o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}}) // run reports if it can't remove the job
+		_ = o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}}) // run removes the job later, and reports any error then
 	})()
 	var copies errgroup.Group
 	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
@@ -112,7 +112,7 @@ func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, er
 	if s, err = o.await(rest, isOver); err != nil {
 		return nil, err
 	}
-	if i := startedIn(s); i.Phase != job.Lost { // otherwise, the rest of the output never comes
+	if i := startedIn(s); i.Phase != job.Lost { // the rest of a lost instance's output would never arrive
 		if err := copies.Wait(); err != nil && ctx.Err() == nil {
 			warn("warning: the output may be incomplete: mezzo logs: %v", err)
 		}

@@ -38,7 +38,7 @@ func (f *ownerFilter) apply(all []api.Status) []api.Status {
 // a user may be allowed to run jobs but not to view them. Any other problem will show up when the jobs are submitted.
 func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	var all []api.Status
-	if len(names) == 1 { // a script that submits many jobs must not list all of them each time
+	if len(names) == 1 { // fetch just this job, so that a script that submits jobs one by one doesn't list all jobs each time
 		all = make([]api.Status, 1)
 		_ = a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(names[0])+"?brief", &all[0])
 	} else if len(names) > 1 {
@@ -74,7 +74,7 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 		case s.Person != "": // the scheduler refuses, even with --force
 		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || isDeployer(ctx, a, s.Name):
 			warnOfRun(s)
-		case isUnchanged(ctx, a, submission, s.Name): // the run goes on
+		case isUnchanged(ctx, a, submission, s.Name): // an unchanged job's run continues
 		default:
 			return fmt.Errorf("%s has started job %s, and its run hasn't ended; give your job another name, or pass --force to replace that run",
 				s.Owner, s.Name)

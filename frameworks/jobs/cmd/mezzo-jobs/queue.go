@@ -134,7 +134,7 @@ func (r *queueReport) print(now time.Time) {
 		if j.Position > 0 {
 			place = strconv.Itoa(j.Position)
 		}
-		needs := "-" // it waits for something other than room
+		needs := "-" // a job with no missing instances is waiting for something other than resources
 		if j.Missing > 0 {
 			amounts := map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs) + d.GPUFraction}
 			needs = fmt.Sprintf("%d x %s", j.Missing, amountsText(amounts))

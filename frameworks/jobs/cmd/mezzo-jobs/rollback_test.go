@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// memberWith returns a job with one letter for each deployment of its group: c changes the job, r restarts it, a is the scheduler's
-// rollback, s stops it, n scales it, k changes its secret, and a dash leaves it alone.
+// memberWith returns a job whose history is given by events, with one letter per deployment of the job's group: c changes the job,
+// r restarts it, a is an automatic rollback, s stops it, n scales it, k changes its secret, and a dash leaves it alone.
 func memberWith(name, events string) member {
 	m := member{Status: api.Status{Job: job.Job{Name: name}}}
 	for n, event := range events {
@@ -26,7 +26,7 @@ func memberWith(name, events string) member {
 			continue
 		}
 		v := api.Revision{Version: job.Version{Number: m.Number + 1, Time: time.Unix(int64(n), 0)}}
-		v.Spec = job.Spec{Name: name, Priority: v.Number} // it says which version the settings are from
+		v.Spec = job.Spec{Name: name, Priority: v.Number} // the priority shows which version the settings came from
 		if strings.ContainsRune("rnk", event) {
 			v.Spec = m.versions[m.Number-1].Spec
 		}

@@ -21,7 +21,7 @@ import (
 func newRunOnce(a *app) (c *cobra.Command) {
 	o := oneOff{app: a}
 	c = command(jobtask.RunCommand+" JSON", "Run a one-off job for another command", "", func(ctx context.Context, args []string) error {
-		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			ctx, _ = signal.NotifyContext(ctx, syscall.SIGHUP)
 		}
 		if err := cmp.Or(json.Unmarshal([]byte(args[0]), &o.spec), o.spec.Normalize()); err != nil {

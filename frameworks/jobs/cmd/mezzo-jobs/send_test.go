@@ -35,7 +35,7 @@ func TestEarlierImagesAreOfferedAgain(t *testing.T) {
 		builds.pushes = append(builds.pushes, api.Push{Name: name, Image: empty.Image})
 	}
 	err = builds.send(t.Context())
-	server.Close() // it waits for the handlers
+	server.Close() // Close waits for the handlers to finish
 	if got := slices.Compact(offered); err != nil || !slices.Equal(got, []string{"a", "b", "c", "b", "a"}) {
 		t.Errorf("got %v after the offers %v", err, got)
 	}

@@ -165,7 +165,7 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 		return false, nil //nolint:nilerr // a project that needs --project-name has no original
 	}
 	err = a.client.Get(ctx, "/v1/preview/"+url.PathEscape(renamed.Jobs[0].Name)+"?of="+url.QueryEscape(original.Name), &preview)
-	if leader.IsStatus(err, http.StatusNotFound) { // the schedulers of 0.2.0 have no previews
+	if leader.IsStatus(err, http.StatusNotFound) { // 0.2.0 schedulers don't support previews
 		return false, nil
 	}
 	return preview, err

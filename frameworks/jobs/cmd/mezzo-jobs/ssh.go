@@ -52,7 +52,7 @@ func sshHost(a *app) (host string, proxy []string) {
 			return
 		}
 		if strings.HasSuffix(flag, "-file") {
-			value, _ = filepath.Abs(value) // the file has been read
+			value, _ = filepath.Abs(value) // the file was already read, so its path is valid
 		}
 		proxy = append(proxy, flag+"="+value)
 	}
@@ -100,7 +100,7 @@ func installSSHEntry(host, entry string) error {
 	if strings.Contains(string(text), include) || err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if target, err := filepath.EvalSymlinks(config); err == nil { // keep the link
+	if target, err := filepath.EvalSymlinks(config); err == nil { // if the config is a symlink, write to its target
 		config = target
 	}
 	// The Include goes first, because below a Host line it would apply only to that host.
@@ -126,7 +126,7 @@ func newSSHProxy(a *app) (c *cobra.Command) {
 		server := w.exec(s, []string{"--interactive"}, "/bin/sh", "-c", sshScript)
 		server.Stdin, server.Stdout, server.Stderr = os.Stdin, os.Stdout, os.Stderr
 		err = server.Run()
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok { // `mezzo exec` has said why
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok { // `mezzo exec` has already printed the reason
 			return exitError{code: exit.ExitCode()}
 		}
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// writing returns a function that writes a text, and then returns a result.
+// writing returns a function that writes text, and then returns result as its error.
 func writing(text string, result error) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := io.WriteString(w, text)
@@ -77,7 +77,7 @@ func TestImportRefusesWhatIsNoArchive(t *testing.T) {
 	}
 }
 
-// The list recognizes the scheduler's notes by their words.
+// listedSummary recognizes the scheduler's volume notes by their wording, so the two must stay in sync.
 func TestListMarksJobsWithoutRecentBackups(t *testing.T) {
 	t.Parallel()
 	now := time.Now()

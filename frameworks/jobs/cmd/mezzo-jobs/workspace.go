@@ -123,7 +123,7 @@ func newWorkspaceList(a *app) *cobra.Command {
 			return err
 		}
 		all = slices.DeleteFunc(all, func(s api.Status) bool { return s.Name != job.WorkspaceName(s.Person) })
-		for n := range all { // the list has no instances
+		for n := range all { // the job list doesn't include instances
 			if all[n], err = a.statusOf(ctx, all[n].Name); err != nil {
 				return err
 			}
@@ -178,7 +178,7 @@ func (w workspace) delete(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave the home behind without its job
+	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave the home volume behind without its job
 	stop.Purge = true
 	if err := w.app.submit(ctx, stop); err != nil {
 		return err

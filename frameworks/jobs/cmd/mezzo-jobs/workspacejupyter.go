@@ -70,7 +70,7 @@ func (w workspace) watch(ctx context.Context, s api.Status) error {
 		switch {
 		case leader.IsStatus(err, http.StatusUnauthorized), leader.IsStatus(err, http.StatusForbidden), leader.IsStatus(err, http.StatusNotFound):
 			return err
-		case err != nil: // the link works without the scheduler, and again after a lost connection
+		case err != nil: // keep watching: the link doesn't need the scheduler, and it recovers from a lost connection
 			continue
 		case !slices.ContainsFunc(s.Instances, func(i *job.Instance) bool { return i.ID == id && !i.Dismissed }):
 			return fmt.Errorf("JupyterLab has ended, and your workspace is %s\nTo continue: mezzo workspace start --jupyter", workspaceState(s))

@@ -37,7 +37,7 @@ func (s *workspaceSettings) addFlags(f *pflag.FlagSet) {
 func (s workspaceSettings) with(given *pflag.FlagSet) workspaceSettings {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	s.addFlags(own)
-	given.Visit(func(f *pflag.Flag) { _ = own.Set(f.Name, f.Value.String()) }) // it fails only for flags that aren't settings
+	given.Visit(func(f *pflag.Flag) { _ = own.Set(f.Name, f.Value.String()) }) // Set fails only for flags that aren't settings
 	return s
 }
 

@@ -89,7 +89,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	switch {
 	case i.Phase == job.Succeeded:
 		run.Succeeded++
-		e.ForgetFailures() // lost instances delay the whole job, and short ones never reach cache.Proven
+		e.ForgetFailures() // reset the job-wide backoff from lost instances here, because short instances never reach cache.Proven
 	case i.Phase != job.Failed:
 		a.Again = append(a.Again, again)
 	case i.Failures < limits.RetryLimit():
@@ -149,7 +149,7 @@ func (rs *Runs) Resume(e *cache.Entry) {
 	for _, r := range a.Again {
 		run.Array.Again = append(run.Array.Again, job.Retry{Index: r.Index})
 	}
-	for _, index := range a.Failed { // last, because they may well fail again
+	for _, index := range a.Failed { // failed indexes go last, because they're likely to fail again
 		run.Array.Again = append(run.Array.Again, job.Retry{Index: index})
 	}
 }

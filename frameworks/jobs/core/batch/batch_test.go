@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// batchJob is one job. It gets all the instances that it asks for.
+// batchJob is a test harness for one job. Every instance that the job asks for is launched.
 type batchJob struct {
 	*Runs
 
@@ -23,7 +23,7 @@ type batchJob struct {
 	e *cache.Entry
 }
 
-// newJob submits a job on the hour. fields has more of the job, in JSON.
+// newJob submits a job while the clock is at a full hour. The fields argument holds extra JSON fields for the job's spec.
 func newJob(t *testing.T, fields string) *batchJob {
 	t.Helper()
 	v := &job.Version{Number: 1}
@@ -46,7 +46,7 @@ func newJob(t *testing.T, fields string) *batchJob {
 	return b
 }
 
-// launches reviews the job after some time, and checks which indexes it asks for. Instances that it dismisses end at once.
+// launches advances the clock, reviews the job, and checks which indexes the job asks for. Dismissed instances end immediately.
 func (b *batchJob) launches(after time.Duration, want ...int) {
 	b.t.Helper()
 	var got []int
@@ -112,7 +112,7 @@ func TestGangStartsAgainAsAWhole(t *testing.T) {
 	b := newJob(t, `"count": 3, "gang": true, "restart": {"retries": 1}`)
 	b.launches(0, 0, 1, 2)
 	b.end(job.Succeeded, 0)
-	b.end(job.Failed, 1, 2) // the second failure follows from the first
+	b.end(job.Failed, 1, 2) // the second failure is caused by the first, so they count as one
 	b.launches(time.Minute, 0, 1, 2)
 	b.end(job.Failed, 2)
 	b.launches(time.Minute)
@@ -143,7 +143,7 @@ func TestCronOverlap(t *testing.T) {
 	busy := func(overlap string) *batchJob {
 		b := newJob(t, fmt.Sprintf(`"cron": {"schedule": "@hourly", "overlap": %q}`, overlap))
 		b.launches(0)
-		b.launches(3*time.Hour, 0) // three missed times make one run
+		b.launches(3*time.Hour, 0) // three missed scheduled times start only one run
 		b.runIs(1, job.Running)
 		return b
 	}

@@ -87,7 +87,7 @@ func (rs *Runs) trigger(e *cache.Entry) {
 	if !e.NextRun.IsZero() && (!busy || cron.Overlap == "replace") {
 		rs.Start(e)
 	}
-	e.NextRun, _ = cron.Next(rs.Now) // the schedule is valid
+	e.NextRun, _ = cron.Next(rs.Now) // can't fail: the schedule was validated
 	rs.Look(len(cron.Schedule))      // a schedule can be 64 KiB, and Next parses it every time
 	e.Wake = step.Earlier(e.Wake, e.NextRun)
 }
@@ -118,7 +118,7 @@ func (rs *Runs) End(e *cache.Entry, phase job.Phase, message string) {
 	if run := e.LastRun(); run.Phase.Active() {
 		interruptArray(e)
 		run.Phase, run.Message, run.Ended, run.Attempts, e.Demands = phase, message, rs.Now, nil, nil
-		rs.cache.TouchDependents(e) // first, so that they see this run before the next one starts
+		rs.cache.TouchDependents(e) // review the dependents first, so that they see this run before the next one starts
 		rs.cache.Touch(e)
 	}
 }

@@ -33,7 +33,7 @@ type Cache struct {
 	dependents map[string][]*Entry
 	// pending is the review queue. It has no duplicates.
 	pending []*Entry
-	// changed holds the jobs that this step must store, and edited holds the instances.
+	// changed holds the jobs that this step must store. edited holds the instances that it must store.
 	changed map[string]*Entry
 	edited  map[string]job.Event
 }

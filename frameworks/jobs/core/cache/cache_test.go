@@ -39,7 +39,7 @@ func add(c *Cache, e *Entry, phase job.Phase) *job.Instance {
 	return i
 }
 
-// reviews empties the backlog, and returns the names of its jobs.
+// reviews empties the review queue, and returns the names of the jobs that were in it.
 func reviews(c *Cache) string {
 	var names []string
 	for c.Backlog() > 0 {
@@ -97,7 +97,7 @@ func TestFailuresInARowPauseLonger(t *testing.T) {
 	c := newCache()
 	e := load(c, service(t, "web"))
 	for n, want := range []time.Duration{0, time.Second, 2 * time.Second, 4 * time.Second} {
-		first, second := add(c, e, job.Running), add(c, e, job.Running) // launched together, they count once
+		first, second := add(c, e, job.Running), add(c, e, job.Running) // instances launched together count as one failure
 		c.Now = c.Now.Add(time.Millisecond)
 		c.End(first, job.Failed)
 		c.End(second, job.Failed)
@@ -119,7 +119,7 @@ func TestOnlyChangesAreStored(t *testing.T) {
 	}
 }
 
-// One request can change thousands of phases. None of them may cost a look at every job.
+// One request can change the phases of thousands of jobs, so a phase change must not scan all jobs.
 func TestOnlyDependentsAreLookedAt(t *testing.T) {
 	t.Parallel()
 	c := newCache()

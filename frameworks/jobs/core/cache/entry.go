@@ -161,7 +161,7 @@ func (e *Entry) TakeReplaced(i *job.Instance) int {
 	}
 	n := e.Replaced[i.Slot()]
 	if delete(e.Replaced, i.Slot()); len(e.Replaced) == 0 {
-		e.Replaced = nil // as in the store
+		e.Replaced = nil // the store decodes an empty value as nil
 	}
 	return n
 }

@@ -149,11 +149,11 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	if early {
 		e.Failures = min(e.Failures, maxEarlyFailures)
 	}
-	if i.Killed == job.GPUFailed && e.Spec().Type != job.Batch { // it uses no retry, but users need to see why the service restarted
+	if i.Killed == job.GPUFailed && e.Spec().Type != job.Batch { // no retry is used, but users need to see why the service restarted
 		e.LastFailure = kept
 	}
 	if phase == job.Failed || phase == job.Lost {
-		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
+		e.LastFailure, e.Move = kept, Move{} // cancel any move: the failed instance's replacement can go anywhere
 		refused := c.fleet.HasRefused(i.Agent)
 		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost && !refused || phase == job.Failed && !e.InArray(i)) {
 			c.BackOff(e, i)
@@ -214,7 +214,7 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 		if (!job.Live(i) || c.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) && c.Spend(e) {
 			c.End(i, job.Lost)
 		}
-	case e.Spec().Type == job.System && !e.Stopped: // it doesn't block instances on other agents
+	case e.Spec().Type == job.System && !e.Stopped: // a system job's instance doesn't block instances on other agents
 		e.Stalled = true
 	case c.volumes.MayWrite(i, e.VersionOf(i)):
 		e.Stall(volume.WaitingFor(i))

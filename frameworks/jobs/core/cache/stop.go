@@ -19,7 +19,7 @@ func (c *Cache) StopBlocker(e *Entry) string {
 	}
 	for _, o := range stopping {
 		if slices.ContainsFunc(o.Instances, func(i *job.Instance) bool { return c.mayStillWork(o, i) }) {
-			c.Due(e, c.Now.Add(stopMargin)) // nothing else wakes the job if the other one hangs, or is run again
+			c.Due(e, c.Now.Add(stopMargin)) // nothing else wakes e if the dependent job hangs or is started again
 			return "it stops after " + o.Name
 		}
 	}

@@ -84,7 +84,7 @@ func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
 	s.After, s.AfterStart = c.existing(s.After), c.existing(s.AfterStart)
 	s.Dependencies = slices.DeleteFunc(slices.Clone(s.Dependencies), func(d job.Dependency) bool { return c.Jobs[d.Job] == nil })
 	if len(s.Dependencies) == 0 {
-		s.Dependencies = nil // as in the store
+		s.Dependencies = nil // the store decodes an empty list as nil
 	}
 	return s
 }
@@ -136,7 +136,7 @@ func overheadOf(v reflect.Value) (size int) {
 			size += overheadOf(v.Field(n))
 		}
 	case reflect.Slice:
-		each := max(step.ItemSize, 2*int(v.Type().Elem().Size())) // a decoded list can be half empty
+		each := max(step.ItemSize, 2*int(v.Type().Elem().Size())) // a decoded slice's capacity can be twice its length
 		for n := range v.Len() {
 			size += each + overheadOf(v.Index(n))
 		}
@@ -179,7 +179,7 @@ func (c *Cache) link(e *Entry) {
 	c.volumes.AddUser(&e.Job)
 	before := e.Spec().Predecessors()
 	for n, name := range before {
-		if !slices.Contains(before[:n], name) { // repeats would make the lists much longer
+		if !slices.Contains(before[:n], name) { // skip duplicates, which would make the lists of dependents much longer
 			c.dependents[name] = append(c.dependents[name], e)
 		}
 	}

@@ -17,7 +17,7 @@ func customAmounts(amounts map[string]float64) (all []customAmount) {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(amounts)) {
-		amount, _ := resource.ParseScalar(amounts[name]) // the task is valid
+		amount, _ := resource.ParseScalar(amounts[name]) // can't fail: the task was validated
 		all = append(all, customAmount{name, amount})
 	}
 	return all

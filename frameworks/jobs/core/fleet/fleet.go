@@ -61,7 +61,7 @@ type Fleet struct {
 	Rights  PortRights
 	Holders Holders
 
-	region string // of the masters
+	region string // the masters' region
 	// machines indexes the listed agents by machine; see indexMachines.
 	machines map[Machine]*Agent
 	// clones maps agent IDs to host names. It only lists agents that share a host and port with another; see job.State.Clones.
@@ -102,7 +102,7 @@ func (fl *Fleet) SetList(agents []*Agent) (drain bool) {
 func (fl *Fleet) Connect(region string) {
 	fl.Connected, fl.region = fl.Now, region
 	for _, n := range fl.notices {
-		n.offer, n.end = "", step.Earlier(n.end, fl.Now.Add(step.Patience)) // unless the master repeats it
+		n.offer, n.end = "", step.Earlier(n.end, fl.Now.Add(step.Patience)) // the notice expires unless the master repeats it
 	}
 }
 
@@ -140,7 +140,7 @@ func (fl *Fleet) Snapshot() func(*Fleet) {
 
 // Leaving reports whether instances should move away from an agent.
 func (fl *Fleet) Leaving(agent string) bool {
-	if !fl.draining && len(fl.notices) == 0 { // each review asks this for every instance
+	if !fl.draining && len(fl.notices) == 0 { // fast path: each review calls Leaving for every instance
 		return false
 	}
 	a, n := fl.Agents[agent], fl.notices[agent]

@@ -102,7 +102,7 @@ type doorHold struct {
 	*Hold
 
 	rules   []Rule
-	numbers []int // sorted
+	numbers []int // the front door's port numbers, sorted
 }
 
 type agentPort struct {

@@ -28,7 +28,7 @@ func (a Amounts) Plus(b Amounts) Amounts {
 	return a
 }
 
-// Times returns a multiple.
+// Times returns the amounts multiplied by factor.
 func (a Amounts) Times(factor int) Amounts {
 	for n := range a {
 		a[n] *= resource.Scalar(factor)
@@ -99,7 +99,7 @@ func NewRoom(r resource.Resources) (room Room) {
 		}
 	}
 	room.Volumes = r.PersistentVolumes().Len()
-	room.Amounts[len(AmountNames)-1], _ = resource.Whole(room.Ports.count()) // ports can always be counted
+	room.Amounts[len(AmountNames)-1], _ = resource.Whole(room.Ports.count()) // can't fail: the number of ports is small
 	return room
 }
 
@@ -115,7 +115,7 @@ type Need struct {
 	// Preemptible lets the task take its GPU fraction from a borrowed GPU.
 	Preemptible bool
 
-	custom    []customAmount // by name
+	custom    []customAmount // the custom resources, sorted by name
 	revocable []string
 }
 
@@ -130,7 +130,7 @@ func NeedOf(t *job.Task) *Need {
 	r := t.Request()
 	n.custom, n.revocable, n.Part = customAmounts(r.Custom), t.Revocable, sizeOf(r.GPUFraction)
 	for i, amount := range []float64{r.CPUs, r.Mem, r.Disk + t.PersistentSize(), float64(r.GPUs), float64(ports)} {
-		n.Amounts[i], _ = resource.ParseScalar(amount) // the task is valid
+		n.Amounts[i], _ = resource.ParseScalar(amount) // can't fail: the task was validated
 	}
 	return n
 }

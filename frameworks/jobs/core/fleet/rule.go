@@ -52,7 +52,7 @@ func (p *patterns) compile(constraints []job.Constraint) (rules []Rule) {
 		r := Rule{Constraint: c, optional: c.Unlike != "", broken: "without the attribute " + c.Attribute}
 		switch {
 		case c.Is != "":
-			r.broken = fmt.Sprintf("where %s isn't %.200q", c.Attribute, c.Is) // explain shows no more, and quoting 64 KiB is slow
+			r.broken = fmt.Sprintf("where %s isn't %.200q", c.Attribute, c.Is) // explain truncates anyway, and quoting 64 KiB is slow
 		case c.Like != "":
 			r.broken = fmt.Sprintf("where %s isn't like %q", c.Attribute, c.Like)
 		case c.Unlike != "":

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Every review describes each rule, and uses that text as a key for each agent that breaks it.
+// A rule's description must be short. Every review builds it, and uses it as a map key for each agent that breaks the rule.
 func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
 	t.Parallel()
 	rules := new(patterns).compile([]job.Constraint{{Attribute: "rack", Is: strings.Repeat("x", 60_000)}})
@@ -38,7 +38,7 @@ func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it me
 func heapInUse() int {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // the second collection empties every sync.Pool
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc) //nolint:gosec // it fits
 }

@@ -28,7 +28,7 @@ type SharedGPU struct {
 func (gpu SharedGPU) Suits(n *Need) bool { return n.Preemptible || !gpu.Borrowed }
 
 func sizeOf(fraction float64) resource.Scalar {
-	size, _ := resource.ParseScalar(fraction) // the task is valid
+	size, _ := resource.ParseScalar(fraction) // can't fail: the task was validated
 	return size
 }
 

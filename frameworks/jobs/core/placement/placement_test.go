@@ -14,7 +14,7 @@ import (
 
 func cpus(n float64) fleet.Amounts { return fleet.LimitOf(map[string]float64{"cpus": n}) }
 
-// newPlacers has four agents with 4 CPUs each. a, b and c are in the rack r1, and d is in r2.
+// newPlacers returns placers for four agents with 4 CPUs each. Agents a, b and c are in rack r1, and d is in rack r2.
 func newPlacers() *Placers {
 	var agents []*fleet.Agent
 	for id, rack := range map[string]string{"a": "r1", "b": "r1", "c": "r1", "d": "r2"} {
@@ -27,7 +27,7 @@ func newPlacers() *Placers {
 	return New(s, fl, volume.New(s, fl, nil, nil))
 }
 
-// demand returns a demand for a job whose instances need one CPU. fields has more of the job, in JSON.
+// demand returns a demand for a job whose instances need one CPU. The fields argument holds extra JSON fields for the job's spec.
 func demand(t *testing.T, count int, fields string) *Demand {
 	t.Helper()
 	v := &job.Version{Sharing: &job.Sharing{}}
@@ -40,7 +40,7 @@ func demand(t *testing.T, count int, fields string) *Demand {
 	return &Demand{Version: v, Indexes: job.FreeIndexes(nil, 0, count, nil)}
 }
 
-// place returns the agents that a demand's instances get, in order. If one gets none, the reason follows.
+// place returns the agents that a demand's instances get, in order. If an instance doesn't fit, place stops and appends the reason.
 func place(p *Placer, d *Demand) (agents string) {
 	for _, index := range d.Indexes {
 		at := p.BestFor(index)

@@ -216,7 +216,7 @@ func (p *Placer) measure(at *Candidate) {
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
 	var elsewhere []int
-	if len(p.claims) == 0 { // otherwise, it depends on the index
+	if len(p.claims) == 0 { // with volume claims, the available ports depend on the index
 		elsewhere = p.ports.offered
 	}
 	at.misses, at.growth = at.Room.Misses(at.Need), nil
@@ -255,8 +255,8 @@ func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
 	for _, cl := range p.claims {
 		cl.Take(i, at.Agent.Machine())
 	}
-	p.exhausted = p.exhausted && len(p.tallies) == 0 // group_by may admit more now
-	if at.Reservation != "" {                        // it's counted already, but may have taken room from a candidate
+	p.exhausted = p.exhausted && len(p.tallies) == 0 // a group_by constraint may now admit more instances
+	if at.Reservation != "" {                        // the instance is already counted, but may have used a candidate's resources
 		for _, other := range p.candidates {
 			if other.Site == at.Site {
 				p.measure(other)

@@ -179,7 +179,7 @@ func (f Fit) Explain() string { return f.placer.ExplainFor(f.Missing[0]) }
 // arrange returns the groups of sites in which to try a gang. Each group is sorted in the order in which it should be filled.
 func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]*Site) {
 	var places []gang.Place[*Site]
-	slices.SortStableFunc(p.candidates, compareImages) // decides among equal rooms
+	slices.SortStableFunc(p.candidates, compareImages) // among agents that fit equally many instances, prefer those with the images
 	for _, at := range p.candidates {
 		place := gang.Place[*Site]{Agent: at.Site, Room: p.capacity(at, allowed)}
 		for _, t := range p.tallies {
@@ -196,7 +196,7 @@ func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]
 		}
 		groups = append(groups, sites)
 	}
-	if len(groups) == 0 { // with all sites, a placer can explain why none fits
+	if len(groups) == 0 { // return all sites, so that a placer can explain why none fits
 		return [][]*Site{all}
 	}
 	return groups

@@ -27,7 +27,7 @@ const gangPatience = 10 * time.Minute
 type pull struct {
 	job.Instance
 
-	// version is from job.PullerOf. amounts is what the task has taken from its agent.
+	// version comes from job.PullerOf. amounts is the resources that the pull's task uses on its agent.
 	version *job.Version
 	amounts fleet.Amounts
 }
@@ -35,7 +35,7 @@ type pull struct {
 func active(p *pull) bool  { return p.Phase.Active() }
 func pending(p *pull) bool { return p.Phase == job.Pending }
 
-// Pulls has the pulls of a team. It keeps those that have ended until their job's deployment or run is over.
+// Pulls tracks a team's image pulls. It keeps ended pulls until their job's deployment or run is over.
 type Pulls struct {
 	*step.State
 
