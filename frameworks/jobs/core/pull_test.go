@@ -14,11 +14,11 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// registry decides how pulls end. The image "typo" doesn't exist.
+// registry is a fake image registry that decides how pulls end. The image "typo" doesn't exist.
 type registry struct {
-	// stalled agents don't finish their pulls.
+	// stalled lists the agents whose pulls never finish.
 	stalled []string
-	// end, unless 0, is the state in which all pulls end, without a message.
+	// end, if it isn't 0, is the task state that every pull ends in. The status has no message.
 	end mesos.TaskState
 	// pulled has "IMAGE on AGENT" for each pull that has succeeded.
 	pulled []string
@@ -94,7 +94,7 @@ func TestUpdatePullsBeforeItStops(t *testing.T) {
 			t.Parallel()
 			w := pullingWorld(t, file, "a")
 			w.equal(w.tasks[w.state.Job("db").Pulling.ID].Instance.Agent, "a0")
-			w.equal(job.NameOfInstance(w.state.Job("db").Pulling.ID), "db") // identity tokens need it
+			w.equal(job.NameOfInstance(w.state.Job("db").Pulling.ID), "db") // identity tokens need the job's name in the pull's ID
 			w.checkStore()
 			w.registry.stalled = nil
 			w.pass(1)
@@ -141,7 +141,7 @@ func TestOnlyNewImagesArePulled(t *testing.T) {
 	w.pass(20)
 	w.equal([]any{w.serving("db"), w.registry.pulled}, "[map[third:1] [v1 on a0]]")
 
-	for _, image := range []string{"v1", "v2"} { // the new instance starts first
+	for _, image := range []string{"v1", "v2"} { // no pull is needed, because the new instance starts before the old one stops
 		w.submit(`job "web" { task { image = %q } }`, image)
 		w.pass(20)
 	}
@@ -306,7 +306,7 @@ func TestGangGoesOnAfterAFailedPull(t *testing.T) {
 	w := newWorld(t, "a", "b")
 	w.submit(imageGang, "typo")
 	w.pass(5)
-	w.equal(w.launches, "2") // its instances report the error, and use up its retries
+	w.equal(w.launches, "2") // the gang's own instances report the error and use up the gang's retries
 }
 
 func TestGangStopsWaitingForAnEndlessPull(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 var seeds = flag.Uint64("seeds", 4, "how many queues each simulation tries")
 
-// randomJob returns a gang or a small job that fits two racks. Half of them have a timeout.
+// randomJob returns a gang or a small job that fits in a cluster of two racks. Half of the jobs have a timeout.
 func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
 	r := m.random
 	seconds := 5 + r.IntN(60)
@@ -74,7 +74,7 @@ func TestSimulatedBackfill(t *testing.T) {
 			m.pass(1)
 		}
 		for name, latest := range booked {
-			if late := team.started[name].Sub(latest); late > 10*time.Second { // it may be in a pause between holds
+			if late := team.started[name].Sub(latest); late > 10*time.Second { // the gang may be pausing before it holds offers again
 				t.Errorf("seed %d: %s started %v late", seed, name, late)
 			}
 			for other, started := range team.started {
@@ -121,7 +121,7 @@ func TestBackfill(t *testing.T) {
 	m.expect(m.running(), "map[beside:1 head:2]")
 }
 
-// At first, jobs without a priority don't wait for each other.
+// Until a job without a priority has starved for a while, later jobs may start ahead of it.
 func TestPlainJobsPassEachOther(t *testing.T) {
 	t.Parallel()
 	for rank, want := range []string{"map[first:1 small:1]", "map[first:1]"} {
@@ -145,7 +145,7 @@ func TestPreemption(t *testing.T) {
 		m.submit(team, s)
 		m.pass(5)
 	}
-	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // too-large would gain nothing
+	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // preemption wouldn't make the job too-large fit
 	m.submit(team, batchJob("urgent", 1, 8, 60, priority(9)))
 	m.expect(m.running(), "map[firm:1 middle:1]")
 	team.SetAgents(m.list())
@@ -159,7 +159,7 @@ func TestPreemption(t *testing.T) {
 	m.expect(team.state.Job("low").LastRun().Failures, "0")
 }
 
-// With a quota, the cluster has room, but the team hasn't. Each agent's offer uses up the quota's CPUs.
+// The cluster has free resources, but the team's quota is the limit. A single agent's offer uses up all CPUs in the quota.
 func TestQueueWithinQuota(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 8, 1)

@@ -19,11 +19,11 @@ import (
 type disk struct {
 	agent string
 	index int
-	// written is set once a task has run on it.
+	// written is set once a task has run on the disk.
 	written bool
 }
 
-// addPools lets jobs reserve an agent's CPUs, and adds its reservations, each of which has one CPU.
+// addPools lets jobs reserve an agent's CPUs, and adds the agent's existing reservations. Each reservation has one CPU.
 func (w *world) addPools(a *fleet.Agent) {
 	if w.disks == nil {
 		return
@@ -55,7 +55,7 @@ func (w *world) resident(n int, command string, unavailable int) {
 	w.done(w.Submit(job.Submission{Jobs: []job.Spec{s}}))
 }
 
-// carryOutAnswers makes and destroys reservations. kept has those with data that nobody has given up, by index.
+// carryOutAnswers creates and destroys reservations. kept maps each index to the reservation whose data must be kept.
 func (w *world) carryOutAnswers(kept map[int]string, lose bool) {
 	for _, a := range w.last.Answers {
 		for _, p := range a.Release {
@@ -85,7 +85,7 @@ func (w *world) carryOutAnswers(kept map[int]string, lose bool) {
 	}
 }
 
-// Whatever happens, an index keeps its data until that is wiped, and nothing stays reserved after a purge.
+// Whatever happens, an index keeps its data until the data is wiped, and nothing stays reserved after a purge.
 func TestPersistentVolumesAreSafe(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -24,7 +24,7 @@ func (w *world) keys() (all []string) {
 	return all
 }
 
-// rotated returns a world whose secret has changed during the update to a command.
+// rotated returns a world in which a secret changed while the job was being updated to the given command.
 func rotated(t *testing.T, command string) *world {
 	w := newWorld(t, "a")
 	w.setKey("retired")
@@ -89,7 +89,7 @@ func TestScaleWhileAnUpdateWaits(t *testing.T) {
 			w.keep(3, 8)
 			w.web(2, "v2", update)
 			w.pass(10)
-			w.equal(w.serving("web")["v1"], "3") // the update's own count waits for the promotion
+			w.equal(w.serving("web")["v1"], "3") // the update's new count applies only after the promotion
 			w.web(4, "v2", update)
 			w.pass(10)
 			w.checkStore()

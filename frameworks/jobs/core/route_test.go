@@ -73,7 +73,7 @@ func TestJobThatIsRunAgainHoldsItsRoutesFromThen(t *testing.T) {
 	w.equal([]any{j.Routes(), j.RoutedSince(j.Routes()[1]).Equal(w.time)}, "[[other.test/ shop.test/] true]")
 }
 
-// installDoor runs a front door, and returns the fewest and the most of its instances that have served meanwhile.
+// installDoor deploys a front door. It returns the lowest and highest number of instances that were serving during the deployment.
 func (w *world) installDoor(command, update string) (least, most int) {
 	s := w.parse(`job "door" { type = "system"; task { command = "` + command + `"; front_door {} health { command = "true" } } ` + update + ` }`)
 	s.Jobs[0].Task.Ready = nil // these agents report only health

@@ -12,7 +12,7 @@ func atOnce(n int) func(*job.Spec) { return func(s *job.Spec) { s.MaxParallel = 
 
 func asService(s *job.Spec) { s.Type = job.Service }
 
-// submitAll submits jobs to the first team, with time for each to start.
+// submitAll submits jobs to the first team, and gives each job time to start.
 func (m *market) submitAll(specs ...job.Spec) {
 	m.Helper()
 	for _, s := range specs {
@@ -80,7 +80,8 @@ func TestNoRoomIsKeptIfItWouldNotHelp(t *testing.T) {
 	}
 }
 
-// A head keeps its workers while it waits for more, so room that is kept from new workers would never become free.
+// A head job keeps its workers while it waits for more. If the queue withheld resources from new workers
+// to save them for a large job, the head job would never end, and the large job would never start.
 func TestAHeadGetsMoreWorkersWhileALargeJobWaits(t *testing.T) {
 	t.Parallel()
 	dispatches := func(s *job.Spec) { s.Task.Dispatches, s.Task.CPUs = []string{"worker"}, 1 }
@@ -128,7 +129,7 @@ func TestJobsPassAStarvingJobIfTheyDoNotDelayIt(t *testing.T) {
 	}
 }
 
-// Finding a reason for waiting means looking at all agents, so an array that keeps launching gives none.
+// Explaining why a job waits means looking at all agents, so the queue gives no reason for an array that keeps launching.
 func TestArrayKeepsFlowingBesideAStarvingJob(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 2, 1)

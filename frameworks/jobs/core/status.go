@@ -48,7 +48,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	c.cache.Edit(i)
 	c.noteImageVolumes(i, s)
 	if phase == job.Running && i.Started.IsZero() {
-		i.Started = c.Now // even if it's being killed
+		i.Started = c.Now // set even if the instance is being killed
 		c.cache.NoteStarted(i)
 		c.volumes.NoteStarted(i, c.cache.Jobs[i.Job].TaskOf(i))
 	} else if neverRan(i, s) {
@@ -110,7 +110,7 @@ func Trim(s *mesos.TaskStatus) {
 		s.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(job.ImageHealthLabel), Value: new("true")}}}
 	}
 	if len(paths) > 0 {
-		list, _ := json.Marshal(paths) // they are strings
+		list, _ := json.Marshal(paths) // can't fail: paths are strings
 		s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), &mesos.Label{Key: new(job.ImageVolumesLabel), Value: new(string(list))})}
 	}
 }
@@ -227,7 +227,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	c.cache.Edit(i)
 	i.ReadyEarly = i.ReadyEarly || condition&i.Unmet == job.Ready
 	c.cache.Meet(i, condition, problem == "")
-	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // the agent gives its reason only once
+	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // don't overwrite another check's reason: the agent sends it only once
 		i.Message = job.Shorten(problem)
 	}
 	if fatal && !c.Transfers.Frozen(i, c.cache.Jobs[i.Job].TaskOf(i)) {
@@ -290,7 +290,7 @@ func refusalIn(s *mesos.TaskStatus) string {
 	if s.GetSource() != mesos.TaskStatus_SOURCE_AGENT || s.GetState() != mesos.TaskState_TASK_FAILED {
 		return ""
 	}
-	if reason, found := strings.CutPrefix(s.GetMessage(), refusalMark); found { // other errors can quote the task
+	if reason, found := strings.CutPrefix(s.GetMessage(), refusalMark); found { // prefix only: other errors can quote the task's text
 		return reason
 	}
 	return ""

@@ -20,7 +20,7 @@ const maxContainerID = 64
 // Rendered records the rendered files of a version, one per template, in order. A file with a Problem keeps its last good content.
 func (c *Core) Rendered(v *job.Version, files []job.RenderedFile) {
 	e := c.cache.Jobs[v.Spec.Name]
-	if e == nil || e.Stopped || e.Version(v.Number) == nil || !e.Version(v.Number).Time.Equal(v.Time) { // it may be another job by now
+	if e == nil || e.Stopped || e.Version(v.Number) == nil || !e.Version(v.Number).Time.Equal(v.Time) { // the job may have been replaced
 		return
 	}
 	old := cmp.Or(e.Rendering(v.Revision), &job.Rendering{Revision: v.Revision, Files: make([]job.RenderedFile, len(files))})

@@ -18,7 +18,7 @@ func (w *world) templated(name string, n int, command, onChange string) {
 		file "f" { content = "source"; template = true; on_change = %q } } }`, name, n, command, onChange)
 }
 
-// render notes the result of a job's template, for all revisions that need it.
+// render records the result of a job's template, for all revisions that need it.
 func (w *world) render(name string, result job.RenderedFile) {
 	result.Path = "f"
 	for _, v := range w.state.Job(name).Templating(w.state.Instances(name)) {
@@ -141,7 +141,8 @@ func TestOnlyInstancesThatCannotGetTheirFilesAreReplaced(t *testing.T) {
 	w.equal(w.templateNotes("web"), "[running instances can't get new files, so they are replaced: not allowed]")
 }
 
-// follow makes each job's file list the instances of another, for some seconds. With deny, no delivery works.
+// follow runs for the given number of seconds. Meanwhile, each job's file lists the instances of the job that reads maps it to.
+// If deny is true, every delivery fails.
 func (w *world) follow(seconds int, reads map[string]string, deny bool) {
 	for range seconds {
 		for _, j := range w.state.Jobs() {
@@ -180,7 +181,7 @@ func TestJobsThatReplaceEachOtherComeToRest(t *testing.T) {
 	}
 }
 
-// The job a restarts on b, which only gets a signal for a.
+// Job a restarts when b's endpoints change, but b only gets a signal when a's change. So the two jobs don't form a restart loop.
 func TestLoopWithASignalIsNone(t *testing.T) {
 	t.Parallel()
 	w, reads := newWorld(t, "a"), map[string]string{"a": "b", "b": "a"}

@@ -36,7 +36,7 @@ func (w *world) stopJobs(run transfer.Run) {
 	w.Fatal("the jobs don't stop")
 }
 
-// fill makes an operation's copies, and returns their IDs. Without writes, they have those of the originals.
+// fill creates an operation's copies, and returns their IDs. Each copy contains the given writes, or by default its original's writes.
 func (w *world) fill(run transfer.Run, writes ...string) (ids []string) {
 	for _, c := range run.Copies {
 		content := writes
@@ -118,7 +118,7 @@ func TestSwitchOutlivesItsLeader(t *testing.T) {
 	run := w.begin(job.VolumeRequest{Kind: job.MoveVolume, Volume: "data", To: "a1"})
 	w.stopJobs(run)
 	w.must(w.Transfers.Switch(run.ID, w.fill(run)))
-	w.state = w.state.Apply(w.Step().Change) // no agent is visited
+	w.state = w.state.Apply(w.Step().Change) // store the change, but don't visit any agent
 	w.restart()
 	w.pass(10)
 	w.wantVolumes(map[string][]string{"a0/data.retired": {"v1"}, "a1/data": {"v1", "v1"}})
@@ -193,7 +193,7 @@ func TestScheduledBackups(t *testing.T) {
 	night()
 	w.restart()
 	w.pass(5)
-	w.equal(len(w.begun), "2") // the new leader repeats it
+	w.equal(len(w.begun), "2") // the new leader repeats the backup
 	w.Transfers.Finish(w.begun[1].ID, transfer.Result{})
 	w.pass(5)
 	w.equal(notes(), "[]")
@@ -265,7 +265,7 @@ func TestNewCopyThatVanishesIsMissing(t *testing.T) {
 	w.contains(w.state.Job("db").Waiting, "was last seen on a1, which no longer has it")
 }
 
-// restoreStore goes back to an earlier state, as the restore of a backup does.
+// restoreStore reverts the store to an earlier state, as restoring a backup does.
 func (w *world) restoreStore(backup *job.State) {
 	w.state = backup.Apply(job.Change{Notes: map[string]string{job.RestoredNote: job.JustRestored}})
 	w.restart()
@@ -305,7 +305,7 @@ func TestRestoredStoreFindsANewVolume(t *testing.T) {
 	backup := w.state
 	w.onlyOn(2, func() { w.db(1, "v1", localVolume, "") })
 	w.stopDB()
-	w.machines[2].Closed = true // it follows later
+	w.machines[2].Closed = true // this agent reconnects later
 	w.restoreStore(backup)
 	w.db(1, "v2", localVolume, "")
 	w.contains(w.state.Job("db").Waiting, "to hear which volumes a2 has")

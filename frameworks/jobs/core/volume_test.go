@@ -29,7 +29,7 @@ func (w *world) db(n int, command, volume, more string) {
 	w.pass(40)
 }
 
-// checkWriters checks, by the tasks that really run, that only those share a volume that have declared it.
+// checkWriters looks at the tasks that are really running. Several tasks may write to one volume only if they all declare it shared.
 func (w *world) checkWriters() {
 	writers := map[string][]job.Volume{}
 	for _, p := range w.tasks {
@@ -68,7 +68,7 @@ func guarded(t *testing.T) *world {
 	return w
 }
 
-// onlyOn makes the next instance start on one agent. The others are open again afterwards.
+// onlyOn closes all agents but the given one while it calls start, so that new instances run there. Then it reopens all agents.
 func (w *world) onlyOn(agent int, start func()) {
 	for n := range w.machines {
 		w.machines[n].Closed = n != agent
@@ -216,7 +216,7 @@ func (w *world) reconnect(agent int) {
 	for _, p := range step.Sorted(w.tasks) {
 		if p.away && p.Instance.Agent == w.machines[agent].ID {
 			p.away = false
-			if p.age == 0 { // it has started meanwhile
+			if p.age == 0 { // the task started while its agent was cut off
 				p.age++
 				w.mount(p)
 			}
@@ -232,7 +232,7 @@ func TestUnreachableWriterIsWaitedFor(t *testing.T) {
 	w.pass(30)
 	w.contains(w.state.Job("db").Waiting, "may still write")
 	w.done(w.Submit(job.Submission{Stop: []string{"db"}, Purge: true}))
-	w.cutOff(0) // the answer to KILL
+	w.cutOff(0) // the master answers the KILL call with TASK_UNREACHABLE
 	w.restart()
 	w.db(1, "v2", clusterVolume, "")
 	w.contains(w.state.Job("db").Waiting, "mezzo job abandon db a0")
@@ -271,7 +271,7 @@ func TestTaskFromAfterTheBackupEndsFirst(t *testing.T) {
 	w.state = backup
 	w.restart()
 	stranger := step.Sorted(w.tasks)[0]
-	stranger.away = true // it's slow to end
+	stranger.away = true // the task is slow to end
 	w.report(stranger.Instance.ID, mesos.TaskState_TASK_RUNNING, nil)
 	w.report(old, mesos.TaskState_TASK_UNKNOWN, nil)
 	w.pass(5)
@@ -316,7 +316,8 @@ func TestListOfVolumesIsLimited(t *testing.T) {
 	w.done(w.Submit(other))
 }
 
-// storedEarlier returns a world whose jobs were started with shared volumes, and then lose all that format 3 of the store doesn't have.
+// storedEarlier returns a world whose jobs look as if they were stored in format 3.
+// It starts the jobs with shared volumes, and then strips the fields that format 3 doesn't have.
 func storedEarlier(t *testing.T, start func(*world)) *world {
 	t.Parallel()
 	w := newWorld(t, "a", "b", "c")

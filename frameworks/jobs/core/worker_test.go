@@ -120,7 +120,7 @@ func (c *counter) markIdle(ids ...string) {
 	c.step()
 }
 
-// newBorrowingWorkers runs a worker with 2 borrowed GPUs on each of some agents. Their IDs count from 0.
+// newBorrowingWorkers runs a worker with 2 borrowed GPUs on each of the given agents. The workers' dispatch IDs count from 0.
 func newBorrowingWorkers(t *testing.T, agents ...int) *counter {
 	t.Helper()
 	c := newCounter(t)

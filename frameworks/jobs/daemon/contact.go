@@ -30,10 +30,10 @@ const (
 // contact tracks whether a scheduler can reach the masters. The zero value is ready, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
-	// failure is the latest call's error. since is when the calls began to fail or to succeed. It's zero before the first call.
+	// failure is the latest call's error. since is when the calls began to fail or to succeed, or zero before the first call.
 	failure error
 	since   time.Time
-	// ofTeams says which team's jobs can't run, and why.
+	// ofTeams returns a message if the jobs of any team can't run, or "". The message names the team and the reason.
 	ofTeams func() string
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// A scheduler neither gives up the lead nor offers to take it until its contact has been the same for a while.
+// A scheduler gives up leadership only after it has been cut off from the masters for a while.
+// It offers to lead only after it has been in contact for just as long.
 func TestContactChangesSlowly(t *testing.T) {
 	t.Parallel()
 	var c contact

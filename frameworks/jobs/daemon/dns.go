@@ -25,7 +25,7 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *tea
 		return l, nil
 	}
 	packets, err := net.ListenPacket("udp", cmp.Or(c.TaskDNSListen, c.Listen))
-	if err != nil && c.TaskDNSListen == "" { // a configuration that doesn't ask for the port must not need it
+	if err != nil && c.TaskDNSListen == "" { // the config didn't ask for this port, so don't fail to start
 		log.Warn("tasks can't resolve the names of jobs; set task_dns_listen", "error", err)
 		return l, nil
 	} else if err != nil {
@@ -62,7 +62,7 @@ func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPo
 		return false, []netip.AddrPort{names}
 	}
 	// The API already uses this port on one address, so DNS can't listen on the wildcard address. Listen on the other addresses instead.
-	all, _ := net.InterfaceAddrs() // without them, resolvers use only UDP
+	all, _ := net.InterfaceAddrs() // if this fails, resolvers can use only UDP
 	for _, a := range all {
 		prefix, _ := netip.ParsePrefix(a.String())
 		if address := prefix.Addr(); address.IsGlobalUnicast() && address != api.Addr() {
@@ -73,7 +73,7 @@ func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPo
 }
 
 func addrPort(socket net.Addr) netip.AddrPort {
-	a, _ := netip.ParseAddrPort(socket.String()) // it's TCP or UDP
+	a, _ := netip.ParseAddrPort(socket.String()) // can't fail for a TCP or UDP address
 	return a
 }
 

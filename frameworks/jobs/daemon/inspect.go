@@ -60,7 +60,7 @@ func Inspect(path string) (r Report) {
 
 // sourceOf parses a configuration file without decoding it. The scope is nil for a JSON file.
 func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
-	source, _ := os.ReadFile(path) // Load has read it
+	source, _ := os.ReadFile(path) // Load has already read the file successfully
 	if strings.EqualFold(filepath.Ext(path), ".json") {
 		file, problems := json.Parse(source, path)
 		return file.Body, nil, problems
@@ -89,7 +89,7 @@ func (w warningsOf) Handle(_ context.Context, record slog.Record) error {
 // addSettings adds the fields of a struct that gohcl has decoded from body, including the fields of nested blocks.
 func (r *Report) addSettings(prefix string, v reflect.Value, body hcl.Body, scope *hclfile.Scope) {
 	schema, _ := gohcl.ImpliedBodySchema(v.Interface())
-	content, _ := body.Content(schema) // decoding has checked it
+	content, _ := body.Content(schema) // decoding has already validated the body
 	for field, value := range v.Fields() {
 		name, kind, _ := strings.Cut(field.Tag.Get("hcl"), ",")
 		switch {

@@ -19,7 +19,7 @@ func (t *teams) tendLeftovers(open map[string]*openTeam, commit store.Commit) {
 			"but nobody looks after its tasks until the team is added again",
 			"team", name, "id", state.Owner, "jobs", len(state.Jobs()), "secrets", len(state.Secrets))
 		if change := withoutHosts(state); state.Owner != "" && t.wasRemoved(name) && !change.IsEmpty() {
-			_ = commit(name, change) // if this fails, the next leader does it
+			_ = commit(name, change) // if this fails, the next leader tries again
 		}
 	}
 }

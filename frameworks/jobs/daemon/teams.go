@@ -209,7 +209,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	}
 	if w.id != "" {
 		s.Shared = func() team.Team {
-			shared, _ := t.documents.teams.Get() // the team is only open because the document could be read
+			shared, _ := t.documents.teams.Get() // the document was readable, or this team wouldn't have been opened
 			return shared.Teams[w.Name]
 		}
 	}
@@ -233,7 +233,6 @@ func (t *teams) updateDNS(open map[string]*openTeam) {
 	}
 }
 
-// peerHosts returns the hosts of the other schedulers.
 func (t *teams) peerHosts() (hosts []string) {
 	peers := t.config.RaftPeers
 	if t.config.followsList() {

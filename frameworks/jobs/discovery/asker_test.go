@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// shop returns jobs with one instance each, whose ID ends with abcdefgh-1. Their agents are 10.0.0.1 and 10.0.0.2.
+// shop returns jobs with one instance each. Every instance's ID ends with abcdefgh-1, and its agent is 10.0.0.1 or 10.0.0.2.
 func shop() (c job.Change) {
 	for _, j := range []struct {
 		name, network, agent, ip string
@@ -64,7 +64,7 @@ func TestAnswersDependOnTheAsker(t *testing.T) {
 			{taskOf("near"), "near", "10.44.0.5"},
 			{taskOf("near"), "far", "10.44.0.5 remote"},
 			{taskOf("near"), "abcdefgh-1.far", "10.44.0.5 remote"},
-			{"", "far", "10.44.0.5"}, // a resolver of 0.1.0
+			{"", "far", "10.44.0.5"}, // resolvers from release 0.1.0 send no task ID
 			{"", "db.shop", "10.0.0.2"},
 		} {
 			if got := askAs(server, c.task, c.name); got != c.want {
@@ -74,7 +74,8 @@ func TestAnswersDependOnTheAsker(t *testing.T) {
 	})
 }
 
-// askAs asks as a task's resolver does. It returns the addresses or the ports in the reply, and its marks.
+// askAs sends a query as the given task's resolver would. It returns the addresses or ports in the reply,
+// plus the words "remote" and "lasting" if the reply has those marks.
 func askAs(server *TaskDNS, task, name string) string {
 	query := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(taskdns.SmallDatagram, false)
 	if taskdns.Asker.Add(query, task); !dns.IsFqdn(name) {

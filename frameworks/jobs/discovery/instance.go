@@ -42,7 +42,7 @@ func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]E
 		case isAddress(i.IP):
 			e := containerOf(j.TaskOf(i), i)
 			if view == Outside || e.behind != "" {
-				e.Ports = nil // SRV records are only for clients that are sure to reach them
+				e.Ports = nil // omit SRV records, because the client may be unable to reach the container's ports
 			}
 			return []Endpoint{e}, nil
 		}

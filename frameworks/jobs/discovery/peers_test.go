@@ -18,7 +18,8 @@ func member(name, ip string, aliases ...string) job.Change {
 	}
 }
 
-// withPeers gives a test a function that returns the addresses that the first instance of a job gets for a name.
+// withPeers runs a test with two helpers. change applies a change to the team's state.
+// ask resolves a name as the first instance of the job "from" would, and returns the addresses.
 func withPeers(t *testing.T, test func(change func(job.Change), ask func(from, name string) []string)) {
 	t.Helper()
 	withDirectory(t, func(team *Directory, change func(job.Change)) {

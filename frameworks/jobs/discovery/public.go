@@ -2,7 +2,7 @@ package discovery
 
 import "sync/atomic"
 
-// Public has the teams whose names everybody may resolve. It's safe for concurrent use.
+// Public is the set of teams whose DNS names anyone may resolve. It's safe for concurrent use.
 type Public struct {
 	teams atomic.Pointer[map[string]*Directory]
 }

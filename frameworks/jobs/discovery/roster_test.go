@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// rosterFor asks as a resolver of shop/web does. It returns the reply's roster, if it has one.
+// rosterFor sends a query as the resolver of shop/web would. It returns the reply's roster, if there is one.
 func rosterFor(server *TaskDNS, team, name string, option taskdns.Option, value string) (taskdns.Roster, bool) {
 	query := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(taskdns.SmallDatagram, false)
 	taskdns.Asker.Add(query, taskOf("shop/web"))
@@ -26,7 +26,7 @@ func rosterFor(server *TaskDNS, team, name string, option taskdns.Option, value 
 	return taskdns.Roster{}, false
 }
 
-// shopOfServices is like shop, but only the job db is a batch job.
+// shopOfServices is like shop, but makes every job a service, except for db, which is a batch job.
 func shopOfServices() job.Change {
 	c := shop()
 	for _, j := range c.Jobs {

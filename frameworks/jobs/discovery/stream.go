@@ -41,7 +41,7 @@ func (d *TaskDNS) serveStream(conn net.Conn, in io.Reader) {
 		raw, _, err = dns.TsigGenerateWithProvider(m, keys, query.IsTsig().MAC, false)
 	}
 	if err == nil {
-		_, _ = (&dns.Conn{Conn: conn}).Write(raw) // the resolver falls back to UDP
+		_, _ = (&dns.Conn{Conn: conn}).Write(raw) // if this fails, the resolver falls back to UDP
 	}
 }
 
@@ -82,7 +82,7 @@ func (l sharedListener) Accept() (net.Conn, error) {
 type sharedConn struct {
 	net.Conn
 
-	server *TaskDNS // nil after the first byte
+	server *TaskDNS // set to nil once the first byte has been read
 }
 
 // Read implements net.Conn.

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// resolverOf asks a TaskDNS with the key of the team "team". The team "other" shows the same jobs only to its own tasks.
+// resolverOf queries a TaskDNS with the key of the team "team". The team "other" has the same jobs, but only its own tasks can see them.
 type resolverOf struct {
 	*testing.T
 
@@ -71,9 +71,9 @@ func signed(m *dns.Msg, key string) []byte {
 	return raw
 }
 
-// withTwoSignatures returns a query with a valid signature, followed by one that only names a key.
+// withTwoSignatures returns a query with a valid signature, followed by a second signature that has a key name but no MAC.
 func withTwoSignatures(question, second string) []byte {
-	// The first signature covers the count of all other records.
+	// A signature covers the record count, so the first signature must be computed with a count that includes the second.
 	m := new(dns.Msg).SetQuestion(question, dns.TypeA)
 	taskdns.Sign(m, "team.mezzo")
 	raw, _, _ := dns.TsigGenerateWithProvider(m, countingOneMore{func(string) string { return "KEY" }}, "", false)

@@ -80,7 +80,7 @@ func (d *TaskDNS) SetPeers(peers []string) {
 	d.peers = peers
 	d.mu.Unlock()
 	all := d.schedulers()
-	d.hosts.resolve(len(all), func(n int) string { return all[n] }) // so that they're known by the first launch
+	d.hosts.resolve(len(all), func(n int) string { return all[n] }) // look up the hosts now, so that they're known by the first launch
 }
 
 func (d *TaskDNS) schedulers() []string {
@@ -134,7 +134,7 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	} else {
 		m = view.untruncated(query, from)
 	}
-	if from.view == Inside { // there, an old address can't lead to another team's container
+	if from.view == Inside { // on the "cluster" network, a stale address can't lead to another team's container
 		taskdns.Lasting.Add(m, "")
 	}
 	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // the response's signature has the same length

@@ -133,7 +133,7 @@ func portOf(s *job.Spec, r job.Route) string {
 	if n := slices.IndexFunc(s.Routes, r.Same); n >= 0 {
 		r = s.Routes[n]
 	}
-	if !slices.Contains(s.Task.Routed, r.Port) { // the network wouldn't let the door in
+	if !slices.Contains(s.Task.Routed, r.Port) { // the network would block the front door's connections to this port
 		return ""
 	}
 	return r.Port

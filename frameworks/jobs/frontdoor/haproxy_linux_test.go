@@ -29,18 +29,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// proxy is the doors' script with Debian's HAProxy. It listens on free ports of loopback, and finds instances at 10.0.0.N on 127.0.0.N.
+// proxy runs the front door's script with Debian's HAProxy. It listens on free loopback ports,
+// and rewrites each instance address 10.0.0.N to 127.0.0.N.
 type proxy struct {
 	t           *testing.T
 	dir         string
 	http, https string
-	// tcp is where it takes the first of the door's TCP ports.
+	// tcp is the address on which the proxy listens for the front door's first TCP port.
 	tcp    string
 	door   *job.FrontDoor
 	script *exec.Cmd
 	output chan string
 	roots  *x509.CertPool
-	// markedDown counts how often HAProxy has begun to avoid an instance: after a client's request, or after its one check at the start.
+	// markedDown counts how often HAProxy has marked an instance as down, after either a client's request or the initial check.
 	markedDown atomic.Int32
 }
 
@@ -78,7 +79,7 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 	plain.Close()
 	secure.Close()
 	p.write(table)
-	// Under nohup, the script would inherit that SIGHUP is ignored, and a shell can't trap such a signal.
+	// Under nohup, SIGHUP is ignored and the script would inherit that. A shell can't trap a signal that was ignored when it started.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	p.script = exec.CommandContext(t.Context(), "sh", filepath.Join(p.dir, job.DoorScript))
 	p.script.Env = append(os.Environ(), "HAPROXY="+program)
@@ -100,7 +101,7 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 	})
 	t.Cleanup(func() {
 		reading.Wait()
-		_ = p.script.Wait() // it reports that the context has ended
+		_ = p.script.Wait() // the error only says that the context has ended
 	})
 	p.awaitLoad()
 	return p
@@ -108,7 +109,7 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 
 func (p *proxy) write(table *Table) {
 	changes := []string{"bind :8080", "bind " + p.http, "bind :8443", "bind " + p.https, " 10.0.0.", " 127.0.0."}
-	if p.door.TCPPorts != "" { // its test goes past the limit of old processes
+	if p.door.TCPPorts != "" { // lower the limit on old HAProxy processes, so that the TCP test can exceed it
 		changes = append(changes, "bind :10000", "bind "+p.tcp, "most_old=50", "most_old=3")
 	}
 	toLoopback := strings.NewReplacer(changes...)
@@ -134,7 +135,7 @@ func (p *proxy) reload(table *Table) {
 	p.awaitLoad()
 }
 
-// dial leads all hosts to the proxy. Clients have the address 127.0.0.9.
+// dial connects to the proxy, whatever the host in the address. Clients have the address 127.0.0.9.
 func (p *proxy) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	target := p.http
 	if strings.HasSuffix(address, ":443") {
@@ -142,7 +143,7 @@ func (p *proxy) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	}
 	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}).DialContext(ctx, "tcp", target)
 	if err == nil {
-		context.AfterFunc(p.t.Context(), func() { conn.Close() }) // HAProxy would wait for it
+		context.AfterFunc(p.t.Context(), func() { conn.Close() }) // HAProxy wouldn't exit while the connection is open
 	}
 	return conn, err
 }
@@ -191,7 +192,7 @@ func (p *proxy) raw(target, headers string) string {
 	return describe(http.ReadResponse(bufio.NewReader(conn), nil))
 }
 
-// certify returns a self-signed certificate with its key, and adds it to some roots.
+// certify returns a self-signed certificate with its key, and adds the certificate to roots.
 func certify(t *testing.T, roots *x509.CertPool, hosts ...string) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -218,7 +219,7 @@ func serve(t *testing.T, h http.Handler) (*http.Server, int) {
 	l, server := listen(t), &http.Server{Handler: h, Protocols: new(http.Protocols), ReadHeaderTimeout: time.Minute}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
-	go func() { _ = server.Serve(l) }() // it ends when it's closed
+	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
 	t.Cleanup(func() { server.Close() })
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	number, err := strconv.Atoi(port)
@@ -226,7 +227,7 @@ func serve(t *testing.T, h http.Handler) (*http.Server, int) {
 	return server, number
 }
 
-// answering returns the port of a server that answers with a text.
+// answering starts a server that answers every request with the given text, and returns its port.
 func answering(t *testing.T, text string) int {
 	t.Helper()
 	_, port := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }))

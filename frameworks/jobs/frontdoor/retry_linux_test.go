@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// hangUp closes a request's connection without an answer, as an instance does that crashes.
+// hangUp closes a request's connection without an answer, as a crashing instance would.
 func hangUp() { panic(http.ErrAbortHandler) }
 
 // startShop starts a proxy with three instances, which serve http://plain.test and https://shop.test.
@@ -59,7 +59,7 @@ func TestRequestThatCrashesAnInstanceReachesNoOther(t *testing.T) {
 	}
 }
 
-// An instance may close an idle connection just when a request is on its way. These instances always do.
+// An instance may close an idle connection just as a request is on its way. In this test, the instances always do.
 func TestInstancesThatCloseIdleConnectionsLoseNoRequest(t *testing.T) {
 	t.Parallel()
 	var used sync.Map
@@ -80,7 +80,7 @@ func TestInstancesThatCloseIdleConnectionsLoseNoRequest(t *testing.T) {
 	}
 }
 
-// reservePort binds a port without listening. The test can then listen on it again and again, and the kernel gives it to nobody else.
+// reservePort binds a port without listening. The test can then listen on the port repeatedly, and no other test is assigned that port.
 func reservePort(t *testing.T) int {
 	t.Helper()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
@@ -102,7 +102,7 @@ func TestDoorAvoidsInstanceUntilItConnectsAgain(t *testing.T) {
 		must(t, err)
 		answer := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
 		server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: time.Minute}
-		go func() { _ = server.Serve(l) }() // it ends when it's closed
+		go func() { _ = server.Serve(l) }() // Serve returns when the server is closed
 		return server
 	}
 	gone := start("gone")

@@ -37,7 +37,7 @@ func Routes(states map[string]*job.State) (all []Route) {
 	for team, state := range states {
 		for _, j := range state.Jobs() {
 			for _, r := range j.Routes() {
-				if r.Valid() { // Normalize has checked it, but the proxy's files must not depend on that
+				if r.Valid() { // Normalize has validated the route, but the proxy's files must not rely on that
 					all = append(all, Route{Route: r, Team: team, Job: j.Name, Since: j.RoutedSince(r)})
 				}
 			}

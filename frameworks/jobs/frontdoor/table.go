@@ -88,7 +88,7 @@ func (t *Table) File(door *job.FrontDoor, path string) string {
 
 func fill(t *template.Template, settings any) string {
 	var text strings.Builder
-	_ = t.Execute(&text, settings) // the template only prints them
+	_ = t.Execute(&text, settings) // can't fail: the templates only print the settings
 	return text.String()
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// site has the states of some teams.
+// site maps team names to their states.
 type site map[string]*job.State
 
 // spec returns a service with routes such as shop.test/api.
@@ -123,7 +123,7 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-// The stable version of a job that is run again can have a route that another team has taken during the stop.
+// While a job is stopped, another team may take its route. When the job runs again, its stable version still lists that route.
 func TestResumedJobDoesNotTakeARouteBack(t *testing.T) {
 	t.Parallel()
 	s := site{}

@@ -18,7 +18,7 @@ func tcpSpec(t *testing.T, name string, port int) job.Spec {
 	return s
 }
 
-// naming returns the port of a server that answers each line with a name.
+// naming starts a server that answers each line with the given name, and returns its port.
 func naming(t *testing.T, name string) int {
 	t.Helper()
 	l := listen(t)
@@ -36,11 +36,12 @@ func naming(t *testing.T, name string) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// connect returns a function that sends a line on one connection to the TCP port, and returns the answer, or "" if it's closed.
+// connect opens a connection to the proxy's TCP port. The returned function sends a line on that connection,
+// and returns the answer, or "" if the connection is closed.
 func (p *proxy) connect() func() string {
 	conn, err := new(net.Dialer).DialContext(p.t.Context(), "tcp", p.tcp)
 	must(p.t, err)
-	p.t.Cleanup(func() { conn.Close() }) // before the proxy's cleanup, which waits for it
+	p.t.Cleanup(func() { conn.Close() }) // runs before the proxy's cleanup, which waits for connections to close
 	lines := bufio.NewScanner(conn)
 	return func() string {
 		fmt.Fprintln(conn, "who")

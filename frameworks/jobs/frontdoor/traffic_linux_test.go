@@ -80,7 +80,7 @@ func TestHTTPS(t *testing.T) {
 	plain := spec(t, "plain", "shop.test/plain", "plain.test")
 	plain.Routes[0].TLS, plain.Routes[1].TLS = job.TLSNone, job.TLSNone
 	s.deploy("shop", plain, port)
-	// The first certificate also names a host that isn't its own.
+	// The first certificate also covers later.test, but isn't assigned to that host.
 	good, other := certify(t, roots, "shop.test", "www.shop.test", "later.test"), string(certify(t, roots, "mismatched.test"))
 	secure := TLS{Thumbprint: "thumb-print", Certificates: map[string][]byte{
 		"shop.test": good, "www.shop.test": good, "broken.test": []byte("@routes.map\nlater.test/ x\n"),
@@ -135,7 +135,7 @@ func TestStreamsSurviveReloads(t *testing.T) {
 	}
 }
 
-// openWebSocket returns a function that expects an echo.
+// openWebSocket opens a WebSocket. The returned function sends a message on it, and checks that the message is echoed.
 func (p *proxy) openWebSocket(url string) func() {
 	ctx := p.t.Context()
 	socket, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: p.client()}) //nolint:bodyclose // the socket has it
@@ -148,7 +148,7 @@ func (p *proxy) openWebSocket(url string) func() {
 	}
 }
 
-// watchHealth opens a stream of gRPC. It returns a function that expects a message on it, and makes a new call.
+// watchHealth opens a gRPC stream. The returned function checks that the stream still delivers messages and that a new call works.
 func (p *proxy) watchHealth(address string, security credentials.TransportCredentials, server *health.Server) func() {
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return p.dial(ctx, "tcp", address) }
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(security), grpc.WithContextDialer(dial))
@@ -194,7 +194,7 @@ func TestCanariesGetTheirShareAndDeadInstancesNone(t *testing.T) {
 	}
 }
 
-// Clients don't repeat a POST, so each closed connection would show.
+// Clients don't retry a POST, so any dropped connection would show up as a failed request.
 func TestUpdatesLoseNoRequest(t *testing.T) {
 	t.Parallel()
 	s, roots := site{}, x509.NewCertPool()
@@ -232,7 +232,7 @@ func TestUpdatesLoseNoRequest(t *testing.T) {
 	for version := 1; version <= 5; version++ {
 		next, table := update(version)
 		p.reload(table)
-		for n := range seen { // this is the drain
+		for n := range seen { // as a drain would, wait until every client has reached the new version
 			for ctx.Err() == nil && seen[n].Load() != fmt.Sprint("200 127.0.0.9 ", version) {
 				time.Sleep(time.Millisecond)
 			}
@@ -245,7 +245,7 @@ func TestUpdatesLoseNoRequest(t *testing.T) {
 	}
 }
 
-// Whatever gets into the store, HAProxy loads the files, and has no route but those that Normalize accepts.
+// Whatever text gets into the store, HAProxy must load the files, and must serve only routes that Normalize accepts.
 func TestHostileTextsStayText(t *testing.T) {
 	t.Parallel()
 	pieces := []string{
@@ -294,7 +294,7 @@ func TestStoppingDoorAnswersOnOpenConnections(t *testing.T) {
 	if got := fetch(t.Context(), client, http.MethodPost, "http://shop.test"); got != "200 web" {
 		t.Error(got)
 	}
-	for line := range p.output { // until the script and all of HAProxy have ended
+	for line := range p.output { // the loop ends once the script and all HAProxy processes have exited
 		t.Error(line)
 	}
 }

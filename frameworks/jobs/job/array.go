@@ -75,7 +75,7 @@ func (a *Array) Take(index int) (failures int) {
 		a.Again = slices.Delete(a.Again, at, at+1)
 		return failures
 	}
-	for ; a.Next < index; a.Next++ { // skipped indexes wait for the agents with their volumes
+	for ; a.Next < index; a.Next++ { // a skipped index is waiting for the agent that has its volumes
 		a.Again = append(a.Again, Retry{Index: a.Next})
 	}
 	a.Next++

@@ -59,7 +59,8 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	p.require(a.CPU == 0 || a.CPU >= 1 && a.CPU <= 10_000, "autoscale.cpu must be a percentage between 1 and 10000, such as 70")
 	p.require(a.Mem == 0 || a.Mem >= 1 && a.Mem <= 100, "autoscale.mem must be a percentage between 1 and 100, such as 80")
 	p.duration("autoscale.down_after", &a.DownAfter, "5m")
-	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp) // it stays empty, so that a file equals the job that an older release made of it
+	// Validate a copy, so that WarmUp stays empty. Otherwise, an unchanged job file would differ from the job that an older release stored.
+	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp)
 }
 
 // SetCount sets the count of the submission's only job. An autoscaled job gets no new version; its autoscaler just continues from n.

@@ -79,7 +79,7 @@ func (j *Job) Claiming() (versions []*Version) {
 	for _, v := range j.Versions {
 		inUse := v == j.Current() || v.Number == j.Stable
 		isDoor := v.Spec.Task.FrontDoor != nil
-		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) { // old front doors get the keys, too
+		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) { // old front doors still get TLS keys
 			versions = append(versions, v)
 		}
 	}

@@ -15,8 +15,7 @@ const ImageHost = clusterimage.Host
 
 const (
 	// tagNote prefixes the notes that map NAME:TAG to a digest. Tags are stored as notes because older releases preserve unknown notes.
-	tagNote = "image:"
-	// maxImageName limits the length of an image's full name.
+	tagNote      = "image:"
 	maxImageName = 512
 )
 
@@ -102,7 +101,7 @@ func (s *State) UsedImages() map[string]bool {
 func (s *State) neededVersions(j *Job) []*Version {
 	numbers := []int{j.Current().Number, j.Current().Number - 1, j.Current().Previous, j.Stable, j.LastRun().Version}
 	if stable := j.Version(j.Stable); stable != nil {
-		numbers = append(numbers, stable.Previous) // it's the previous version again if the update fails
+		numbers = append(numbers, stable.Previous) // if the update fails, a rollback would return to this version
 	}
 	running := map[int]bool{}
 	for i := range s.InstancesFrom(j.Name, 0) {

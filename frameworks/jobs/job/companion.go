@@ -13,8 +13,8 @@ type Lifecycle string
 
 // The lifecycles.
 const (
-	Init    Lifecycle = "init"    // to its end, before the main task
-	Sidecar Lifecycle = "sidecar" // for as long as the main task
+	Init    Lifecycle = "init"    // runs to completion before the main task starts
+	Sidecar Lifecycle = "sidecar" // runs for as long as the main task does
 )
 
 // IsPod reports whether the task is just a group of containers with no main task, like a Marathon pod.

@@ -24,7 +24,7 @@ type FairQueue struct {
 type person struct {
 	// jobs has the person's waiting jobs, sorted by InOrder.
 	jobs []*Job
-	// usage is the total of the resources of the person's batch instances, converted to MB of memory.
+	// usage is the total resource usage of the person's batch instances, converted to MB of memory.
 	usage int64
 	// served is when one of the person's batch instances last started or ended, in Unix nanoseconds.
 	served int64

@@ -20,7 +20,7 @@ type HeadToken struct {
 func ParseHeadToken(text string) (_ HeadToken, ok bool) {
 	rest, ok := strings.CutPrefix(text, headTokenPrefix)
 	encoded, _, _ := strings.Cut(rest, ".")
-	claims, _ := base64.RawURLEncoding.DecodeString(encoded) // Signed refuses what is damaged
+	claims, _ := base64.RawURLEncoding.DecodeString(encoded) // Signed rejects a damaged token later
 	team, task, _ := strings.Cut(string(claims), "\x00")
 	return HeadToken{team, task}, ok
 }

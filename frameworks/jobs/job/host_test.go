@@ -2,7 +2,7 @@ package job
 
 import "testing"
 
-// A chosen name would bypass the policies for aliases.
+// If a job's chosen host name were recorded, the job could use it to bypass the policies for aliases.
 func TestOnlyGeneratedHostnamesAreNoted(t *testing.T) {
 	t.Parallel()
 	for chosen, want := range map[string]string{"": "container-id", "ldap": ""} {

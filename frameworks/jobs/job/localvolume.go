@@ -43,13 +43,13 @@ type VolumeState string
 
 // The states of volumes.
 const (
-	VolumeNew      VolumeState = "new"      // no instance has run with it, so a launch may create it
-	VolumePresent  VolumeState = "present"  // it has data, and is never created again
+	VolumeNew      VolumeState = "new"      // no instance has run with the volume, so a launch may create it
+	VolumePresent  VolumeState = "present"  // the volume has data, and is never created again
 	VolumeArriving VolumeState = "arriving" // a complete copy is on the machine, and has yet to get the volume's name
 	VolumeRetiring VolumeState = "retiring" // no job uses this copy anymore, and it has yet to get a RetiredName
-	VolumeRetired  VolumeState = "retired"  // it has a RetiredName
-	VolumeScratch  VolumeState = "scratch"  // an operation needs it while it runs
-	VolumeDeleting VolumeState = "deleting" // it's deleted as soon as its agent can be reached
+	VolumeRetired  VolumeState = "retired"  // the copy has been renamed to a RetiredName
+	VolumeScratch  VolumeState = "scratch"  // a temporary copy that a running operation needs
+	VolumeDeleting VolumeState = "deleting" // the copy will be deleted as soon as its agent can be reached
 )
 
 // InService reports whether jobs can use the volume. It's false for leftover and scratch copies.

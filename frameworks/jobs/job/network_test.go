@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// chosen returns a spec in JSON as the scheduler would store it. A client normalizes it first.
+// chosen parses a JSON spec, and returns it as the scheduler would store it. It runs each step twice, to check that a repeat is harmless.
 func chosen(text string, site Site, stored *Job) (s Spec, _ error) {
 	if err := json.Unmarshal([]byte(`{"name": "web", `+text+`}`), &s); err != nil {
 		return s, err
@@ -47,7 +47,7 @@ func TestDefaultNetwork(t *testing.T) {
 		{"", `"task": {"image": "i", "networks": ["host"], "port": [{"name": "p", "to": 80}]}`, "port.to needs networks"},
 	} {
 		var stored *Job
-		if c.stored != "" { // from before the scheduler had a default
+		if c.stored != "" { // the job was stored before the scheduler had a default network
 			before, err := chosen(c.stored, Site{HasCluster: true}, nil)
 			if err != nil {
 				t.Fatal(err)

@@ -31,12 +31,12 @@ type OperationStep string
 
 // The steps of operations.
 const (
-	StepQueued    OperationStep = "queued"    // it waits for another backup to the same repository
+	StepQueued    OperationStep = "queued"    // the operation waits for another backup to the same repository
 	StepFreezing  OperationStep = "freezing"  // the volume's writers are paused while the agent copies it
 	StepCopying   OperationStep = "copying"   // the volume's jobs keep running
-	StepStopping  OperationStep = "stopping"  // the volume's jobs end, and none starts
-	StepMoving    OperationStep = "moving"    // they stay down while the data is copied
-	StepSwitching OperationStep = "switching" // the new copy is the volume, and is being put in place
+	StepStopping  OperationStep = "stopping"  // the volume's jobs are being stopped, and no new instance starts
+	StepMoving    OperationStep = "moving"    // the volume's jobs stay down while the data is copied
+	StepSwitching OperationStep = "switching" // the new copy has replaced the volume, and is being put in place
 )
 
 // Operation is a backup, a restore, a move, an export, an import or an adoption of a local volume.

@@ -39,13 +39,13 @@ func (s *Spec) normalizeQueue(p *problems) {
 // RetryLimit returns Retries, or 0 if it isn't set.
 func (r *Restart) RetryLimit() int { return *cmp.Or(r.Retries, new(0)) }
 
-// CanQueue reports whether the queue is able to reserve room for this kind of job.
+// CanQueue reports whether the queue is able to set resources aside for this kind of job.
 func (s *Spec) CanQueue() bool {
 	t := &s.Task
 	return s.Type != System && len(s.Roles)+len(t.Revocable)+len(t.Request().Custom) == 0 && !t.IsPod() && !t.Resident()
 }
 
-// Queues reports whether the queue reserves room for the job as soon as the job is first in line.
+// Queues reports whether the queue sets resources aside for the job as soon as the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
 // InOrder compares two of one person's jobs by their order in the queue. System jobs come first, and the rest are sorted

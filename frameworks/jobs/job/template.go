@@ -155,7 +155,7 @@ func (j *Job) Behind(instances []*Instance) map[string]int {
 
 func (r *Rendering) notes(s *Spec) (notes []string) {
 	for _, f := range r.Files {
-		if f.Problem != "" && f.Since > 0 { // otherwise, the job says why it waits
+		if f.Problem != "" && f.Since > 0 { // if the template has never rendered, the job's waiting message reports the problem
 			notes = append(notes, fmt.Sprintf("%.200s keeps its last good content, because its template fails: %s", f.Path, f.Problem))
 		}
 		if f.Missing != "" {

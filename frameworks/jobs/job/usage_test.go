@@ -12,7 +12,7 @@ import (
 
 func atHour(n int) time.Time { return time.Date(2030, 6, 15, n, 0, 0, 0, time.UTC) }
 
-// trainer has 2 CPUs in the version of alice. The version of bob has 4, and was rolled back automatically.
+// trainer returns a job with three versions: alice's has 2 CPUs, bob's has 4, and the last is an automatic rollback with no author.
 func trainer(name, dispatchOf string) *Job {
 	version := func(n int, author string, cpus float64) *Version {
 		return &Version{Number: n, Revision: n, Author: author, Spec: Spec{Name: name, DispatchOf: dispatchOf, Task: Task{CPUs: cpus}}}
@@ -20,7 +20,7 @@ func trainer(name, dispatchOf string) *Job {
 	return &Job{Name: name, Versions: []*Version{version(1, "alice", 2), version(2, "bob", 4), version(3, "", 1)}}
 }
 
-// enters returns the change in which the instance of a version, launched at 1:00, enters a phase.
+// enters returns a change in which the given version's instance enters a phase at the given hour. The instance was launched at 1:00.
 func enters(name string, version int, phase Phase, hour int) Change {
 	i := &Instance{ID: fmt.Sprint(version), Job: name, Version: version, Revision: version, Phase: phase, Launched: atHour(1)}
 	return Change{Time: atHour(hour), Instances: []*Instance{i}}
@@ -33,7 +33,7 @@ func TestUsageIsCounted(t *testing.T) {
 	purge.Removed, late.EndedAt = []string{"a"}, map[string]time.Time{"1": atHour(2)}
 	for name, tt := range map[string]struct {
 		changes []Change
-		want    string // at 11:00
+		want    string // the usage at 11:00
 	}{
 		"still running":         {[]Change{begin, start, enters("a", 1, Running, 2)}, "a alice 20"},
 		"ended":                 {[]Change{begin, start, enters("a", 1, Killing, 2), enters("a", 1, Failed, 3)}, "a alice 4"},

@@ -36,7 +36,7 @@ func TestMostPorts(t *testing.T) {
 	for n := range MaxPorts {
 		s.Task.Ports = append(s.Task.Ports, Port{Name: fmt.Sprintf("%062d", n), Static: 30000 + n})
 	}
-	for range 2 { // the client does it, and then the scheduler
+	for range 2 { // the client normalizes the spec, and then the scheduler does so again
 		if err := s.Normalize(); err != nil {
 			t.Fatal(err)
 		}

@@ -77,7 +77,7 @@ EOT
 
 func TestFormatSaysWhatFilesCannot(t *testing.T) {
 	t.Parallel()
-	// HCL joins a letter and its accent.
+	// HCL's Unicode normalization merges a letter and a combining accent into one character.
 	s := job.Spec{Name: "web", Task: job.Task{Command: "echo e\u0301", Watch: &job.Check{Command: "true"}}}
 	text, differences, err := FormatJob(s)
 	if err != nil || !strings.HasPrefix(differences[0], "task.command: ") || !strings.Contains(string(text), `#   task.watch.command: "true" -> none`) {
@@ -86,7 +86,7 @@ func TestFormatSaysWhatFilesCannot(t *testing.T) {
 	readBack(t, text)
 }
 
-// What texts are made of: what means something to HCL, and what some field needs to be valid.
+// Random values are built from these pieces: text that is special in HCL, and values that some fields need in order to be valid.
 var (
 	awkward = []string{"$", "%", "{", "}", "${", "%{", "$${", "%%{", "~", `"`, `\`, "\n", "\n", "\r\n", "\t", " ", "\x01", "é", "\U0001F600", "#", "EOT", "for", "null", "a"}
 	words   = []string{
@@ -152,7 +152,7 @@ func (m mutator) changeFields(v reflect.Value) {
 	}
 }
 
-// origins are the jobs that the changes begin with. They have the settings that are valid only together.
+// origins are the jobs that the mutator starts from. They contain the settings that are valid only in combination.
 var origins = []string{
 	`{"task": {"image": "nginx"}}`,
 	`{"type": "batch", "gang": true, "restart": {"retries": 2}, "task": {"image": "nginx"}}`,
@@ -163,7 +163,7 @@ var origins = []string{
 		"file": [{"path": "/a", "content": "a", "mode": "0400", "template": true, "signal": "SIGUSR1"}]}}`,
 }
 
-// job returns a valid job, after many changes.
+// job returns a valid job that has gone through many random changes.
 func (m mutator) job(t *testing.T) *job.Spec {
 	t.Helper()
 	s := &job.Spec{Name: "shop/web"}
@@ -180,7 +180,7 @@ func (m mutator) job(t *testing.T) *job.Spec {
 	return completed(s)
 }
 
-// markForms notes for each field below v that has an HCL form whether it has ever been set.
+// markForms visits each field in v that has an hcl tag, recursively, and records in used whether the field has ever been set.
 func markForms(v reflect.Value, used map[string]bool) {
 	for _, item := range structsIn(v) {
 		for field, value := range item.Fields() {
@@ -216,7 +216,7 @@ func TestFormattedJobsReadTheSame(t *testing.T) {
 	}
 }
 
-// The random jobs must be valid, which not every value of a field is. Here, each field is written whatever the others are.
+// Random jobs must be valid, so they can't cover every value of a field. This test writes each field on its own, valid or not.
 func TestEveryFormIsWritten(t *testing.T) {
 	t.Parallel()
 	var check func(kind reflect.Type)

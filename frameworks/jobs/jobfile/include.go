@@ -39,7 +39,7 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 		return cty.StringVal(content), nil
 	}
 	standIn := fmt.Sprintf("file-%x-", sha256.Sum256(data))
-	standIn += strings.Repeat("-", max(0, len(data)-len(standIn))) // so that the limits on sizes hold
+	standIn += strings.Repeat("-", max(0, len(data)-len(standIn))) // pad to the content's length, so that size limits still apply
 	f.standIns[standIn] = content
 	return cty.StringVal(standIn), nil
 }
@@ -63,7 +63,7 @@ func (f *File) restore(s *job.Spec) error {
 			return fmt.Errorf("%w %q: %s isn't UTF-8 text, so it can only be the whole content of a file that isn't a template",
 				job.ErrInvalid, s.Name, f.included[content])
 		}
-		quoted, _ := json.Marshal(content) // it's a string
+		quoted, _ := json.Marshal(content) // can't fail for a string
 		encoded = bytes.ReplaceAll(encoded, []byte(standIn), quoted[1:len(quoted)-1])
 	}
 	*s = job.Spec{}

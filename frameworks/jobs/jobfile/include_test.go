@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// including returns the task with some settings, as the scheduler gets it. The file "data" has a content.
+// including returns a task with the given settings, as the scheduler would receive it. The file "data" holds the given content.
 func including(t *testing.T, content, settings string) (job.Task, error) {
 	path := filepath.Join(t.TempDir(), "job.hcl")
 	os.WriteFile(filepath.Join(filepath.Dir(path), "data"), []byte(content), 0o600)

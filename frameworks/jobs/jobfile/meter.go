@@ -103,7 +103,7 @@ func (e metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	for _, d := range problems {
 		e.meter.spend(1 + len(d.Detail)/bytesPerStep)
 	}
-	if problems.HasErrors() { // the first is enough, and the value isn't to be used
+	if problems.HasErrors() { // report only the first problem, and discard the value
 		return cty.DynamicVal, problems[:1]
 	}
 	err := e.meter.charge(v, 0)

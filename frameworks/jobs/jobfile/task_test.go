@@ -61,7 +61,7 @@ func TestEveryFieldHasAFormOrAReason(t *testing.T) {
 	}
 }
 
-// jobBeside reads a job whose file has some others beside it. In its body, a semicolon ends a line.
+// jobBeside writes a job file and the other files to one folder, and reads the job. In body, a semicolon stands for a newline.
 func jobBeside(t *testing.T, body string, others map[string]string) (job.Spec, error) {
 	t.Helper()
 	dir := t.TempDir()

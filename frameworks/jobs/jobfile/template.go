@@ -100,7 +100,7 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 
 // CheckTemplates checks that a job's templates parse. For error messages, the sources argument maps template content to file names.
 func CheckTemplates(s *job.Spec, sources map[string]string) error {
-	var work joining // ParseTemplate doesn't limit it, because stored jobs must keep running
+	var work joining // limit the parser's work here and not in ParseTemplate, because stored jobs must keep running
 	for _, f := range s.Task.Templates() {
 		name := fmt.Sprintf("%.200s", cmp.Or(sources[f.Content], f.Path))
 		tokens, _ := hclsyntax.LexTemplate([]byte(f.Content), name, hcl.InitialPos) // the parser reports the same errors

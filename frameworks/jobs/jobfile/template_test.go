@@ -131,7 +131,7 @@ func TestFilesThatAreTemplates(t *testing.T) {
 		jobs, err := f.Jobs(nil)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = strings.Replace(fmt.Sprint(jobs[0].Task.FileBlocks), " }]", "}]", 1) // without Base64
+			got = strings.Replace(fmt.Sprint(jobs[0].Task.FileBlocks), " }]", "}]", 1) // drop the empty Base64 field
 		}
 		if !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %s, want %s", test.block, got, test.want)

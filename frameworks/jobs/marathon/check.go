@@ -101,7 +101,7 @@ func (t *translation) addHealthChecks() {
 func (t *translation) healthCheck(h healthCheck) job.Check {
 	c := job.Check{
 		Interval: seconds(h.IntervalSeconds), Timeout: seconds(h.TimeoutSeconds), Grace: seconds(max(*h.GracePeriodSeconds, h.DelaySeconds)),
-		Failures: cmp.Or(*h.MaxConsecutiveFailures, math.MaxInt32), // 0 means never to kill
+		Failures: cmp.Or(*h.MaxConsecutiveFailures, math.MaxInt32), // in Marathon, 0 means that the task is never killed
 	}
 	protocol, ofMesos := strings.CutPrefix(h.Protocol, "MESOS_")
 	switch protocol {

@@ -58,7 +58,7 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	switch {
 	case s.Type != job.Batch:
 		return nil
-	case q.Delivering(): // it would use up the quota
+	case q.Delivering(): // the job could use up the quota that the gang's remaining launches need
 		return &placement.Allowance{}
 	case !q.behind(e):
 		return nil
@@ -68,7 +68,7 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// NoteLaunch records a launch. A job that isn't behind the head may have taken booked room, so its launch invalidates
+// NoteLaunch records a launch. A job that isn't behind the head may have taken booked resources, so its launch invalidates
 // the booking. There's one exception: if the head got its booking just by starving, other jobs' launches leave the
 // booking valid. Replanning after each of those launches would slow down older array jobs.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
@@ -141,12 +141,12 @@ func workerJobsIn(c *cache.Cache) map[string]bool {
 	return names
 }
 
-// keepsRoomFor reports whether the queue would book room for a waiting job at the given time, if that job were first in line.
+// keepsRoomFor reports whether the queue would book resources for a waiting job at the given time, if that job were first in line.
 func (q *Queue) keepsRoomFor(e *cache.Entry, at time.Time) bool {
 	return e.Spec().Queues() || (q.ranked || starves(e, at)) && e.Spec().CanQueue()
 }
 
-// planQueue books room for the head, preempts other jobs if needed, and chooses the gang that may hold offers.
+// planQueue books resources for the head, preempts other jobs if needed, and chooses the gang that may hold offers.
 func (q *Queue) planQueue() {
 	before, was := q.booking, q.validity
 	q.validity, q.planned, q.booking, q.admission.next = fresh, q.Now, nil, nil

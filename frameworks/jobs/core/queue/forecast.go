@@ -45,7 +45,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 	}
 	for e := f.next(); e != nil; e = f.next() {
 		start, complete := f.play(e)
-		if start.Equal(q.Now) { // the job waits for something other than room, so later jobs can't be forecast
+		if start.Equal(q.Now) { // the job waits for something other than resources, so later jobs can't be forecast
 			break
 		}
 		if !start.IsZero() {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// judgeGang returns why a gang is waiting, and sets d.Admissibility, which tells the queue whether to hold offers or book room.
+// judgeGang returns why a gang is waiting, and sets d.Admissibility, which tells the queue whether to hold offers or book resources.
 func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	if !q.fleet.Listed {
 		return fleet.Unlisted
@@ -110,12 +110,12 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
-	if p.Unchecked() { // the simulation has trusted the agents
+	if p.Unchecked() { // unlike the simulation, a real launch must wait for the agents to confirm their volumes
 		return false
 	}
 	size := cache.SizeOf([]*job.Version{d.Version}) + e.Rendering(d.Version.Revision).Size() + len(peers)*(len(e.Name)+step.ItemSize)
 	for len(d.Indexes) > 0 {
-		at := p.BestFor(d.Indexes[0]) // as in the simulation
+		at := p.BestFor(d.Indexes[0]) // picks the same site as the simulation did
 		i := q.launch(e, d, at, size)
 		p.Occupy(at, i)
 		peers[i.Index], at.Launches[len(at.Launches)-1].Peers = *i, peers
@@ -134,7 +134,7 @@ func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit)
 	case len(q.Pulls.Agents(e)) > 0: // the pulls have begun
 	case q.placers.Images.AllHave(agents, &v.Spec.Task):
 		return true
-	case q.Now.Before(q.collectUntil.Add(collectTime)): // the allocator keeps no room beyond the fair share, so the gang would lose it
+	case q.Now.Before(q.collectUntil.Add(collectTime)): // the allocator wouldn't save resources beyond the fair share during a pull
 		return true
 	case slices.ContainsFunc(f.Sites, func(s *placement.Site) bool { return counts[s.Agent.ID] > 0 && s.OnlyLends() }):
 		return true
@@ -169,7 +169,7 @@ var gangTransitions = map[gangState][]gangState{
 // admission collects the offers that a gang needs. It isn't persisted, because a new leader ends any partly started gang anyway.
 type admission struct {
 	state gangState
-	// next is the first gang that has room, or nil. The queue can switch to another gang in any state.
+	// next is the first waiting gang that fits, or nil. The queue can switch to another gang in any state.
 	next *cache.Entry
 	// hold is the timer that alternates between holding offers and pausing.
 	hold gang.Hold
@@ -202,7 +202,7 @@ func (q *Queue) Delivering() bool { return q.admission.state == delivering }
 func (q *Queue) watchHold() (again bool) {
 	g := &q.admission
 	q.watchDelivery()
-	if g.next != nil && q.Pulls.Running(g.next) { // the gang must not lose its room while it waits for its images
+	if g.next != nil && q.Pulls.Running(g.next) { // the gang must not lose its offers while it waits for its images
 		g.hold = gang.Hold{}
 	}
 	chance := func() float64 { return float64(crc32.ChecksumIEEE([]byte(q.Seed+q.Now.String()))) / math.MaxUint32 }
@@ -309,7 +309,8 @@ func (q *Queue) takeHeld() {
 			known[s.Agent.ID] = true
 		}
 		for _, s := range q.offers {
-			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts.Plus(s.Loan.Room.Amounts) != fleet.Amounts{} // not for another role
+			// Ignore an offer with no usable resources, because it's meant for another role.
+			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts.Plus(s.Loan.Room.Amounts) != fleet.Amounts{}
 		}
 	}
 	all := append(q.admission.offers, q.offers...)

@@ -15,7 +15,7 @@ import (
 // Limiter holds back instances that would exceed their owner's per-person limit, or that need a resource whose monthly budget is spent.
 type Limiter struct {
 	cache *cache.Cache
-	// limit is what each person may use. A resource's limit is 0 once its budget is used up, and spent lists those budgets.
+	// limit is what each person may use. A resource's limit is 0 once its budget is used up. spent lists the used-up budgets.
 	limit fleet.Amounts
 	spent []job.Budget
 	// used maps each person to their usage. It's nil while nothing is limited.

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// TakenBack is the message of an instance that has lost its borrowed room.
+// TakenBack is the message of an instance that has lost its borrowed resources.
 const TakenBack = "the room that it borrowed was taken back"
 
 // joinLoans merges each borrowed offer into the same agent's ordinary offer, if the agent has one.
@@ -19,7 +19,7 @@ func (q *Queue) joinLoans() {
 	}
 	ordinary := map[string]*placement.Site{}
 	for _, s := range q.offers {
-		if s.LoanOffer == "" && s.Room.Amounts != (fleet.Amounts{}) { // an offer for another role has no room
+		if s.LoanOffer == "" && s.Room.Amounts != (fleet.Amounts{}) { // an offer for another role has an empty Room
 			ordinary[s.Agent.ID] = s
 		}
 	}
@@ -36,7 +36,7 @@ func (q *Queue) joinLoans() {
 
 func onlyLoan(s *placement.Site) bool { return s.Offer == "" && s.LoanOffer != "" }
 
-// withLoans calls place exactly once. If the job is preemptible, the sites' loans are added to their room during the call.
+// withLoans calls place exactly once. If the job is preemptible, each site's Room includes its borrowed resources during the call.
 func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	if !placement.WithLoans(loansFor(s, sites), place) {
 		place()

@@ -31,7 +31,7 @@ type notice struct {
 	latest time.Time
 }
 
-// notices has the unanswered notices, the oldest first.
+// notices holds the unanswered notices, oldest first.
 type notices struct {
 	open []notice
 	// fresh is set if a notice has arrived since the last step.
@@ -71,7 +71,7 @@ func (q *Queue) AnswerNotices() {
 	if _, ending := q.borrowers(ns.isIdleElsewhere); ending != (fleet.Amounts{}) {
 		ns.settled = q.Now.Add(settleTime)
 	}
-	// Until ns.settled, the notices may still ask for room that idle instances have just freed.
+	// Until ns.settled, the notices may still ask for resources that idle instances have just freed.
 	if ns.fresh || !q.Now.Before(ns.settled) {
 		ns.fresh = false
 		q.stopIdle()

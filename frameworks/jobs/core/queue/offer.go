@@ -148,7 +148,7 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 		at := p.BestFor(d.Indexes[0])
 		if at == nil && p.Uniform() {
 			break
-		} else if at == nil { // another index may have another home
+		} else if at == nil { // another index may still fit, since its volumes or ports can be on another agent
 			stuck, d.Indexes = append(stuck, d.Indexes[0]), d.Indexes[1:]
 			continue
 		}

@@ -20,7 +20,7 @@ func (q *Queue) fairQueue() *job.FairQueue {
 	fair := job.NewFairQueue(waiting)
 	for _, e := range q.cache.Jobs {
 		active := len(e.Instances)
-		if e.InReview { // some of the instances may have ended
+		if e.InReview { // during a review, e.Instances may include instances that have ended
 			active = job.Count(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() })
 		}
 		fair.Count(&e.Job, active)
@@ -35,7 +35,7 @@ func (q *Queue) waitingInOrder() (waiting []*cache.Entry) {
 	return waiting
 }
 
-// behind reports whether e is a batch job that is queued behind the head, and so must not delay the head.
+// behind reports whether e is a batch job that is queued behind the head (the job with the booking), and so must not delay it.
 func (q *Queue) behind(e *cache.Entry) bool {
 	b := q.booking
 	return b != nil && e.Spec().Type == job.Batch && (b.outranks(e) || q.turns.Compare(&e.Job, &b.head.Job) > 0)

@@ -30,7 +30,7 @@ func Workload(c *cache.Cache) packing.Workload {
 // awaitBest makes a demand wait up to packPatience for an offer that packs as well as the best known agent. Waiting helps because offers
 // rotate among frameworks, so the first offer that fits is often for an empty machine. The placer must be built from the agent list.
 func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement.Placer) {
-	if !p.Uniform() { // volumes and kept ports decide instead
+	if !p.Uniform() { // the job's volumes or Keep ports determine the agent, not packing
 		return
 	}
 	if e.Packing.Since.IsZero() {

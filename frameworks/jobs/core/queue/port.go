@@ -16,8 +16,7 @@ const (
 	// returnPatience is how long an instance with Keep ports waits for room on its predecessor's agent. It has to wait
 	// because offers from other agents often come first, and the agent list may still count the predecessor.
 	returnPatience = 10 * time.Second
-	// maxHolders limits how many holders of a port are named in a job's status.
-	maxHolders = 3
+	maxHolders     = 3
 )
 
 // returns maps each missing index of a service with Keep ports to the agent on which the index last ran.
@@ -36,7 +35,8 @@ func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.R
 		case a == nil || !slices.Contains(d.Indexes, i.Index):
 		case !i.Started.IsZero() && q.fleet.Usable(a.ID) && fleet.Mismatch(rules, a) == "":
 			returns[i.Index] = placement.Return{Agent: a.ID, Awaited: !q.cache.Due(e, e.Returning.Add(returnPatience))}
-		case !i.Started.IsZero() || i.Phase == job.Failed && i.Revision == d.Version.Revision: // that agent may be unable to start it
+		// Don't go back to an agent that is no longer suitable, or on which this revision failed to start.
+		case !i.Started.IsZero() || i.Phase == job.Failed && i.Revision == d.Version.Revision:
 			delete(returns, i.Index)
 		}
 	}
@@ -66,7 +66,7 @@ func holderOf(q *Queue, e *cache.Entry, port placement.TakenPort) string {
 	if h != nil && h.Team == q.fleet.Rights.Team {
 		return "the job " + h.Job
 	}
-	for _, i := range e.Ended { // the agent list may still count it
+	for _, i := range e.Ended { // the agent list may still show an ended instance's port as taken
 		if isBound(i, port) && q.Now.Before(i.Since.Add(returnPatience)) {
 			return "the job's previous instance"
 		}

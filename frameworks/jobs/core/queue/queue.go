@@ -1,5 +1,5 @@
-// Package queue decides which job gets an offer. It orders jobs by priority and by their owners' usage, books room for the first job,
-// preempts instances, and starts all instances of a gang together.
+// Package queue decides which job gets an offer. It orders jobs by priority and by their owners' usage, sets resources aside for
+// the job at the head of the queue, preempts instances, and starts all instances of a gang together.
 package queue
 
 import (
@@ -49,7 +49,7 @@ type Queue struct {
 	presentSites []*placement.Site
 	presentQuota *placement.Allowance
 
-	// booking is the room reserved for the head of the queue, or nil. planned is when the booking was made.
+	// booking describes the resources set aside for the job at the head of the queue, or is nil. planned is when the booking was made.
 	booking  *booking
 	validity validity
 	planned  time.Time
@@ -88,7 +88,7 @@ const (
 	fresh validity = iota
 	// doubtful means that a job has changed, so a different job may now be the head of the queue.
 	doubtful
-	// overtaken means that another job may have taken the booked room, so jobs behind the head can't rely on the booking.
+	// overtaken means that another job may have taken the booked resources, so jobs behind the head can't rely on the booking.
 	overtaken
 )
 
@@ -134,7 +134,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 		d.Returns = q.returns(e, d)
 		p, different := q.placers.ForDemand(d, q.placers.Vacancies(), e.Instances), d.Indexes
 		if p.Uniform() {
-			different = different[:1] // without volumes, all fit in the same places
+			different = different[:1] // all indexes fit on the same agents, so checking one is enough
 		}
 		if slices.ContainsFunc(different, func(index int) bool { return p.BestFor(index) != nil }) {
 			e.Waiting = job.WaitingForOffers
@@ -157,13 +157,13 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 		return false
 	}
 	latest := step.Last(e.Instances, 1)
-	if q.allowanceOf(e, s) == nil { // behind the head, the room of an instance that has ended may be kept
+	if q.allowanceOf(e, s) == nil { // a job behind the queue's head may not get to reuse what its ended instances freed
 		latest = slices.Concat(step.Last(e.Ended, 1), latest)
 	}
 	return slices.ContainsFunc(latest, func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
-// explainQueue sets e.Waiting if a job fits but can't start: it lacks quota, or the room is kept for the queue's head or other teams.
+// explainQueue sets e.Waiting if a job fits but can't start: it lacks quota, or the resources are saved for another job or team.
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	switch {
@@ -203,7 +203,7 @@ const (
 // so a job that fails everywhere rotates among the agents. An agent isn't blamed if a service ran there for a while before failing.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
 	ended := e.LatestEnded()
-	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push the failure off LatestEnded
+	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push the failed one out of LatestEnded
 		ended = append([]*job.Instance{e.LastFailure}, ended...)
 	}
 	for n, i := range ended {

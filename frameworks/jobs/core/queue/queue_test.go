@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// team is a queue with the agents a and b, which have 2 CPUs each. All jobs are batch jobs whose instances take one.
+// team is a queue with two agents, a and b, which have 2 CPUs each. All jobs are batch jobs that need one CPU per instance.
 type team struct {
 	*Queue
 
@@ -46,7 +46,7 @@ func (tm *team) start(e *cache.Entry, d *placement.Demand, at *placement.Candida
 	return i
 }
 
-// list lists the agents as the master would.
+// list gives the queue an up-to-date agent list, as the master would.
 func (tm *team) list() {
 	total, err := resource.Parse("cpus:2;mem:4096;disk:4096;ports:[1000-1999]", "*")
 	if err != nil {
@@ -61,7 +61,7 @@ func (tm *team) list() {
 	tm.FindOthers()
 }
 
-// submit adds a job, a second after the last one. fields has more of the job, in JSON.
+// submit adds a job, one second after the previous job. fields holds extra JSON fields for the job's spec.
 func (tm *team) submit(name string, count int, fields string) *cache.Entry {
 	tm.t.Helper()
 	tm.Now = tm.Now.Add(time.Second)
@@ -76,7 +76,8 @@ func (tm *team) submit(name string, count int, fields string) *cache.Entry {
 	return tm.cache.Load(&job.Job{Name: name, Versions: []*job.Version{v}, Runs: []job.Run{{Started: tm.Now}}}, nil)
 }
 
-// offer makes a step with offers of some agents. It checks the launches, which it writes as JOB@AGENT, and returns the answers.
+// offer runs one step with an offer from each of the given agents, and returns the answers.
+// It compares the launches, formatted as JOB@AGENT, with want.
 func (tm *team) offer(agents, want string) []placement.Answer {
 	tm.t.Helper()
 	tm.Budget = step.Limit
@@ -179,7 +180,7 @@ func TestGangTransitions(t *testing.T) {
 	}
 }
 
-// ask has the team make its request, and notes the allocator's answer.
+// ask makes the team rebuild its request, and records s as the allocator's answer.
 func (tm *team) ask(s RequestStatus) {
 	tm.request.noteChange(tm.Now)
 	tm.Pieces()

@@ -40,12 +40,12 @@ type request struct {
 	divisible bool
 	// due is when to rebuild the request. It's zero while the queue hasn't changed.
 	due time.Time
-	// since is when the pieces last changed, or when the allocator was last reclaiming room for them.
+	// since is when the pieces last changed, or when the allocator was last reclaiming resources for them.
 	since time.Time
 	// most limits the number of instances in a divisible request. It's set when a larger request has stalled, and 0 means no limit.
 	most int
 	// passed lists the jobs whose requests the allocator refused for exceeding the fair share. Until an instance
-	// starts, the team skips these jobs and requests room for the jobs behind them.
+	// starts, the team skips these jobs and requests resources for the jobs behind them.
 	passed []*cache.Entry
 }
 
@@ -58,7 +58,7 @@ func (r *request) size() (instances int) {
 
 func (r *request) noteChange(latest time.Time) { r.due = step.Earlier(r.due, latest) }
 
-// noteLaunch schedules a rebuild of the request, so that the allocator doesn't reclaim room for instances that have already started.
+// noteLaunch schedules a rebuild of the request, so that the allocator doesn't reclaim resources for instances that have already started.
 func (r *request) noteLaunch(e *cache.Entry, now time.Time) {
 	if !slices.Contains(r.jobs, e) {
 		return
@@ -113,7 +113,7 @@ func (q *Queue) makeRequest() request {
 	passed := slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return !slices.Contains(q.request.passed, e) })
 	for _, e := range append(others, passed...) {
 		room := present
-		if q.booking != nil && q.booking.head == e { // the team's batch instances make way for it
+		if q.booking != nil && q.booking.head == e { // the queue's head can also use what the team's batch instances will free
 			room = q.roomBeside(lasting)
 		} else if q.behind(e) {
 			continue
@@ -161,7 +161,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 			r.pieces, r.jobs = append(r.pieces, pieces...), append(r.jobs, e)
 			r.divisible = len(r.jobs) > 1 || !gang && r.size() > 1
 		}
-		if left <= 0 || len(pieces) == 0 && q.booking != nil && q.booking.head == e { // later jobs must not pass the head
+		if left <= 0 || len(pieces) == 0 && q.booking != nil && q.booking.head == e { // later jobs must not pass the queue's head
 			break
 		}
 	}
@@ -196,7 +196,7 @@ func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	return all, lasting
 }
 
-// potentialRoom is the room that the team could have if all tasks of other teams ended.
+// potentialRoom describes the resources that the team could have if all tasks of other teams ended.
 type potentialRoom struct {
 	sites []*placement.Site
 	quota *placement.Allowance
@@ -222,7 +222,7 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 		return nil
 	}
 	need.Preemptible = d.Version.Spec.Preemptible
-	constrained := f.Constrained() || need.Part > 0 // parts must be with their holders
+	constrained := f.Constrained() || need.Part > 0 // a GPU fraction must run on the same agent as the GPU's holder
 	if constrained {
 		sites := q.emptiestFirst(room.sites, need)
 		try := func(last int) placement.Fit { return q.placers.Try(d, indexes, sites[:last+1], room.quota) }

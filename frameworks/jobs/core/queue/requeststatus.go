@@ -156,7 +156,7 @@ func (q *Queue) gathers(e *cache.Entry) bool {
 	switch {
 	case q.status.Refused:
 		q.gatherUntil = time.Time{}
-	case d.Admissibility == placement.LacksOffers: // the time keeps running, or gathering and holding could alternate forever
+	case d.Admissibility == placement.LacksOffers: // don't reset gatherUntil, or gathering and holding could alternate forever
 		return false
 	case q.gatherUntil.IsZero():
 		if slices.ContainsFunc(q.offers, func(s *placement.Site) bool { return len(s.Launches) == 0 && s.Room.Amounts.Covers(need) }) {

@@ -62,7 +62,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 
 	missing, peers := g.count-len(staying)-len(finished), staying
 	if g.version.Spec.Type == job.System {
-		peers = group // an agent's offer can come before the list in which it's usable again
+		peers = group // count all instances, since an agent's offer can arrive before the agent list shows the agent as usable again
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
 	} else {
@@ -249,7 +249,7 @@ func withNewImages(old, next *job.Task) []*job.Task {
 // nextAgent picks the agent for an instance's replacement. It prefers the instance's own agent, where room is about to become free.
 func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
 	s := &g.version.Spec
-	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // so that one choice starts only one pull
+	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // reuse a pull's agent, to avoid a second pull
 	for _, agent := range known {
 		if s.Type == job.System || ro.fleet.Usable(agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[agent]) == "" {
 			return agent

@@ -92,11 +92,11 @@ func (ro *Rollouts) WatchDrains() {
 	}
 	for id, d := range ro.drains {
 		if ro.fleet.Connected.After(d.connected) {
-			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // unless the master repeats the inverse offer
+			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // a repeated inverse offer cancels this end
 		}
 		a := cmp.Or(ro.fleet.Agents[id], &fleet.Agent{})
 		over := !d.end.IsZero() && (a.Draining || !ro.Now.Before(d.end))
-		active := !over && (a.Deactivated || d.active && a.Closed) // a new master lacks Deactivated until the agent is back
+		active := !over && (a.Deactivated || d.active && a.Closed) // a new master reports Deactivated only once the agent reconnects
 		if active && !d.active {
 			d.volumes = job.Shorten(strings.Join(ro.volumes.NamesOn(a.Machine()), ", "))
 		}

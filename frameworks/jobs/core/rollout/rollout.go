@@ -106,7 +106,7 @@ func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 		return
 	}
 	v := *e.Version(e.Stable)
-	if v.Spec.ListedPeers() > 0 { // its instances would disagree about their peers
+	if v.Spec.ListedPeers() > 0 { // with a new count, the old version's instances would disagree about their peers
 		return
 	}
 	v.Spec.Count, v.Spec.Autoscale = next.Spec.Count, nil
@@ -193,7 +193,7 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:
 		why = "new instances keep failing: " + e.LastFailure.Message
 	case healthy < wanted && u.Deadline.Value() > 0 && ro.cache.Overdue(e, d.Progress, u.Deadline.Value()):
-		ro.queue.Pulls.Review(e) // a pull may be the reason
+		ro.queue.Pulls.Review(e) // a slow image pull may explain the lack of progress
 		why = fmt.Sprintf("no progress for %s: %s", u.Deadline, cmp.Or(e.Waiting, whyUnhealthy(e)))
 	default:
 		return
@@ -228,7 +228,7 @@ func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	stable := e.Version(e.Stable)
 	v := *stable
 	note, err := ro.ChooseSecrets(e, &v, false)
-	if err != nil { // a secret was deleted, but the service must go on
+	if err != nil { // a secret was deleted, so use the old values to keep the service running
 		note, _ = ro.ChooseSecrets(e, &v, true)
 	}
 	v.Author, v.Reason = "", WithNote(fmt.Sprintf("back to version %d, because version %d failed: %s", v.Number, e.Current().Number, why), note)

@@ -17,13 +17,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// service is a job with four instances. It gets all that it asks for. What they do depends on their command: crash, hang, or else serve.
+// service is a job with four instances, which always gets the resources that it asks for.
+// An instance crashes if its command is "crash", hangs if it's "hang", and otherwise serves.
 type service struct {
 	*Rollouts
 
 	t *testing.T
 	e *cache.Entry
-	// most is the most instances, and fewest the fewest that served, since the last deployment began.
+	// most is the highest number of instances since the last deployment began. fewest is the lowest number that were serving.
 	most, fewest int
 }
 
@@ -42,7 +43,7 @@ func newService(t *testing.T) *service {
 	return s
 }
 
-// deploy deploys a command with an update block in JSON, and lets 15 minutes pass.
+// deploy deploys a version with the given command and update settings (in JSON), and lets 15 minutes pass.
 func (s *service) deploy(command, update string) {
 	s.t.Helper()
 	v := &job.Version{}
@@ -82,7 +83,7 @@ func (s *service) pass() {
 	}
 }
 
-// is checks the deployment's phase, and the commands of the instances.
+// is checks the deployment's phase and the instances' commands.
 func (s *service) is(phase job.Phase, want string) {
 	s.t.Helper()
 	var commands []string

@@ -46,7 +46,7 @@ func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 			s.Name = j.Name + "/" + ts.fleet.Locate(r.At).Host
 		case n >= 0:
 			s.Name = j.Name + "/" + strconv.Itoa(users[n].Index)
-		case len(users) > 0: // otherwise, the volume was restored or imported before the job has run with it
+		case len(users) > 0: // a volume with no users was restored or imported before the job first ran with it
 			continue
 		}
 		s.Name = cmp.Or(r.Backups.Series, s.Name)
@@ -95,7 +95,7 @@ func (ts *Transfers) reschedule(r *job.LocalVolume) {
 	if s := ts.seriesOf(r); s != nil {
 		next = r.Backups
 		next.Job, next.Schedule = s.Owner.Name, scheduleOf(&ts.cache.Jobs[s.Owner.Name].Job, &s.Backup)
-		next.Next, _ = s.Next(ts.Now) // the schedule is valid
+		next.Next, _ = s.Next(ts.Now) // can't fail: the schedule has been validated
 		if next.Schedule == "" {
 			next.Next, next.Failure = time.Time{}, ""
 		}
@@ -110,7 +110,7 @@ func (ts *Transfers) reschedule(r *job.LocalVolume) {
 func (ts *Transfers) backUp(r *job.LocalVolume) {
 	run, err := ts.begin(r, job.VolumeRequest{Kind: job.BackUpVolume, Volume: r.Name, Scheduled: true})
 	if err == nil {
-		next, _ := run.Series.Next(ts.Now) // the schedule is valid
+		next, _ := run.Series.Next(ts.Now) // can't fail: the schedule has been validated
 		ts.records.Edit(ts.records.Get(r.Key), func(r *job.LocalVolume) { r.Backups.Next = next })
 	} else if why := job.Shorten(err.Error()); why != r.Backups.Failure {
 		ts.records.Edit(r, func(r *job.LocalVolume) { r.Backups.Failure = why })

@@ -250,7 +250,7 @@ func (ts *Transfers) checkVacant(id string) error {
 // relocate points a volume's users to another machine, and adds a record for retiring the copy on the old machine.
 func (ts *Transfers) relocate(r *job.LocalVolume, to job.Home) {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(to)); leftover != nil {
-		ts.records.Drop(leftover) // the copy that is there is retired when the new one arrives
+		ts.records.Drop(leftover) // the target machine's old copy is retired when the new copy arrives
 	}
 	for _, u := range ts.volumes.UsersOf(r) {
 		ts.volumes.SetHome(u, r.Name, to)

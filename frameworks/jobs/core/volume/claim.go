@@ -113,7 +113,7 @@ func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 		why := vs.Records.Hindrance(r)
 		switch {
 		case why != "" && r.State == job.VolumePresent && vs.Records.Lost(r) && vs.Records.doubt(r) == "":
-			vs.Records.want(vs.Records.sightings[r.Key].agent) // it may come back
+			vs.Records.want(vs.Records.sightings[r.Key].agent) // ask the agent again, since the lost volume may come back
 			owner := cmp.Or(cl.Found[at.machine], cl.job)
 			if _, own := cl.owners[at.machine]; own {
 				owner = cl.job

@@ -89,7 +89,7 @@ func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	switch len(found) {
 	case 0:
 		claims[first].suitable = vs.suitableFor(cohort)
-	case 1: // a cohort on several machines isn't meant to be together
+	case 1: // with more than one machine, the cohort evidently doesn't have to stay together
 		claims[first].Found = found
 	}
 }
@@ -108,7 +108,7 @@ func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	var rules []fleet.Rule
 	var need fleet.Need
 	for _, s := range cohort {
-		if len(s.Roles) > 0 || s.Task.Resident() { // their room isn't in Agent.Free
+		if len(s.Roles) > 0 || s.Task.Resident() { // Agent.Free doesn't include the reserved resources that such jobs use
 			return nil
 		}
 		one := fleet.NeedOf(&s.Task)

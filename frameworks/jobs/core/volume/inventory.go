@@ -20,7 +20,6 @@ const (
 	usualPause, shortPause = 30 * time.Second, time.Second
 	// checkLife is how long launches trust an agent's volume list. It matters only for agents that might not verify volume IDs themselves.
 	checkLife = 5 * time.Second
-	// maxVisits is how many agents are visited at once.
 	maxVisits = 32
 )
 
@@ -69,7 +68,7 @@ const (
 	unknown presence = iota // there is no list, or the list may omit the volume
 	found
 	missing
-	replaced // the volume with its name has another ID
+	replaced // the list has a volume with the same name, but a different ID
 )
 
 // sighting is what the latest visit to an agent found out about one volume.
@@ -241,7 +240,7 @@ func (rs *Records) isDue(r *job.LocalVolume, agent string) bool {
 	case job.VolumePresent, job.VolumeRetired:
 		return age >= usualPause || age >= shortPause && rs.wanted[agent]
 	default:
-		if s.refused { // somebody has to upgrade the agent or the policies
+		if s.refused { // retrying won't help until somebody upgrades the agent or changes the policies
 			return age >= usualPause
 		}
 		return age >= shortPause || s.failure == "" && len(rs.chores(r)) > 0
@@ -294,7 +293,7 @@ func (vs *Volumes) Visited(v Visit, f Findings) {
 			s.presence = before.presence // a failed visit doesn't bring the volume back
 		}
 		if s.failure == "" && slices.ContainsFunc(v.Chores, func(c Chore) bool { return c.Key == r.Key }) {
-			s.failure = "the agent hasn't done it yet" // so that the next attempt waits
+			s.failure = "the agent hasn't done it yet" // recording a failure delays the next attempt
 		}
 		if v.awaited {
 			s.vouchesUntil = rs.Now.Add(checkLife)
@@ -339,7 +338,7 @@ func (vs *Volumes) reconcile(r *job.LocalVolume, s sighting, f Findings) {
 			vs.Records.Drop(r)
 		}
 	case job.VolumeDeleting:
-		if (gone || unlisted) && len(vs.UsersOf(r)) == 0 { // an instance that is still being killed could create it
+		if (gone || unlisted) && len(vs.UsersOf(r)) == 0 { // an instance that is still being killed could recreate the volume
 			vs.Records.Drop(r)
 		}
 	case job.VolumeRetired:

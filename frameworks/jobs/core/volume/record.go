@@ -128,7 +128,8 @@ func (rs *Records) Retire(r *job.LocalVolume) {
 		rs.Drop(r)
 		rs.Put(job.LocalVolume{Name: r.Staged, ID: r.ID, At: r.At, State: job.VolumeRetiring, Size: r.Size})
 	case r.State == job.VolumePresent && r.Written:
-		id := cmp.Or(rs.sightingOf(r).ID, r.ID) // other data under its name must not take the place of an empty volume
+		// Retire whatever data now has this name, so that a job doesn't get that data instead of an empty volume.
+		id := cmp.Or(rs.sightingOf(r).ID, r.ID)
 		rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: id, At: r.At, State: job.VolumeRetiring, Size: r.Size})
 	case r.InService(): // there is no data, or the team doesn't own the data
 		rs.Drop(r)

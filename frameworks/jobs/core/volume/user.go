@@ -219,7 +219,7 @@ func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
 	switch {
 	case hasOthers:
 		vs.forgetVolume(j.Name, v)
-	case isWanted || isBorrowed: // only this job's home says where the data is
+	case isWanted || isBorrowed: // keep this job's home, since nothing else says where the data is
 	default:
 		vs.forgetVolume(j.Name, v)
 		for _, r := range step.Sorted(vs.Records.byName[v.Name]) {
@@ -258,6 +258,6 @@ func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolum
 		}
 	}
 	return slices.DeleteFunc(lost, func(r *job.LocalVolume) bool {
-		return kept[vs.fleet.Locate(r.At)] || vs.Records.pending || vs.Records.doubt(r) != "" // after a restore, it may have moved
+		return kept[vs.fleet.Locate(r.At)] || vs.Records.pending || vs.Records.doubt(r) != "" // a restored store may have missed a move
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 var machineA, machineB = fleet.Machine{Host: "a", Port: 5051}, fleet.Machine{Host: "b", Port: 5051}
 
-// newVolumes continues from some homes. The agent of a host has the ID host-1.
+// newVolumes returns a Volumes that starts with the given homes. The hosts a and b have the agents a-1 and b-1.
 func newVolumes(homes map[string][]job.Home) (*Volumes, *fleet.Fleet) {
 	s := &step.State{}
 	fl := fleet.New(s, nil)
@@ -35,7 +35,7 @@ func TestOneWriter(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		first, second job.Volume
-		onA, onB      bool // whether the second is blocked there
+		onA, onB      bool // whether the second writer is blocked on host a and on host b
 	}{
 		"a local volume":          {job.Volume{}, job.Volume{}, true, false},
 		"a driver's volume":       {job.Volume{Driver: "nfs"}, job.Volume{Driver: "nfs"}, true, true},
@@ -50,7 +50,7 @@ func TestOneWriter(t *testing.T) {
 			vs, _ := newVolumes(nil)
 			first, second := version("db", c.first), version(secondJob, c.second)
 			i := launch(vs, first)
-			i.Phase = job.Killing // it writes until it has ended
+			i.Phase = job.Killing // an instance counts as a writer until it has ended
 			claim := vs.ClaimsOf(second, nil, false)[0]
 			if onA, onB := claim.Blocker(machineA) == i, claim.Blocker(machineB) == i; onA != c.onA || onB != c.onB {
 				t.Errorf("%s, for %s: blocked on a: %t, on b: %t", name, secondJob, onA, onB)
@@ -94,7 +94,7 @@ func TestInstanceThatNeverRanLeavesNoHome(t *testing.T) {
 	launch(vs, v)
 	second := &job.Instance{ID: "db.2", Job: "db", Agent: "a-1", Host: "a"}
 	vs.Bind(&job.Job{Name: "db", Versions: []*job.Version{v}}, second, v, 5051, "")
-	vs.Unsettle(second, &v.Spec.Task) // its predecessor may have written
+	vs.Unsettle(second, &v.Spec.Task) // the home must stay, because the first instance may have written data
 	if len(vs.HomesOf("data", "db")) != 1 {
 		t.Error("the home of the first instance is lost")
 	}
