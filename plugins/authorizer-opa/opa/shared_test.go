@@ -14,14 +14,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// readOnly stands for a host that has documents.
+// readOnly is a fake of the host's document store. It refuses all writes.
 type readOnly struct{}
 
 func (readOnly) Write(context.Context, ...document.Change) (uint64, error) {
 	return 0, document.ErrNotAllowed
 }
 
-// startShared starts an authorizer as a host with these documents does.
+// startShared starts an authorizer and delivers the given shared documents to it, as a host would.
 func startShared(t *testing.T, c Config, first ...document.Document) *Authorizer {
 	t.Helper()
 	c.Package = "mezzo.authz"
@@ -107,7 +107,7 @@ func TestPushedFolderKeepsItsRevisionAndNestedData(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, dir, "site/a.yaml", "people: [ann]\r\n")
-	write(t, dir, "site.json", "{}") // sorts before site/ as a text, but after it in a walk
+	write(t, dir, "site.json", "{}") // as a string, this name sorts before site/, but a directory walk visits it after site/
 	write(t, dir, "p_test.rego", "not even Rego")
 	a := startShared(t, Config{Shared: true}, pushOf(t, dir))
 	if got, want := a.current.Load().revision, start(t, dir).current.Load().revision; got != want || !mayRun(t, a, "ann", "x") {

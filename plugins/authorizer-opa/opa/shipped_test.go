@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Each of these contradicts a shipped test.
+// Each of these rules contradicts a shipped test.
 var siteRules = map[string]string{
 	"labels": `deny contains "tasks need the label cost_center" if {
 		input.action == "run_task"
@@ -51,7 +51,7 @@ func TestAddedRulesDontBreakTheShippedTests(t *testing.T) {
 		write(t, dir, name+".rego", "package mezzo.authz\n"+rule)
 	}
 	write(t, dir, "labels_test.rego", siteTests)
-	// A change to a shipped file is still noticed, and may use the site's functions.
+	// The shipped tests must still notice a change to a shipped file, even if the change calls the site's functions.
 	write(t, dir, "helpers.rego", "package mezzo.authz\nanything(_) := true")
 	write(t, dir, "images.rego", readFile(t, filepath.Join(dir, "images.rego"))+"\nlisted(image, _) if anything(image)")
 	report, err := start(t, dir).Test(t.Context(), authorizer.TestOptions{})
@@ -75,7 +75,8 @@ func TestAddedRulesDontBreakTheShippedTests(t *testing.T) {
 	}
 }
 
-// The shipped files would allow again what a site has deleted from its single file, so they must not load next to it.
+// A site may keep its complete policy in one file. The shipped files must not load next to that file, because they would
+// bring back permissions that the site has deleted.
 func TestShippedPoliciesDontMixWithACompletePolicy(t *testing.T) {
 	t.Parallel()
 	dir := copyOfShipped(t)

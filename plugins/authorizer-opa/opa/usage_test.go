@@ -66,7 +66,7 @@ func TestBudgetExamplePassesItsTests(t *testing.T) {
 	}
 }
 
-// A new policy would empty the host's caches every minute.
+// Usage changes every minute, and each recompile empties the host's caches. So policies that don't read it aren't recompiled.
 func TestUsageLeavesOtherPoliciesAlone(t *testing.T) {
 	t.Parallel()
 	a := startShared(t, Config{Policies: shipped, Shared: true})

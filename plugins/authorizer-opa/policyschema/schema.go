@@ -57,7 +57,7 @@ func (s *Schema) JSON() []byte {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	_ = e.Encode(s) // it has only strings and booleans
+	_ = e.Encode(s) // can't fail: a schema holds only strings and booleans
 	return b.Bytes()
 }
 

@@ -23,7 +23,7 @@ import (
 
 var shop, billing = lease.Group{Principal: "shop"}, lease.Group{Principal: "billing"}
 
-// masters is a store with the leaser of the present leader.
+// masters simulates the masters: their document store, and the current leader's leaser.
 type masters struct {
 	*plugintest.Store
 
@@ -50,7 +50,7 @@ func config(addresses string) Config {
 
 func key(name string) document.Key { return document.Key{Owner: "cluster", Name: name} }
 
-// elect replaces the leader by a new process.
+// elect replaces the leader with a new leaser, as after a failover.
 func (m *masters) elect(c Config) {
 	if m.leader != nil {
 		m.leader.UpdateRights(document.Rights{})
@@ -102,7 +102,7 @@ func request(n int, wants ...lease.Want) lease.Request {
 
 func want(g lease.Group, addresses int) lease.Want { return lease.Want{Group: g, Addresses: addresses} }
 
-// put writes the entry of an agent that has tasks of shop and billing.
+// put writes an agent's request. It also records that the agent has tasks of the principals shop and billing.
 func (m *masters) put(agent string, r lease.Request) {
 	m.Put(key(lease.LaunchedName(agent)), []byte(`{"containers":["billing","shop"]}`))
 	data, _ := json.Marshal(r)
@@ -160,7 +160,7 @@ func TestBlocksStayUntilTheEntryIsDeleted(t *testing.T) {
 		if d := m.Get(key(lease.Name("a"))); d.Version != 0 {
 			t.Errorf("the lease outlives its entry: %s", d.Data)
 		}
-		m.expect("b", "shop=10.64.0.192/26", "shop=10.64.0.0/26") // what was never used comes first
+		m.expect("b", "shop=10.64.0.192/26", "shop=10.64.0.0/26") // the block that was never used is given out first
 	})
 }
 
@@ -316,7 +316,7 @@ func TestBlocksFollowTheTasks(t *testing.T) {
 		}
 		m.ask("a", request(1, want(shop, 1), want(billing, 1)))
 		both := []string{"shop=10.64.0.0/26", "billing=10.64.0.64/26"}
-		vouch(`{"containers":["shop"]}`) // an earlier release doesn't keep this current
+		vouch(`{"containers":["shop"]}`) // older masters don't keep this list up to date, so no block is withdrawn
 		m.expect("a", both...)
 		if l := vouch(`{"misses":{"/shop":1,"/billing":2}}`); !reflect.DeepEqual(l.Closing, []lease.Group{billing}) {
 			t.Errorf("got %+v, want billing to be closing", l)

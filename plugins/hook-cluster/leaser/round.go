@@ -37,7 +37,7 @@ type round struct {
 	documents document.Set
 
 	entries []entry                // oldest first
-	leases  map[string]lease.Lease // by agent ID; only of agents with an entry
+	leases  map[string]lease.Lease // by agent ID; only agents that have an entry are included
 	keys    map[string]string      // the agent ID for each public key
 	pool    *pool
 	report  clusternet.Report
@@ -136,7 +136,7 @@ func (r *round) chooseNetwork() lease.Network {
 
 func (r *round) fillPool(network lease.Network) {
 	var cursor netip.Addr
-	_ = json.Unmarshal(r.get(cursorName).Data, &cursor) // without one, the search starts at the beginning
+	_ = json.Unmarshal(r.get(cursorName).Data, &cursor) // without a cursor, the search starts at the beginning
 	r.pool = newPool(network.Range, r.settings.blockBits, cursor)
 	for _, l := range r.leases {
 		for _, b := range slices.Concat(l.Blocks, l.Withdrawn) {

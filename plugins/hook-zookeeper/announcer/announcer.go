@@ -78,7 +78,7 @@ func New(log *slog.Logger, c Config) (*Announcer, error) {
 func (a *Announcer) Leading(_ context.Context, r hook.LeadingRequest) error {
 	select {
 	case a.calls <- call{r, time.Now()}:
-	default: // the master calls again
+	default: // it's safe to drop this call, because the master will call again
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (s *session) announce(c call) error {
 		return err
 	}
 	var last record
-	_ = json.Unmarshal(data, &last) // Mesos leaves it empty
+	_ = json.Unmarshal(data, &last) // Mesos leaves the parent node empty
 	held := slices.IndexFunc(masters, func(m zookeeper.Master) bool { return m.ID == last.ID && m.ID != "" })
 	if last.Epoch > c.Epoch && (!s.outlasts(last, c) || held >= 0) {
 		return errFenced

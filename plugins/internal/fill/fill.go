@@ -20,9 +20,9 @@ import (
 
 // User is the user of a container's command.
 type User struct {
-	UID, GID int  // on the machine
-	IsRoot   bool // in the container
-	Trusted  bool // the image may choose owners
+	UID, GID int  // the user's IDs on the machine
+	IsRoot   bool // the user is root inside the container
+	Trusted  bool // the image is trusted, so copied files keep their owners
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
@@ -34,9 +34,9 @@ const copied = draft + "/" + draft
 
 // filler copies files from an image to a volume. It uses os.Root, because other containers may add symlinks to the volume meanwhile.
 type filler struct {
-	uid, gid int  // of the command's user
-	isRoot   bool // in the container
-	trusted  bool // the image may choose owners
+	uid, gid int  // the IDs of the command's user
+	isRoot   bool // the user is root inside the container
+	trusted  bool // the image is trusted, so copied files keep their owners
 	isSeed   bool // the files aren't the image's, so their owners mean nothing in the container
 	buffer   []byte
 	files    int
@@ -70,7 +70,7 @@ func (f *filler) fillEmpty(volume, folder int) error {
 	if isCopied(to) {
 		return unlessRefused(moveUp(to, int(lock.Fd())))
 	}
-	from, _ := open(folder) // nil unless it's a folder
+	from, _ := open(folder) // from is nil unless the descriptor refers to a folder
 	if from == nil {
 		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) { // sticky: made for an unknown user
 			err = to.Chown(".", f.uid, f.gid)
@@ -259,7 +259,7 @@ func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
 	if f.buffer == nil {
 		f.buffer = make([]byte, 32<<10)
 	}
-	_, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // files wouldn't use the buffer
+	_, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // with bare files, CopyBuffer ignores the buffer
 	return err
 }
 

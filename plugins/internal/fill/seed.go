@@ -183,7 +183,7 @@ func (f *filler) rewriteFiles(volume *os.Root, old listing) error {
 // summary is a fingerprint of the names, contents and executable bits of a folder's files. It ignores owners and times,
 // because entrypoints often change them. It also ignores empty folders, because mount points leave them behind.
 type summary struct {
-	size     int64 // of the names and contents
+	size     int64 // the total size of the names and contents
 	checksum uint64
 }
 

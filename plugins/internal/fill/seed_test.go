@@ -133,7 +133,7 @@ func TestSeedNeverOverwritesChanges(t *testing.T) {
 	}
 }
 
-// Earlier releases have stored no summary.
+// Earlier releases stored no summary on a volume. A seed must never overwrite the files of such a volume.
 func TestVolumeWithoutSummary(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()

@@ -23,7 +23,7 @@ const (
 	deleteFlow = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
 
 	flowOriginal, flowReply, flowStatus = 1, 2, 3 // attributes of a flow
-	tupleAddresses, tupleProtocol       = 1, 2    // of each of its directions
+	tupleAddresses, tupleProtocol       = 1, 2    // attributes of flowOriginal and flowReply
 	sourceIPv4, sourceIPv6              = 1, 3    // in tupleAddresses
 	destinationIPv4                     = 2       // in tupleAddresses
 	protocolNumber, destinationPort     = 1, 3    // in tupleProtocol
@@ -55,7 +55,7 @@ func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 // deleteListed sends a request that lists flows, and deletes the matching flows. A task can fill the kernel's table
 // with hundreds of thousands of flows, so deleteListed keeps only a few in memory at a time.
 func deleteListed(request []byte, match func(Flow) bool) error {
-	var sockets [2]int // a socket that is receiving a list can't take other answers
+	var sockets [2]int // one socket lists and one deletes, because a socket that is receiving a list can't take other replies
 	for n := range sockets {
 		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
 		if err != nil {
@@ -71,7 +71,7 @@ func deleteListed(request []byte, match func(Flow) bool) error {
 			return
 		}
 		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) {})
-		if !errors.Is(err, unix.ENOENT) { // unless it has just expired
+		if !errors.Is(err, unix.ENOENT) { // ENOENT means that the flow has just expired
 			failed = cmp.Or(failed, err)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Callers that arrive during a pass share the next one, even if they give up.
+// Callers that arrive during a pass all share the next pass. It includes their ports even if they stop waiting.
 func TestSweepsAreShared(t *testing.T) {
 	t.Parallel()
 	began, finish := make(chan struct{}, 10), make(chan struct{})

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Request is what an agent asks of the masters. When the agent leaves or is marked gone, they delete the Request, which ends its Lease.
+// Request is what an agent asks of the masters. They delete it when the agent leaves or is marked gone, and that ends the agent's Lease.
 type Request struct {
 	Hostname  string         `json:"hostname"`
 	PublicKey string         `json:"public_key"`

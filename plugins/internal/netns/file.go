@@ -86,7 +86,7 @@ func (f Files) Write(folder string) error {
 		if err := os.WriteFile(file, content, 0o644); err != nil {
 			return err
 		}
-		if err := os.Chmod(file, 0o644); err != nil { // every user reads them, whatever the umask
+		if err := os.Chmod(file, 0o644); err != nil { // every user must be able to read the file, whatever the umask
 			return err
 		}
 	}

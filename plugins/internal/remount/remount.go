@@ -26,15 +26,15 @@ const maxStrays = 64
 type Sandbox struct {
 	Mounts  *os.File // the container's mount namespace
 	Mapping *os.File // the user namespace for ID-mapped mounts, or nil
-	Path    string   // on the machine
-	Inside  string   // in the container; empty if that's the same
+	Path    string   // the sandbox's path on the machine
+	Inside  string   // the sandbox's path in the container; empty if it's the same as Path
 }
 
 // Changes tracks the changes to one container's mounts. The zero value is ready to use. It's safe for concurrent use.
 type Changes struct {
 	mu    sync.Mutex
 	paths map[string]bool // where the container should have a mount
-	added int             // mounts, minus those that were unmounted
+	added int             // the number of mounts made, minus the number unmounted
 }
 
 // Make mounts or unmounts a folder, as r asks. It's idempotent.
@@ -92,7 +92,7 @@ func (c *Changes) unmount(s Sandbox, path string) error {
 		}
 		if err := unix.Unmount(filepath.Base(path), unix.UMOUNT_NOFOLLOW); err == nil {
 			c.added--
-		} else if !errors.Is(err, unix.EINVAL) { // it isn't mounted
+		} else if !errors.Is(err, unix.EINVAL) { // EINVAL means that nothing is mounted there
 			return err
 		}
 		delete(c.paths, path)

@@ -30,7 +30,7 @@ func (c Container) overwriteHidden(path, content string) error {
 		return errNoneHidden
 	}
 	defer closeFD(hidden)
-	if !c.isSecretMount(info.Mnt_id) { // it could be a read-only volume from a ramfs of the machine
+	if !c.isSecretMount(info.Mnt_id) { // the hidden file could be a read-only volume from one of the machine's own ramfs mounts
 		return errNoneHidden
 	}
 	if err := unix.MountSetattr(hidden, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}); err != nil {

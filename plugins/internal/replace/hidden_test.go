@@ -30,7 +30,8 @@ func stack(c Container, path string, versions int) error {
 	return nil
 }
 
-// At the limit of mounts, files still change and stay read-only, whether they hide an earlier version or not.
+// Once a container has reached maxSecretMounts, its files can still be replaced and stay read-only. That holds whether or not
+// an earlier version is mounted under the file.
 func TestFilesChangeAtTheLimitOfMounts(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

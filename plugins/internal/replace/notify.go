@@ -17,7 +17,7 @@ import (
 // notifier sends a signal to the topmost processes in a container that have a handler for the signal. Signaling the
 // whole process group would kill a server's workers, and any shell that is only waiting for the server.
 type notifier struct {
-	proc   int // see Container
+	proc   int // a file descriptor for the machine's /proc
 	signal unix.Signal
 	// mounts identifies the container's mount namespace. Nested containers have their own mount namespaces.
 	mounts uint64
@@ -82,7 +82,7 @@ func (n notifier) childrenOf(pid string) (children []string) {
 	}
 	folder := os.NewFile(uintptr(fd), "threads")
 	defer folder.Close()                  //nolint:errcheck // only read
-	threads, _ := folder.Readdirnames(-1) // it may have ended
+	threads, _ := folder.Readdirnames(-1) // the process may have ended
 	for _, t := range threads {
 		children = append(children, strings.Fields(readIn(fd, t+"/children"))...)
 	}
@@ -91,6 +91,6 @@ func (n notifier) childrenOf(pid string) (children []string) {
 
 func inodeIn(folder int, path string) uint64 {
 	var s unix.Stat_t
-	_ = unix.Fstatat(folder, path, &s, 0) // 0 on error
+	_ = unix.Fstatat(folder, path, &s, 0) // on error, s.Ino stays 0
 	return s.Ino
 }

@@ -31,8 +31,8 @@ const (
 type Container struct {
 	Proc    int    // a file descriptor for the machine's /proc
 	First   string // the first process's pid in that /proc
-	Sandbox string // where the container sees it
-	Owner   int    // the machine's ID of the user whose files may be replaced
+	Sandbox string // the sandbox's path inside the container
+	Owner   int    // the user whose files may be replaced, as a UID on the machine
 }
 
 // File replaces the content of a secret volume. A relative path is in the sandbox.

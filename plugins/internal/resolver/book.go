@@ -61,7 +61,7 @@ type addressBook struct {
 	unswept  bool
 	unsaved  bool
 	docker   sockets
-	reported time.Time // when it last reported a problem
+	reported time.Time // when the book last reported a problem
 }
 
 // openBook adds a container to the book for its network, which may be restored from a saved copy. A container on the
@@ -69,7 +69,7 @@ type addressBook struct {
 func (f *forwarder) openBook(c *container) {
 	network, err := c.network.Stat()
 	if err != nil {
-		return // it's on the machine's network
+		return // the container is on the machine's network
 	}
 	var saved savedBook
 	if text, err := os.ReadFile(filepath.Join(c.folder, bookName)); err == nil && json.Unmarshal(text, &saved) != nil {
@@ -91,7 +91,7 @@ func (f *forwarder) openBook(c *container) {
 		b.given[g.Address] = g
 	}
 	if len(b.given) > 0 {
-		b.installed = nil // the last forwarder may have died between changing the kernel and the file
+		b.installed = nil // the last forwarder may have died between updating nftables and saving the book
 	}
 	b.add(c)
 	go b.run()
@@ -119,7 +119,7 @@ func (b *addressBook) remove(c *container) {
 	clear(b.given)
 	b.watchServices()
 	b.docker.close()
-	_ = b.uninstall() // only a pod's network outlives the container
+	_ = b.uninstall() // an error matters only in a pod, because other networks end with their container
 	b.asker.Store(nil)
 	b.wake()
 }

@@ -89,7 +89,7 @@ func connect(t *testing.T, c *container, protocol string) net.Conn {
 	return conn
 }
 
-// wantServer checks which instance answers. 0 is none.
+// wantServer checks which instance answers. If want is 0, no instance should answer.
 func wantServer(t *testing.T, what string, conn net.Conn, want int) {
 	t.Helper()
 	got := 0
@@ -173,7 +173,7 @@ func TestBooksAndWatchesAreBounded(t *testing.T) {
 	for range 2 {
 		c := newClient(t, f)
 		answer(c, "web", taskdns.AnyIndex, members...)
-		tell(t, c, member(1, 0, taskdns.Ready)) // the kernel must take a full book in one step
+		tell(t, c, member(1, 0, taskdns.Ready)) // the kernel must accept a full book's routes in one transaction
 		if len(c.book.given) != maxGiven || watches() != 1 {
 			t.Errorf("got %d addresses and %d watches, want %d and one for all clients", len(c.book.given), watches(), maxGiven)
 		}

@@ -51,7 +51,7 @@ func Main() {
 		if err := f.serve(id); err != nil && !errors.Is(err, errTaken) {
 			problem = err.Error()
 		}
-		_ = json.NewEncoder(os.Stdin).Encode(problem) // it's a socket, and the next read fails too
+		_ = json.NewEncoder(os.Stdin).Encode(problem) // stdin is a socket; if this write fails, so does the next read
 	}
 	stop()
 	f.running.Wait()
@@ -113,7 +113,7 @@ func (f *forwarder) serve(id string) (err error) {
 		delete(f.served, id)
 		f.mu.Unlock()
 		if c.book != nil {
-			c.book.remove(c) // outside the lock: it waits for the kernel, and launches shouldn't
+			c.book.remove(c) // outside the lock, because remove waits for the kernel and must not delay launches
 		}
 		c.close()
 	})
@@ -125,12 +125,12 @@ type container struct {
 
 	folder  string
 	lock    *os.File
-	process *proc.Process // nil if it has ended
-	network *os.File      // nil for the machine's
+	process *proc.Process // nil if the container has ended
+	network *os.File      // nil on the machine's network
 	book    *addressBook  // nil on the machine's network
 	sockets sockets
 	queries *semaphore.Weighted
-	seen    [2]unix.Timespec // see keepMounts
+	seen    [2]unix.Timespec // the ctimes of the machine's files when keepMounts last checked them
 	stale   staleReplies
 	local   localSubnets
 }
@@ -200,5 +200,5 @@ func (c *container) close() {
 	if c.process != nil {
 		c.process.Close()
 	}
-	_, _ = c.network.Close(), c.lock.Close() // they can be nil
+	_, _ = c.network.Close(), c.lock.Close() // Close is safe to call on a nil file
 }

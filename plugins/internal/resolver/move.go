@@ -71,7 +71,7 @@ func (m *move) lookUp() error {
 // changeFolder rewrites the records in a Service.Folder. A running forwarder may be from an earlier release and not notice
 // the change, so changeFolder also kills the folder's forwarders. The plugin then starts a new one, which reads the records.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
-	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes
+	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes, and have no such folder
 	for _, c := range containers {
 		err := m.changeRecord(ctx, filepath.Join(folder, c.Name()))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the container may have ended
@@ -98,7 +98,7 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 		return nil
 	}
 	r.Zone.Servers = m.servers
-	if len(r.Trusted) > 0 { // otherwise, the container's own network has reached the schedulers
+	if len(r.Trusted) > 0 { // otherwise, the container queries the schedulers from its own network
 		r.Trusted, r.request.Masters = nil, m.schedulers
 		r.Trust(ctx)
 	}

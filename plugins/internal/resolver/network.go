@@ -68,7 +68,7 @@ func (c *container) dial(ctx context.Context, from *os.File, protocol string, to
 
 // gateway returns the container's IPv4 gateway, or nil if it has none. On a bridge network, the gateway is the machine.
 func (c *container) gateway() (found net.IP) {
-	_ = inNetwork(c.network, func() error { // after an error, there is none
+	_ = inNetwork(c.network, func() error { // on error, found stays nil
 		thread, err := procfs.NewFS("/proc/thread-self")
 		if err != nil {
 			return err

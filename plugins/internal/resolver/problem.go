@@ -35,7 +35,7 @@ func (b *addressBook) report(err error) {
 	line, _ := json.Marshal(problem{Container: filepath.Base(folder), Error: fmt.Sprintf("%.500s", err)}) // short writes don't interleave
 	pipe, err := unix.Open(problemPipe(filepath.Dir(folder)), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return // no plugin runs, so the next update tries again
+		return // the plugin isn't running; the next update tries again
 	}
 	defer unix.Close(pipe) //nolint:errcheck // a pipe has nothing to flush
 	if _, err := unix.Write(pipe, append(line, '\n')); err == nil {

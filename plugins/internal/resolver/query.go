@@ -113,7 +113,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	var unrouted atomic.Int64
 	servers, from := c.usualServers()
 	borrowsNetwork := from != c.network
-	if borrowsNetwork && !isLookup(query) { // the machine's servers may allow more to queries from loopback
+	if borrowsNetwork && !isLookup(query) { // the machine's servers may trust loopback clients with updates and zone transfers
 		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
 	for _, server := range servers {

@@ -11,7 +11,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A server that is dead, silent or behind doesn't hide the answer of the next.
+// A server that is dead, silent or out of date doesn't hide the next server's answer.
 func TestFirstGoodReply(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

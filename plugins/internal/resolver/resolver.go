@@ -71,7 +71,7 @@ type Record struct {
 	// Address is where the container sends its queries. It's chosen by the first forwarder that serves the container.
 	Address netip.Addr `json:"address"`
 
-	request isolator.Resolver // only in the plugin
+	request isolator.Resolver // not saved, so it's set only in the plugin's process
 }
 
 // Zone says where and how a container asks for the names of jobs. The fields match isolator.Resolver's.
@@ -103,7 +103,7 @@ type Service struct {
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	request := r.Resolver
 	if request == nil && lacksServers(r) {
-		request = &isolator.Resolver{} // it knows no jobs
+		request = &isolator.Resolver{} // with no schedulers, the resolver only forwards to the usual servers
 	}
 	if request == nil || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 		return nil, nil //nolint:nilnil // see above
@@ -226,7 +226,7 @@ func (s *Service) tell(ctx context.Context, id string) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	err := errors.Join(json.NewEncoder(conn).Encode(id), json.NewDecoder(conn).Decode(&problem))
 	if !stop() || err != nil {
-		_ = conn.Close() // the forwarder keeps the containers that it has
+		_ = conn.Close() // the forwarder keeps serving its current containers
 		s.forwarder = nil
 		return errLost
 	}
@@ -259,7 +259,7 @@ func (s *Service) start() error {
 		if err := cmd.Wait(); err != nil {
 			s.Log.Warn(forwarderName+" has ended; starting another", "error", err)
 		}
-		time.Sleep(100 * time.Millisecond) // in case it keeps failing
+		time.Sleep(100 * time.Millisecond) // avoid a busy loop if the forwarder keeps failing
 		s.mu.Lock()
 		if _ = ours.Close(); s.forwarder == ours {
 			s.forwarder = nil

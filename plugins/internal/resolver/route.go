@@ -38,8 +38,8 @@ type given struct {
 	// VacantSince is when the route became Ended without a successor. Otherwise, it's zero.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
 
-	listed bool   // whether a roster has had the instance
-	losses uint64 // roster.losses when it was last followed
+	listed bool   // whether the instance has ever appeared in a roster
+	losses uint64 // the value of roster.losses when this route was last updated
 }
 
 // roster is an immutable snapshot of a job's instances.
@@ -120,7 +120,7 @@ func (g *given) readySuccessor(r *roster) netip.Addr {
 	if g.Scope != taskdns.AnyIndex || len(r.ready) == 0 {
 		return sameIndex
 	}
-	heir := firstAddress(r.byAddress[g.Address], isReady) // the job has got the address again
+	heir := firstAddress(r.byAddress[g.Address], isReady) // another instance of the job may now have the same address
 	current := firstAddress(r.byAddress[g.Route.To], isReady)
 	return cmp.Or(heir, sameIndex, current, r.ready[int(g.Index)%len(r.ready)].Address)
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// oldScheduler answers with some records as a scheduler of 0.1.0 does: only over UDP, and with its signature beyond the allowed size.
+// oldScheduler starts a fake 0.1.0 scheduler that answers with the given number of records. It serves only UDP, and its
+// signature can push a reply over the size limit.
 func oldScheduler(t *testing.T, records int) netip.AddrPort {
 	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -47,7 +48,7 @@ func TestSchedulerWithoutTCP(t *testing.T) {
 	}
 }
 
-// Forwarders take over the containers that 0.1.0 has started.
+// Forwarders take over containers that release 0.1.0 started, so they must be able to read that release's records.
 func TestRecordOfTheRelease(t *testing.T) {
 	t.Parallel()
 	var r Record

@@ -30,7 +30,7 @@ func (s *staleReplies) note(l lookup, m *dns.Msg) {
 		short := &dns.Msg{Answer: m.Answer}
 		short.Truncate(taskdns.SmallDatagram)
 		short.Truncated = false  // a subset of the addresses is good enough
-		packed, _ = short.Pack() // it was unpacked a moment ago
+		packed, _ = short.Pack() // can't fail: the records were just unpacked
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -44,8 +44,8 @@ type watch struct {
 	key       watchKey
 	principal string
 	all       *watches
-	members   int         // how many it counts against maxWatchedMembers; all.mu guards it
-	overLimit atomic.Bool // whether the last roster didn't fit
+	members   int         // the number of members counted against maxWatchedMembers; guarded by all.mu
+	overLimit atomic.Bool // whether the last roster would have exceeded maxWatchedMembers
 	stop      context.CancelFunc
 	roster    atomic.Pointer[roster] // nil until the first reply
 
@@ -175,7 +175,6 @@ func (w *watch) replace(r taskdns.Roster) {
 	w.roster.Store(next)
 }
 
-// tag returns the roster's tag, or "" if there is no roster.
 func (w *watch) tag() string {
 	if r := w.roster.Load(); r != nil {
 		return r.tag

@@ -9,8 +9,8 @@ import (
 // Rotation decides which part of the output goes into which file.
 type Rotation struct {
 	Name   string
-	Size   uint64 // of each file; 0 for no limit
-	Files  uint32 // how many full ones are kept
+	Size   uint64 // the maximum size of each file; 0 for no limit
+	Files  uint32 // how many full files are kept
 	InLine bool   // the file ends in the middle of a line
 }
 

@@ -14,7 +14,7 @@ type Writer struct {
 // Write avoids splitting a line across files where it can. The Rotation must have a size limit.
 func (w *Writer) Write(b []byte) (written int, err error) {
 	for written < len(b) {
-		var s unix.Stat_t // others write to the file, too
+		var s unix.Stat_t // check the size each time, because others write to the file too
 		if err := unix.Fstat(w.File, &s); err != nil {
 			return written, err
 		}
@@ -46,7 +46,7 @@ func (w *Writer) next() error {
 	if err != nil {
 		return unix.Ftruncate(w.File, 0)
 	}
-	_ = unix.Close(w.File) // all is written
+	_ = unix.Close(w.File) // all data has been written
 	w.File = file
 	return nil
 }

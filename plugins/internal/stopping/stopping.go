@@ -21,7 +21,7 @@ import (
 type Stop struct {
 	signal  syscall.Signal
 	group   int          // the process group that got the signal as a whole, or 0
-	reached map[int]bool // other processes that got it
+	reached map[int]bool // the other processes that got the signal
 }
 
 // New returns a Stop that will send the given signal.
@@ -94,7 +94,7 @@ func (s *Stop) collect(due, processes []int) []int {
 		}
 		if isShell(pid) {
 			children := Children(pid)
-			if hasSignal(pid, handled, s.signal) { // its trap stops background jobs, but runs only after the foreground command ends
+			if hasSignal(pid, handled, s.signal) { // the shell's trap stops background jobs, but runs only after the foreground command ends
 				children = slices.DeleteFunc(children, inBackground)
 			}
 			due = s.collect(due, children)

@@ -17,7 +17,7 @@ func (i *Isolator) protect(g group) {
 	}
 	for _, parent := range []string{g.parent(), g.root} {
 		folder := filepath.Join(h.base, parent)
-		if err := sumProtection(folder); err != nil && !missing(folder) { // it's removed with the last container
+		if err := sumProtection(folder); err != nil && !missing(folder) { // the cgroup is removed along with its last container
 			i.log.Warn("can't protect the memory that containers request", "cgroup", parent, "error", err)
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When memory is short outside of the agent's cgroups, the kernel spares a container that is within its request until nothing else is
-// left. It counts that moment as the event "low".
+// When memory runs short above the agent's cgroups, the kernel spares a container that is within its request, until there's
+// nothing else to reclaim. Once the kernel does reclaim from that container, it counts a "low" event.
 func TestV2RequestIsProtected(t *testing.T) {
 	t.Parallel()
-	machine := fmt.Sprintf("machine-%d", os.Getpid()) // stands for the root, so that other tests keep their memory
+	machine := fmt.Sprintf("machine-%d", os.Getpid()) // stands in for the root cgroup, so that other tests keep their memory
 	root := filepath.Join("/sys/fs/cgroup", machine, "mezzo")
 	t.Cleanup(func() { _, _ = unix.Rmdir(root), unix.Rmdir(filepath.Dir(root)) })
 	own := func(c *Config) { c.Root = machine + "/mezzo" }
@@ -43,7 +43,8 @@ func TestV2RequestIsProtected(t *testing.T) {
 	other.clean()
 	check(64, 64)
 
-	if err := errors.Join(write(root, "memory.low", 0), write(filepath.Join(root, r.instance), "memory.low", 0)); err != nil { // as earlier releases leave it
+	// Earlier releases leave memory.low at 0 on these cgroups.
+	if err := errors.Join(write(root, "memory.low", 0), write(filepath.Join(root, r.instance), "memory.low", 0)); err != nil {
 		t.Fatal(err)
 	}
 	r.recover(c.Container)

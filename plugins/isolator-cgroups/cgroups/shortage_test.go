@@ -28,7 +28,7 @@ func newBoundedFixture(t *testing.T) *fixture {
 	return newFixture(t, func(c *Config) { c.Root = fmt.Sprintf("mezzo-%d-%s", os.Getpid(), path.Base(t.Name())) })
 }
 
-// borrowing prepares a container that requests some megabytes, and may use 300.
+// borrowing prepares a container that requests the given number of megabytes, and has a limit of 300.
 func (r *fixture) borrowing(id string, request int) *confined {
 	r.t.Helper()
 	s := r.spec(id, 1000, resource.Scalar(request*1000))
@@ -36,7 +36,7 @@ func (r *fixture) borrowing(id string, request int) *confined {
 	return r.prepare(s)
 }
 
-// holding starts a container with processes that use some megabytes each.
+// holding starts a container with the given number of processes. The arguments "request" and "each" are in megabytes.
 func (r *fixture) holding(id string, request, processes, each int) *holder {
 	r.t.Helper()
 	c := r.borrowing(id, request)
@@ -52,7 +52,7 @@ func (h *holder) hold(processes, each int) {
 	until(h.r.t, h.ID+" has its memory", func() bool { return h.r.i.inUse(h.r.i.hierarchy.memory(g)) >= int64(processes*each)<<20 })
 }
 
-// leave limits a cgroup, so that only a part of what it uses is left.
+// leave sets a cgroup's limit just above its usage, so that the free memory is the usage divided by part.
 func (r *fixture) leave(g group, part int64) {
 	r.t.Helper()
 	folder := r.i.hierarchy.memory(g)
@@ -76,7 +76,8 @@ func (h *holder) wantRunning() {
 	}
 }
 
-// The kernel would pick the large process, and a comparison of sizes the large container.
+// The victim must be "greedy". The kernel would pick the largest process, and comparing total usage would pick the largest
+// container. Both of those are in "large", which is within its request.
 func TestShortageEndsTheFurthestAboveItsRequest(t *testing.T) {
 	for _, limited := range []string{"agent", "above"} {
 		t.Run(limited, func(t *testing.T) {
@@ -106,7 +107,7 @@ func TestShortageSparesRequests(t *testing.T) {
 	h.wantRunning()
 }
 
-// The container isn't watched, like a new one, so only the test looks for a shortage.
+// Like any new container, this one isn't watched yet. So only the test's own calls to freeMemory can kill it.
 func TestShortageWaitsForMemoryThatComesBack(t *testing.T) {
 	r := newBoundedFixture(t)
 	h := &holder{confined: r.borrowing("new", 50)}

@@ -45,7 +45,7 @@ type Blockage struct {
 // opening lists the traffic that one firewall blocks and has to allow.
 type opening struct {
 	tcp, udp   []uint16
-	services   bool // for containers
+	services   bool // containers can't reach the ports in Needs.Services
 	forwarding bool
 }
 

@@ -23,7 +23,7 @@ const (
 // cgroup identifies a v2 cgroup in a rule. The zero value means none.
 type cgroup struct {
 	folder string
-	path   string // below the root of the hierarchy
+	path   string // relative to the root of the hierarchy
 	level  uint32
 	id     uint64
 }
@@ -75,7 +75,7 @@ func (c Config) TaskCgroups() []string {
 
 // TaskCgroups is like Config.TaskCgroups, but also updates the rules if the cgroup has been recreated.
 func (f *Filter) TaskCgroups() ([]string, error) {
-	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has warned
+	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has already logged any error
 	return f.config.TaskCgroups(), f.followCgroup(tasks)
 }
 

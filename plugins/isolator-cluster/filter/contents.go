@@ -31,7 +31,7 @@ const (
 const (
 	vethSet     setName = "veths"      // each veth with its container's address
 	memberSet   setName = "members"    // each address with its group
-	exposedSet  setName = "exposed"    // ports with a group that they are exposed to
+	exposedSet  setName = "exposed"    // each exposed port, with a group that may reach it
 	publicSet   setName = "public"     // ports that are exposed to everybody
 	routedSet   setName = "routed"     // ports that front doors reach
 	doorPortSet setName = "door_ports" // the ports inside of front doors
@@ -239,7 +239,7 @@ func (c contents) addForwards(container Container) {
 		if _, public := c[element{publicSet, address + serviceKey(f.Protocol, f.ContainerPort)}]; public {
 			set = openPortMap
 		}
-		delete(c, element{openPortMap, outer}) // that map would take precedence
+		delete(c, element{openPortMap, outer}) // an earlier container's entry in openPortMap would take precedence
 		c[element{set, outer}] = address + portKey(f.ContainerPort)
 	}
 }

@@ -79,7 +79,7 @@ func Open(config Config, view lease.View, recovered []Container) (*Filter, error
 		stop()
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { _ = events.Close() }) // it was only read
+	context.AfterFunc(ctx, func() { _ = events.Close() }) // the connection was only used for reading
 	if err := f.SetView(view); err != nil {
 		f.Close()
 		return nil, err

@@ -117,7 +117,7 @@ func TestBadAddresses(t *testing.T) {
 	outside.expect("tcp", "192.0.2.1:90", "machine")
 }
 
-// BenchmarkAddAndRemove adds and removes 100 containers at once, each with a routed port, so that its flows must be ended.
+// BenchmarkAddAndRemove adds and removes 100 containers at once. Each has a routed port, so removing it also deletes its flows.
 func BenchmarkAddAndRemove(b *testing.B) {
 	a, _, _ := newMachines(b)
 	for b.Loop() {

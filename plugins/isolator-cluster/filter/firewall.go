@@ -68,7 +68,7 @@ func (o opening) portRules(format string) (rules []string) {
 
 func ufw(path []string) *firewall {
 	allow := "ufw allow "
-	if path[len(path)-1] == "ufw-user-input" { // the operator has a rule that denies
+	if path[len(path)-1] == "ufw-user-input" { // one of the operator's rules denied the packet, so ours must come first
 		allow = "ufw prepend allow "
 	}
 	return &firewall{name: "ufw", command: func(o opening) string {

@@ -43,7 +43,7 @@ func TestPassageThroughIptables(t *testing.T) {
 				must(t, a.do(func() error { return keepPassage("a") }))
 			}
 			web.expect("tcp", "10.112.1.1:80", "db")
-			web.expect("tcp", "10.112.1.1:81", refused) // by the operator's rule
+			web.expect("tcp", "10.112.1.1:81", refused) // the operator's own rule still applies
 			other.expect("tcp", "10.112.1.1:80", refused)
 			if rules := a.sh("iptables-nft -S"); strings.Count(rules, VethPrefix) != 2 {
 				t.Errorf("the passage isn't two rules:\n%s", rules)
@@ -95,7 +95,7 @@ func TestPrintedCommandsOpenFirewalls(t *testing.T) {
 			problems := ""
 			for _, blockage := range a.blockages() {
 				problems += blockage.Problem
-				// This machine's saved rules must stay as they are.
+				// Stub out sed, so that the command can't edit the real machine's saved rules.
 				a.sh(`iptables() { iptables-nft "$@"; }; sed() { :; }; ` + blockage.Command)
 			}
 			if left := a.blockages(); problems != c.problems || len(left) > 0 {
@@ -131,6 +131,6 @@ func TestOtherFirewallsAreReported(t *testing.T) {
 		_, command, _ := strings.Cut(problem, ": run ")
 		a.sh(command)
 	}
-	a.sh("nft add chain inet wall other") // this brings the next check forward
+	a.sh("nft add chain inet wall other") // a new chain triggers a check right away
 	eventually(t, "the problems are gone", func() bool { return len(a.filter.Problems()) == 0 })
 }

@@ -95,7 +95,7 @@ func (s space) run(input, program string, args ...string) string {
 	return string(out)
 }
 
-// ip runs commands of ip, which semicolons separate.
+// ip runs a batch of ip(8) commands, separated by semicolons.
 func (s space) ip(format string, args ...any) {
 	s.t.Helper()
 	s.run(strings.ReplaceAll(fmt.Sprintf(format, args...), "; ", "\n")+"\n", "ip", "-batch", "-")
@@ -130,7 +130,7 @@ func (s space) serve(name string, port int) {
 	}()
 }
 
-// What ask returns in place of an answer.
+// ask returns one of these values if it gets no answer.
 const refused, silent = "refused", "silent"
 
 func (s space) dial(d net.Dialer, network, address string) (conn net.Conn, err error) {
@@ -208,7 +208,7 @@ type machine struct {
 	view     lease.View
 	blocked  []netip.Prefix
 	filter   *Filter
-	// lacks has the expressions that its kernel is to refuse.
+	// lacks reports whether the machine's simulated kernel should refuse an expression.
 	lacks func(expr.Any) bool
 }
 

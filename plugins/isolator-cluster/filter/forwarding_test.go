@@ -36,7 +36,7 @@ func TestMachineIsNoRouter(t *testing.T) {
 		t.Errorf("a Docker that starts now leaves out its policy DROP:\n%s", on)
 	}
 
-	a.sh("sysctl -qw net.ipv4.ip_forward=1; nft add table ip other '{ chain c { }; }'") // a new chain brings the next check forward
+	a.sh("sysctl -qw net.ipv4.ip_forward=1; nft add table ip other '{ chain c { }; }'") // a new chain triggers a check right away
 	eventually(t, "the operator's choice applies", func() bool {
 		return !strings.Contains(a.sh("nft list chain ip mezzo-a forward"), "eth1")
 	})

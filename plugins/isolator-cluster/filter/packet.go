@@ -22,13 +22,13 @@ type packet struct {
 	source, destination netip.Addr
 	protocol            byte
 	port                uint16
-	state, status       uint32 // of connection tracking
+	state, status       uint32 // conntrack's state and status bits
 }
 
 // load returns the register's value after the expression e, given its value before e. It returns nil if the result is unknown.
 func (p packet) load(e expr.Any, before []byte) []byte {
 	switch e := e.(type) {
-	case *expr.Cmp: // a range can be two of these
+	case *expr.Cmp: // keep the value, because a range check can be two comparisons in a row
 		return before
 	case *expr.Meta:
 		if e.Key == expr.MetaKeyIIF {
@@ -120,7 +120,7 @@ func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (match
 
 // matchesPortList evaluates a multiport extension. The info argument holds the kernel's struct xt_multiport_v1.
 func (p packet) matchesPortList(info []byte) (matches, known bool) {
-	const destinations, ports, startsRange, inverted = 1, 2, 32, 47 // a value of the first byte, and offsets
+	const destinations, ports, startsRange, inverted = 1, 2, 32, 47 // the first is a value of info[0]; the rest are offsets in info
 	if len(info) <= inverted || info[0] != destinations {
 		return false, false
 	}

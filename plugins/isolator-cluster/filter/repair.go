@@ -111,7 +111,7 @@ func (f *Filter) checkFirewalls(ctx context.Context) (problems []string) {
 		problems = append(problems, fmt.Sprintf("let the containers' packets through iptables: %v", err))
 	}
 	blockages, err := FindBlockages(ctx, f.needs())
-	if err != nil { // as while a firewall reloads
+	if err != nil { // for example, while a firewall reloads
 		f.config.Log.Debug("could not read the machine's firewalls", "error", err)
 	}
 	for _, b := range blockages {

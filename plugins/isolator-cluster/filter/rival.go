@@ -20,13 +20,13 @@ func IsListenedOn(port clusternet.Forward) bool {
 	if port.Protocol == clusternet.UDP {
 		conn, err := net.ListenPacket("udp4", address) //nolint:noctx // it doesn't wait
 		if err == nil {
-			_ = conn.Close() // it has served nobody
+			_ = conn.Close() // the socket was only a probe
 		}
 		return errors.Is(err, syscall.EADDRINUSE)
 	}
 	l, err := net.Listen("tcp4", address) //nolint:noctx // it doesn't wait
 	if err == nil {
-		_ = l.Close() // it has served nobody
+		_ = l.Close() // the socket was only a probe
 	}
 	return errors.Is(err, syscall.EADDRINUSE)
 }

@@ -82,7 +82,7 @@ func (l layout) chainsIPv6() []chain {
 // arrive drops packets that spoof a source address in the cluster's range. WireGuard has already checked the packets from the tunnel.
 func (l layout) arrive() []clause {
 	return []clause{
-		rule(inDevice.startsWith(l.veths), destination.within(loopback), drop), // route_localnet would let them in
+		rule(inDevice.startsWith(l.veths), destination.within(loopback), drop), // route_localnet would let these packets in
 		rule(in(vethSet, inDevice, source), accept),
 		rule(inDevice.startsWith(l.veths), drop),
 		rule(inDevice.startsWith(VethPrefix), accept), // another agent's table checks these
@@ -150,7 +150,7 @@ func (l layout) admit() []clause {
 // output keeps the machine's own processes from reaching the cluster's range, and sets taskTTL on host-network tasks' packets.
 func (l layout) output() []clause {
 	return []clause{
-		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also in known flows, which the other agent may have forgotten
+		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also mark known flows, because the other agent may have forgotten them
 		rule(isKnown, accept),
 		rule(isRedirected, accept),
 		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // for awaitDoor; these are open to all anyway

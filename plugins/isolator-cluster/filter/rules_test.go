@@ -109,7 +109,7 @@ func TestOutsideIsMasqueraded(t *testing.T) {
 	web.expectBoth("192.0.2.100:80", "outside 192.0.2.1:")
 	web.expectWith(from("10.112.1.1:40000"), "udp", "192.0.2.100:80", "outside 192.0.2.1:40000")
 	kept := 0
-	for _, port := range []string{":31000", ":31001"} { // one might be kept by chance
+	for _, port := range []string{":31000", ":31001"} { // try two ports, because SNAT might pick the same port by chance
 		if strings.HasSuffix(web.expectWith(from("10.112.1.1"+port), "udp", "192.0.2.100:80", "outside"), port) {
 			kept++
 		}
@@ -172,9 +172,9 @@ func TestForwardedPortsRefuseTasks(t *testing.T) {
 		check(b.space)
 		a.expectBoth("127.0.0.1:31000", refused)
 	})
-	for _, m := range []*machine{a, b} { // a container of isolator-cni
+	for _, m := range []*machine{a, b} { // simulate a container of isolator-cni on each machine
 		bridged := newSpace(t)
-		m.sh("sysctl -qw net.ipv4.ip_forward=1") // as the CNI plugin bridge does
+		m.sh("sysctl -qw net.ipv4.ip_forward=1") // as the CNI bridge plugin does
 		m.ip("link add mezzo0 up type veth peer name eth0 netns %s; addr add 10.44.0.1/24 dev mezzo0", bridged.path())
 		bridged.ip("link set eth0 up; addr add 10.44.0.5/24 dev eth0; route add default via 10.44.0.1")
 		m.run("table ip cni { chain c { type nat hook postrouting priority 100; ip saddr 10.44.0.0/24 masquerade; }; }\n", "nft", "-f", "-")

@@ -30,7 +30,7 @@ func TestContainersReachTheirTeamsForwardedPorts(t *testing.T) {
 	expect(billing, "ledger")
 }
 
-// Only the agent may say that a packet has a tag, whatever the container has written into it.
+// Only the agent can tag a packet. A tag that a container writes into its own packets has no effect.
 func TestContainersCannotChooseTheirTag(t *testing.T) {
 	a, b, _ := newMachines(t)
 	a.start("db", "10.112.1.1", nil, both(5432, 80)...)
@@ -44,7 +44,7 @@ func TestContainersCannotChooseTheirTag(t *testing.T) {
 	}
 }
 
-// An earlier agent would forward a tagged packet of any team.
+// An agent from an earlier release can't read tags, so it would forward a tagged packet from any team.
 func TestOnlyAgentsThatReadTagsGetThem(t *testing.T) {
 	a, b, _ := newMachines(t)
 	a.start("db", "10.112.1.1", nil, both(5432, 80)...)

@@ -99,7 +99,8 @@ func TestTasksAreKnownAtAnAgentsOtherAddresses(t *testing.T) {
 	outside.expect("tcp", "192.0.2.12:31000", "db")
 }
 
-// breakLacking puts an extension that doesn't exist in place of each lacking expression. The kernel answers as it does without a module.
+// breakLacking replaces each expression that m.lacks selects with an extension that doesn't exist. The kernel then returns
+// the same error as for a missing module.
 func (m *machine) breakLacking(chains []chain) {
 	for _, c := range chains {
 		for _, r := range c.rules {
@@ -117,7 +118,7 @@ func TestKernelsWithoutTheSocketExpression(t *testing.T) {
 	isExtension := func(e expr.Any) bool { _, is := e.(*expr.Match); return is }
 	for name, c := range map[string]struct {
 		lacks  func(expr.Any) bool
-		people string // what those on the machine get at a forwarded port
+		people string // the answer that local processes other than tasks get at a forwarded port
 	}{
 		"WSL2":                  {isSocket, "db"},
 		"without the extension": {func(e expr.Any) bool { return isSocket(e) || isExtension(e) }, refused},

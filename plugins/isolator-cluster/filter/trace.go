@@ -82,7 +82,7 @@ func (t *tracer) chain(table *nftables.Table, name string, p packet) verdict {
 }
 
 func (t *tracer) rule(table *nftables.Table, r *nftables.Rule, p packet) verdict {
-	var value []byte // what the rule has last loaded, or nil if that is unknown
+	var value []byte // the value that the rule loaded last, or nil if it's unknown
 	sure := true
 	for _, e := range r.Exprs {
 		if v, final := t.act(table, e, p); final {
@@ -95,7 +95,7 @@ func (t *tracer) rule(table *nftables.Table, r *nftables.Rule, p packet) verdict
 		if known && !matches {
 			return undecided
 		}
-		if lookup, ok := e.(*expr.Lookup); ok && lookup.IsDestRegSet { // a map of verdicts
+		if lookup, ok := e.(*expr.Lookup); ok && lookup.IsDestRegSet { // a verdict map, which the tracer can't follow
 			return accepted
 		}
 		sure, value = sure && known, p.load(e, value)
@@ -165,7 +165,7 @@ func (t *tracer) contains(table *nftables.Table, name string, key []byte) (found
 		return false, false
 	}
 	elements, err := t.conn.GetSetElements(set)
-	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // a key of several fields
+	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // the set's key may have several fields
 		return false, false
 	}
 	// A set stores each interval as a start and an end element. So find the greatest element that's less than or equal to the key.

@@ -26,7 +26,7 @@ func (m *Mesh) note(topic string, err error, warning bool) {
 	defer m.mu.Unlock()
 	var f finding
 	if err != nil {
-		f = finding{text: fmt.Sprintf("%.400s", err), warning: warning} // an entry has only 8 KiB
+		f = finding{text: fmt.Sprintf("%.400s", err), warning: warning} // the whole request must fit in maxRequest bytes
 	}
 	switch {
 	case f == m.findings[topic]:

@@ -37,7 +37,7 @@ import (
 
 var shop = lease.Group{Principal: "shop"}
 
-// cluster has the masters' real plugin, and a router in a network namespace. Machine N is behind it, at 10.7.N.1.
+// cluster has the masters' real plugin, and a router in a network namespace. Machine N is behind the router, at 10.7.N.1.
 type cluster struct {
 	t      *testing.T
 	store  *plugintest.Store
@@ -96,7 +96,7 @@ func (c *cluster) eventually(attempt func() error) {
 	c.must(err)
 }
 
-// awaitReport waits until the masters' report has a text. That of a healthy network is {}.
+// awaitReport waits until the masters' report contains the given text. A healthy network's report is {}.
 func (c *cluster) awaitReport(text string) {
 	c.t.Helper()
 	c.eventually(func() error {
@@ -132,7 +132,7 @@ type agent struct {
 	n                      int
 	id, instance, dir, net string
 	config                 Config
-	// unreconciled is for how many more writes the leader knows none of the agent's tasks.
+	// unreconciled is the number of upcoming writes during which the leader doesn't yet know any of the agent's tasks.
 	unreconciled atomic.Int32
 }
 
@@ -181,7 +181,7 @@ func (a *agent) Write(ctx context.Context, changes ...document.Change) (uint64, 
 	if err := (document.Rights{Entry: document.AgentEntry(a.id)}).Check("cluster", changes...); err != nil {
 		return 0, err
 	}
-	// Like the leader, it adds whose tasks the agent has.
+	// As the leader does, also write the list of principals that have tasks on the agent.
 	launched := document.Key{Owner: "cluster", Name: lease.LaunchedName(a.id)}
 	data := `{"containers":["shop","local","later",""]}`
 	if a.unreconciled.Add(-1) >= 0 {
@@ -224,7 +224,7 @@ func (a *agent) powerOff() {
 	a.do(func() error { return Remove(a.instance) })
 }
 
-// reboot gives the agent a machine that has nothing but its disk.
+// reboot simulates a reboot: the agent gets a new network namespace, and keeps only its files.
 func (a *agent) reboot() {
 	a.powerOff()
 	a.do(func() error { return deleteLink("eth0") })
@@ -235,7 +235,7 @@ func (a *agent) reboot() {
 	a.plug()
 }
 
-// container starts a server at the first address of the group's block. It tells each client its address.
+// container starts a server at the first address of the group's block. The server replies with the client's IP address.
 func (a *agent) container(g lease.Group) netip.Addr {
 	a.t.Helper()
 	blocks, err := a.Blocks(a.t.Context(), g, 1)

@@ -24,7 +24,7 @@ const (
 type handshakes struct {
 	patience time.Duration
 	peers    map[wgtypes.Key]contact
-	now      time.Time // of the last observation
+	now      time.Time // the time of the last observation
 }
 
 type contact struct {

@@ -46,7 +46,7 @@ type Mesh struct {
 	stop context.CancelFunc
 
 	// These fields come from the host. generation counts the changes to the network and the leases.
-	agentID    string                       // empty without the right to write
+	agentID    string                       // empty while the plugin may not write documents
 	entries    map[string]document.Document // by agent ID
 	network    lease.Network
 	leases     map[string]lease.Lease

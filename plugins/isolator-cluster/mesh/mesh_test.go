@@ -147,7 +147,7 @@ func TestUserspaceDies(t *testing.T) {
 	kill()
 	a.awaitCall(onA, onB)
 
-	// While nothing restarts it, packets must not take the default route.
+	// With the mesh closed, nothing restarts wireguard-go. Packets still must not take the default route.
 	a.Close()
 	kill()
 	c.eventually(func() error { return unless(a.device() == nil, "the device is still there") })

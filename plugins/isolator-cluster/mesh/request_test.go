@@ -34,7 +34,7 @@ func TestAgentAsksUntilTheLeaderKnowsItsTask(t *testing.T) { //nolint:parallelte
 	})
 }
 
-// vouch says whose tasks the agent has, as the leader does after one of its checks.
+// vouch records which principals have tasks on the agent, as the leader does after each periodic check.
 func (a *agent) vouch(launched string) {
 	a.store.Put(document.Key{Owner: "cluster", Name: lease.LaunchedName(a.id)}, []byte(launched))
 }

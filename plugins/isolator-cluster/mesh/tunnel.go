@@ -69,7 +69,7 @@ func (t *tunnel) ensure(ctx context.Context, mtu int) error {
 }
 
 func (t *tunnel) create(ctx context.Context) error {
-	t.close() // a client that was opened before the kernel loaded its module wouldn't use it
+	t.close() // a client that was opened before the WireGuard module was loaded wouldn't use the module
 	t.handshakes.forget()
 	err := netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: t.name, TxQLen: -1}})
 	if errors.Is(err, unix.EOPNOTSUPP) {

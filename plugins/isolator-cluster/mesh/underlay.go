@@ -141,8 +141,8 @@ func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	}
 	for _, r := range u.routes {
 		switch to := prefixOf(r.Dst); {
-		case r.Protocol == routeProtocol || to.Bits() <= 1 || !to.Overlaps(addresses): // VPNs make a default route of two halves
-		case to.IsSingleIP() && r.Gw == nil: // a container
+		case r.Protocol == routeProtocol || to.Bits() <= 1 || !to.Overlaps(addresses): // VPNs replace the default route with two /1 routes
+		case to.IsSingleIP() && r.Gw == nil: // a route to a container
 		case to.Bits() < addresses.Bits():
 			hidden = fmt.Errorf("the range %s hides a part of the machine's route to %s: if other machines have such addresses, %s", addresses, to, advice)
 		default:

@@ -44,7 +44,7 @@ func (i *Isolator) makeCgroups(c isolator.Container) (made []string, err error) 
 // containersWithCgroups returns the containers that have a cgroup from makeCgroups.
 func (i *Isolator) containersWithCgroups(instance string) (all []isolator.Container) {
 	for _, parent := range i.cgroupParents() {
-		names, _ := namesIn(parent) // an empty cgroup that stays does no harm
+		names, _ := namesIn(parent) // on error, empty cgroups may be left behind, which is harmless
 		for _, name := range names {
 			if id, ok := strings.CutPrefix(name, instance+"."); ok {
 				all = append(all, isolator.Container{ID: id, Instance: instance})

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// asPlugin is the variable that makes the test's program the plugin.
+// asPlugin is the environment variable that makes the test binary run as the plugin.
 const asPlugin = "SERVE_ISOLATOR_CLUSTER"
 
 const testAgent = "agent-1"
@@ -31,7 +31,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// newRegistered returns the isolator of an agent that has an ID. Most conformance checks give it none, so it would find no lease.
+// newRegistered returns an isolator whose agent already has an ID. Most conformance checks don't supply an ID, and without
+// one, the isolator would find no lease.
 func newRegistered(ctx context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	i, err := New(ctx, host, c)
 	if err == nil {

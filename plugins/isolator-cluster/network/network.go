@@ -35,7 +35,7 @@ type Isolator struct {
 	dns        netns.DNS
 	cgroupRoot string
 	blocked    []netip.Prefix
-	reserved   []int // ports
+	reserved   []int // the machine's ports that can't be forwarded to containers
 	// unfit is the reason why this agent can't use the cluster network, or nil. Tasks that don't need the network still run.
 	unfit error
 

@@ -17,7 +17,7 @@ type pool struct {
 	mu       sync.Mutex
 	holders  map[string]holder // by container ID
 	taken    map[netip.Addr]bool
-	released map[netip.Addr]time.Time // lacks the addresses that were never used
+	released map[netip.Addr]time.Time // when each address was last released; no entry if it was never used
 }
 
 type holder struct {

@@ -15,7 +15,7 @@ import (
 
 var errUsedUp = errors.New("used up")
 
-// upTo returns a source of blocks that has so many of four addresses each.
+// upTo returns a callback for pool.take that supplies at most the given number of blocks. Each block has four addresses.
 func upTo(most int) func(needed int) ([]netip.Prefix, error) {
 	return func(needed int) (blocks []netip.Prefix, err error) {
 		for n := 0; 4*n < needed; n++ {

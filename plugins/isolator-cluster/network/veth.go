@@ -29,7 +29,7 @@ var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
 type veth struct {
-	name     string // of the machine's end
+	name     string // the interface name of the machine's end
 	address  netip.Addr
 	instance string
 }

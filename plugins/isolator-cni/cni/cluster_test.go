@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// The network cluster is isolator-cluster's, unless the site has a CNI network of that name.
+// The network named "cluster" belongs to isolator-cluster, unless the site has a CNI network with that name.
 func TestLeavesTheClusterNetworkAlone(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -60,7 +60,7 @@ func portMapperChain(config []byte) ([]*libcni.PluginConfig, string, error) {
 	}
 	portmap := map[string]any{"type": "portmap", "capabilities": map[string]bool{portsCapability: true}}
 	if n := len(mapper.Excluded); n > 0 {
-		condition := []string{"!", "-i", mapper.Excluded[n-1]} // a rule has room for one device, and Mesos takes the last, too
+		condition := []string{"!", "-i", mapper.Excluded[n-1]} // a rule can name only one device; Mesos also uses the last one
 		portmap["conditionsV4"], portmap["conditionsV6"] = condition, condition
 	}
 	var chain []*libcni.PluginConfig

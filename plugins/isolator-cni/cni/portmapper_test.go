@@ -20,7 +20,7 @@ func (f *fixture) mesosBridge() {
 		f.n, f.path("leases"), f.subnet(0)), "networks", "old.conf")
 }
 
-// A network for Mesos's port mapper works without that program, and serves bridge mode.
+// A network that's configured for Mesos's port mapper works even if that program isn't installed. Tasks in bridge mode use it.
 func TestMesosBridge(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -62,9 +62,9 @@ func (s supply) text(amount uint64) string {
 // agent acts first: it deletes the sandboxes of ended tasks when free space drops to 10%.
 type evictor struct {
 	*Isolator
-	meters [2]*meter // by supplyKind. They don't wait for the regular measurements, and have the normal priority.
+	meters [2]*meter // by supplyKind; they run at normal priority, and don't queue behind the regular measurements
 
-	spared  [2]uint64    // by supplyKind: the free amount when it last found nothing to evict
+	spared  [2]uint64    // by supplyKind: how much was free when the evictor last found nothing to evict
 	retryAt [2]time.Time // when to check again, even if usage hasn't grown
 }
 
@@ -102,7 +102,7 @@ func (e *evictor) step(ctx context.Context) {
 		switch {
 		case worst == nil:
 			e.spared[s.kind], e.retryAt[s.kind] = now.free, time.Now().Add(e.config.Interval)
-		case worst.container == nil || worst.evicted.Load() != nil: // its space is about to come back
+		case worst.container == nil || worst.evicted.Load() != nil: // this user's space is about to be freed
 			e.spared[s.kind], e.retryAt[s.kind] = now.free, time.Now().Add(settleTime)
 		default:
 			e.evict(ctx, now, worst)

@@ -36,7 +36,8 @@ func (d *smallDisk) must(err error) {
 	}
 }
 
-// add starts a container that has requested and written so many MiB. With an empty ID, it only writes. The ID a.b is nested in a.
+// add starts a container that requests and writes the given numbers of MiB. With an empty ID, add only writes the data.
+// A container with the ID a.b is nested in container a.
 func (d *smallDisk) add(id string, requested, written int) {
 	d.t.Helper()
 	s := specOf(d.t, filepath.Join(d.root, id), requested)
@@ -49,7 +50,7 @@ func (d *smallDisk) add(id string, requested, written int) {
 	}
 }
 
-// victim runs a step, and returns the container that it has ended, or "". That container is cleaned up, but its sandbox stays.
+// victim runs a step, and returns the ID of the evicted container, or "". That container is cleaned up, but its sandbox stays.
 func (d *smallDisk) victim() string {
 	d.t.Helper()
 	ended := make(chan string, len(d.containers))
@@ -126,7 +127,7 @@ func TestEvictionCountsWhatNestedContainersLeave(t *testing.T) {
 	d.add("parent", 0, 0)
 	d.add("parent.child", 0, 60)
 	d.must(d.Cleanup(t.Context(), isolator.CleanupRequest{Container: isolator.Container{ID: "parent.child", Instance: "i"}}))
-	clear(d.freeing) // as after freeingTime
+	clear(d.freeing) // as if freeingTime had passed
 	if got := d.victim(); got != "parent" {
 		t.Errorf("ended %q", got)
 	}
@@ -149,7 +150,8 @@ func TestEvictionForInodes(t *testing.T) {
 	}
 }
 
-// The executor's own disk must not become the limit of a task that has named none, even after a restart.
+// With ExemptPartialGroups, the executor's own disk request must not become the limit for a task that requests no disk.
+// That also holds after a restart.
 func TestPartialGroups(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -27,7 +27,7 @@ const unmeasurable = 1 << 45
 
 // user is a consumer of disk space. It's either a group of containers that share a limit, or a recently ended container's sandbox.
 type user struct {
-	*container // nil if it has ended
+	*container // nil if the container has ended
 	id         string
 	used       atomic.Uint64
 	tooDeep    atomic.Bool
@@ -113,7 +113,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if ctx.Err() != nil && kind == space && u.container != nil && u.container.used != nil { // the last complete figure may be closer
+	if ctx.Err() != nil && kind == space && u.container != nil && u.container.used != nil { // the last full measurement may be more accurate
 		u.used.Store(max(u.used.Load(), *u.container.used))
 	}
 }
@@ -144,7 +144,7 @@ func (e *evictor) addDeleted(ctx context.Context, kind supplyKind, folder string
 		if u == nil || u.Project != 0 {
 			continue
 		}
-		open, _ := os.ReadDir(process + "/fd") // it may have ended
+		open, _ := os.ReadDir(process + "/fd") // the process may have ended
 		for _, fd := range open {
 			if ctx.Err() != nil {
 				return
@@ -160,7 +160,7 @@ func (e *evictor) addDeleted(ctx context.Context, kind supplyKind, folder string
 
 // userOf returns the user of the innermost container that a process is in, or nil.
 func userOf(process string, byID map[string]*user) (found *user) {
-	cgroups, _ := os.ReadFile(process + "/cgroup") // it may have ended
+	cgroups, _ := os.ReadFile(process + "/cgroup") // the process may have ended
 	for name := range strings.FieldsFuncSeq(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' }) {
 		found = cmp.Or(byID[name], found)
 	}

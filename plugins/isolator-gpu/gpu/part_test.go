@@ -47,7 +47,7 @@ func onMachine(t *testing.T, uuid string, test func(*testing.T, *machine)) {
 	})
 }
 
-// restart starts a new plugin, which knows only the handles.
+// restart starts a new plugin, which knows only the containers' handles.
 func (m *machine) restart(ended ...string) {
 	m.t.Helper()
 	var err error
@@ -90,7 +90,7 @@ func (m *machine) cleanUp(id string) {
 	}
 }
 
-// limitation returns the message with which the plugin ends a container within a minute, or "".
+// limitation waits up to a minute for the plugin to end a container. It returns the plugin's message, or "" if there is none.
 func (m *machine) limitation(id string) (message string) {
 	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
 	defer cancel()
@@ -104,7 +104,7 @@ func (m *machine) limitation(id string) (message string) {
 	return message
 }
 
-// taskOf returns a task of a team, which has a principal, a framework and a role of its name.
+// taskOf returns a team's task. The task's principal, framework and role are all named after the team.
 func taskOf(team, id, resources string, labels map[string]string) isolator.Spec {
 	r, _ := resource.Parse(resources, "*")
 	r = r.Allocate(team)
@@ -199,7 +199,7 @@ func TestInvalidParts(t *testing.T) {
 	})
 }
 
-// The clean-up of a holder ends its parts, and waits for them, so that the agent offers a GPU that is really free.
+// Cleaning up a holder ends its parts and waits for them, so the GPU is really free when the agent offers it again.
 func TestHolderEndsItsParts(t *testing.T) {
 	onMachine(t, "GPU-a", func(t *testing.T, m *machine) {
 		m.launch(holderTask())
@@ -224,7 +224,7 @@ func TestHolderEndsItsParts(t *testing.T) {
 	})
 }
 
-// However the plugin learns that a holder has ended, nobody gets the GPU before the parts are cleaned up.
+// No matter how the plugin learns that a holder has ended, nobody gets the GPU before the parts are cleaned up.
 func TestPartsThatOutliveTheirHolder(t *testing.T) {
 	for name, endHolder := range map[string]func(*machine){
 		"the part doesn't exit": func(m *machine) { m.cleanUp("holder") },
@@ -263,7 +263,7 @@ func TestPartsThatOutliveTheirHolder(t *testing.T) {
 	}
 }
 
-// The figures of a GPU's parts add up to those of the GPU.
+// The usage reported for a GPU's parts adds up to the usage of the whole GPU.
 func TestUsageOfParts(t *testing.T) {
 	onMachine(t, "GPU-a", func(t *testing.T, m *machine) {
 		var r isolator.UsageRequest

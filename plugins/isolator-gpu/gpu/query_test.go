@@ -10,9 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// refuseShortAttributes makes bpf(2) fail on this thread if it gets fewer bytes than some kernels write. It assumes a little-endian machine.
+// refuseShortAttributes makes bpf(2) fail on this thread if the attribute buffer is smaller than what some kernels write
+// to it. It assumes a little-endian machine.
 func refuseShortAttributes() error {
-	const number, size, written = 0, 32, 64 // two offsets in struct seccomp_data, and the end of the field revision
+	// "number" and "size" are offsets in struct seccomp_data. "written" is where the query's revision field ends.
+	const number, size, written = 0, 32, 64
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: number},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_BPF, Jf: 3},
@@ -28,7 +30,7 @@ func refuseShortAttributes() error {
 	return nil
 }
 
-// Linux 6.17 to 7.1 answer a query with 64 bytes, however few the caller has room for.
+// Linux 6.17 to 7.1 answer a query with 64 bytes, even if the caller's buffer is smaller.
 func TestQueryHasRoomForTheAnswer(t *testing.T) {
 	t.Parallel()
 	folder, ok := newCgroup(t, "/sys/fs/cgroup", unix.CGROUP2_SUPER_MAGIC)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// islands returns GPUs that are named by letters. Those in one word have NVLinks to each other.
+// islands returns a topology with one GPU for each letter. GPUs whose letters are in the same word have NVLinks to each other.
 func islands(words string) (t Topology, all []string) {
 	t, all = Topology{}, strings.Split(strings.ReplaceAll(words, " ", ""), "")
 	for island := range strings.FieldsSeq(words) {

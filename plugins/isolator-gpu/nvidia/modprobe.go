@@ -38,7 +38,7 @@ func (d *Driver) modprobe(args string) error {
 
 func (d *Driver) runModprobe(args []string) error {
 	n := slices.IndexFunc(programFolders, func(folder string) bool {
-		_, err := os.Lstat(filepath.Join(d.root, folder, "nvidia-modprobe")) // a link may only resolve in the driver's folder
+		_, err := os.Lstat(filepath.Join(d.root, folder, "nvidia-modprobe")) // a symlink might resolve only inside the driver's root
 		return err == nil
 	})
 	if n < 0 {
@@ -49,7 +49,7 @@ func (d *Driver) runModprobe(args []string) error {
 	var output firstBytes
 	cmd := exec.CommandContext(ctx, filepath.Join(programFolders[n], "nvidia-modprobe"), args...) //nolint:gosec // it's part of the driver
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", &output, &output, time.Second
-	if d.root != "/" { // it always makes its files in /dev
+	if d.root != "/" { // use chroot, because nvidia-modprobe always creates its files in /dev
 		cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: d.root}
 	}
 	err := cmd.Run()

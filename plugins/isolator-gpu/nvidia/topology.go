@@ -38,7 +38,7 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 	own := deviceFilter{device.New(d.nvml), uuids}
 	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(own))
 	if err != nil {
-		if strings.HasSuffix(err.Error(), nvml.ERROR_NOT_SUPPORTED.Error()) { // the library keeps only the text
+		if strings.HasSuffix(err.Error(), nvml.ERROR_NOT_SUPPORTED.Error()) { // the library doesn't wrap the error, so match its text
 			err = errors.ErrUnsupported
 		}
 		return nil, fmt.Errorf("ask for the links between GPUs: %w", err)

@@ -62,7 +62,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 		p, err = findGuest(ours)
 	}
 	if errors.Is(err, os.ErrProcessDone) {
-		err = cmp.Or(initclient.AwaitReady(ours), err) // it may have said why
+		err = cmp.Or(initclient.AwaitReady(ours), err) // the guest may have reported why it ended
 	}
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("start a process in container %q: %w", root.ID, err), ours.Close())
@@ -149,7 +149,7 @@ func (s *system) FindGuest(c *initclient.Container) (initclient.Process, error) 
 
 // findCommand returns a guest's command, or nil if it has ended.
 func findCommand(c *initclient.Container) (*proc.Process, error) {
-	if c.HostPid == 0 { // older releases didn't record it
+	if c.HostPid == 0 { // older releases didn't record the host's PID
 		return proc.Find(c.Pid, c.Start, "")
 	}
 	host, err := proc.Find(c.HostPid, c.HostStart, "")

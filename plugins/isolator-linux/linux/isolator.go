@@ -53,8 +53,8 @@ type system struct {
 	runtime *initclient.Runtime
 
 	mu       sync.Mutex
-	programs map[string]string           // see compile
-	mappings map[uint32]*os.File         // see mapping
+	programs map[string]string           // compiled seccomp profiles; see compile
+	mappings map[uint32]*os.File         // user namespaces for ID-mapped mounts; see mapping
 	mounted  map[string]*remount.Changes // by container
 }
 

@@ -32,7 +32,7 @@ func TestOpenCgroupEventsAreProtected(t *testing.T) {
 	}
 }
 
-// Only the first thread of mezzo-init is sure to be in its container, so nothing may enter the namespaces of the others.
+// Only mezzo-init's first thread is sure to be in the container, so the runtime must never enter another thread's namespaces.
 func TestOtherThreadsOfInitAreNotEntered(t *testing.T) {
 	t.Parallel()
 	const python = "/usr/bin/python3"

@@ -20,7 +20,7 @@ func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]is
 
 // launchWithNames creates a container. If the container's scheduler asked for it, the container also gets a resolver for job names.
 func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest) (int, error) {
-	if r.Resolver == nil && r.Command != nil { // an agent of 0.1.0 leaves it in the environment
+	if r.Resolver == nil && r.Command != nil { // a 0.1.0 agent leaves the resolver's settings in the command's environment
 		command := *r.Command
 		command.Env, r.Resolver = jobproto.TakeResolver(command.Env, r.Spec.Image, i.masters, false)
 		r.Command = &command
@@ -30,7 +30,8 @@ func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)
 	}
 	pid, err := i.Runtime.Launch(ctx, r)
-	if err != nil || record == nil || slices.Contains(r.Plan.Namespaces, isolator.Namespace{Type: isolator.NetworkNamespace}) { // a new one is empty
+	// A new network namespace has no connectivity, so a resolver would be useless there.
+	if err != nil || record == nil || slices.Contains(r.Plan.Namespaces, isolator.Namespace{Type: isolator.NetworkNamespace}) {
 		return pid, err
 	}
 	c, err := i.Find(r.Spec.Container.ID)

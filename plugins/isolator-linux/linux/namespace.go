@@ -85,13 +85,13 @@ func hasNamespace(l *initclient.Launch, kind isolator.NamespaceType) bool {
 func addNesting(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	if l.Parent == nil {
-		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others have no rights left for that
+		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others lack the rights to start guests
 		return nil
 	}
 	asked := c.PIDNamespace == isolator.ParentPID
 	// A guest has no mezzo-init of its own. So a container that needs a user namespace, input or a terminal can't be a guest.
 	l.Guest = l.Root().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
-	l.Guest = l.Guest && (!c.Apart || asked) // its host's /proc shows a guest, even one with its own pid namespace
+	l.Guest = l.Guest && (!c.Apart || asked) // a guest is visible in its host's /proc, even if it has its own PID namespace
 	possible := l.Guest && l.Parent.Heritage.Hosts && !c.Traces
 	if asked && !possible {
 		return errors.New("the container can't share its parent's PID namespace: that needs a parent without an image or " +
@@ -168,7 +168,7 @@ func openNamespace(c *initclient.Container, kind isolator.NamespaceType) (*os.Fi
 
 func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
 	f, err := proc.OpenUnpolled(folder+"/ns/"+cmp.Or(namespaceFiles[kind], string(kind)), os.O_RDONLY, 0)
-	if err == nil && !c.Heritage.Idle { // only a command could have made namespaces of its own
+	if err == nil && !c.Heritage.Idle { // only a command could have created other namespaces, and an idle container has none
 		err = checkOwner(f)
 	}
 	switch {
@@ -179,7 +179,7 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 	default:
 		return f, nil
 	}
-	_ = f.Close() // only read, and it may be nil
+	_ = f.Close() // f was only read, and may be nil
 	return nil, err
 }
 
@@ -203,7 +203,7 @@ func keepUsers(session *initclient.Container) string {
 // unsafe, because the task controls the mounts there and could use them to mislead setuid programs.
 func checkOwner(namespace *os.File) error {
 	owner, err := unix.IoctlRetInt(int(namespace.Fd()), unix.NS_GET_USERNS)
-	if errors.Is(err, unix.EPERM) { // it's above ours
+	if errors.Is(err, unix.EPERM) { // the owner is an ancestor of our user namespace, so no task created it
 		return nil
 	}
 	if err != nil {

@@ -71,7 +71,7 @@ func inNetwork(namespace *os.File, f func() error) error {
 		goruntime.LockOSThread()
 		var err error
 		if unix.Gettid() == os.Getpid() {
-			err = inNetwork(namespace, f) // on another thread: this one stands for the whole process in /proc
+			err = inNetwork(namespace, f) // use another thread, because /proc shows the main thread's namespace for the whole process
 		} else if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
 			err = f()
 			if stuck := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); stuck != nil {
@@ -88,7 +88,7 @@ func inNetwork(namespace *os.File, f func() error) error {
 // OpenNetwork allows ping for all users in a container's own network, as Docker does. With r.LowPorts, it also allows ports below 1024.
 // Even root needs these settings in a user namespace, because its capabilities don't apply to a network namespace that the machine owns.
 func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest) error {
-	c, _ := i.Find(r.Container.ID) // nil if another launcher has it
+	c, _ := i.Find(r.Container.ID) // nil if another launcher started the container
 	namespace, err := openNetwork(c, r.Network)
 	if err != nil {
 		return initclient.Final(err)

@@ -25,7 +25,7 @@ func (*system) Store(program []byte) (int, error) {
 // Null opens a copy of the null device on a read-only file system. Otherwise, root in an image could use the file
 // descriptor to change the mode of the machine's /dev/null.
 func (*system) Null() (int, error) {
-	const path, number = "dev/null", 1<<8 | 3 // the folder gives it its usual name in /proc
+	const path, number = "dev/null", 1<<8 | 3 // with the "dev" folder, /proc shows the open file as /dev/null
 	return openOnOwnMount(path, unix.O_RDWR, func(top int) error {
 		return errors.Join(unix.Mkdirat(top, "dev", 0o755), unix.Mknodat(top, path, unix.S_IFCHR, number), unix.Fchmodat(top, path, 0o666, 0))
 	})

@@ -62,7 +62,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 		}
 	}
 	if c.Guest {
-		_ = c.Root().Ask(context.Background(), initproto.SweepRequest(c.ID)) // an older host doesn't know it
+		_ = c.Root().Ask(context.Background(), initproto.SweepRequest(c.ID)) // an older host doesn't support this request
 	}
 }
 
@@ -70,7 +70,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 func (s *system) emptyNamespace(first *proc.Process) error {
 	folder := fmt.Sprint("/proc/", first.PID)
 	status, err := os.ReadFile(folder + "/status")
-	if err != nil || !bytes.Contains(status, []byte("\t1\nNSpgid:")) { // the end of the line NSpid
+	if err != nil || !bytes.Contains(status, []byte("\t1\nNSpgid:")) { // NSpid, the line before NSpgid, must end in 1
 		return err
 	}
 	namespace, err := proc.OpenUnpolled(folder+"/ns/pid", os.O_RDONLY, 0)

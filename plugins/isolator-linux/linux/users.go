@@ -139,7 +139,7 @@ func readInRoot(top int, path string) ([]byte, error) {
 	if err := unix.Fstat(found, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > maxUserList {
 		return nil, fmt.Errorf("%s is not a file of at most %d KiB", path, maxUserList>>10)
 	}
-	f, err := proc.OpenUnpolled(fmt.Sprint("/proc/self/fd/", found), os.O_RDONLY|unix.O_NONBLOCK, 0) // don't wait for a lease
+	f, err := proc.OpenUnpolled(fmt.Sprint("/proc/self/fd/", found), os.O_RDONLY|unix.O_NONBLOCK, 0) // don't block on a file lease
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	}
 	v.Source += seed.Source[slash:]
 	file, err := copyVolume(plan, v)
-	if errors.Is(err, unix.ENOENT) && !v.Fill { // a reader has started before the writer
+	if errors.Is(err, unix.ENOENT) && !v.Fill { // the volume has no copy yet, and this container doesn't fill it
 		file, err = copyVolume(plan, seed)
 	}
 	volumes[i].close()
@@ -104,7 +104,7 @@ func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
 	folder := -1
 	if fd, err := r.open(path); err == nil {
 		defer closeAll(fd)
-		if !workdir.SameFile(int(r), fd) { // or mounting the volume will fail
+		if !workdir.SameFile(int(r), fd) { // skip the root itself, because mounting a volume there fails anyway
 			folder = fd
 		}
 	}

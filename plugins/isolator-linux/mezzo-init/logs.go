@@ -118,7 +118,7 @@ func (c *copier) do(f func()) {
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()
-	_ = actAsOwner(owned) // before mezzo-init drops the right to do that
+	_ = actAsOwner(owned) // this must happen before mezzo-init drops its privileges
 	obeyQuotas()
 	var polled []unix.PollFd
 	for {

@@ -42,7 +42,7 @@ func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
 	if err != nil {
 		return err
 	}
-	fixed, err := copyFrom(int(folder), "", initproto.Mount{Flags: unix.MS_RDONLY}) // or the container would control descriptorPath
+	fixed, err := copyFrom(int(folder), "", initproto.Mount{Flags: unix.MS_RDONLY}) // or the container could redirect descriptorPath's paths
 	if err != nil {
 		return err
 	}

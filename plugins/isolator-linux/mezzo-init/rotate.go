@@ -13,7 +13,7 @@ import (
 type rotator struct{ rotate.Writer }
 
 func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {
-	const collectEvery = 32 // the garbage collector is off
+	const collectEvery = 32 // run the garbage collector after this many rotations, because automatic collection is off
 	rotations := 0
 	return rotator{rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: sandbox, Before: func() {
 		if rotations++; rotations%collectEvery == 0 {

@@ -22,8 +22,8 @@ func main() {
 	// When the client goes away, `mezzo exec` kills this server's process group. Leave the group, so that the server
 	// survives and can hang up on the commands that it started.
 	_, _ = unix.Setsid()
-	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // commands would inherit signal.Ignore
-	_ = os.Chdir(os.Getenv("HOME"))                      // without a home, commands start where exec does
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // with signal.Ignore, the commands would ignore SIGPIPE too
+	_ = os.Chdir(os.Getenv("HOME"))                      // without a home folder, commands start where `mezzo exec` starts them
 	if err := serve(standardStreams{}); err != nil {
 		fmt.Fprintln(os.Stderr, "mezzo-sshd:", err)
 		os.Exit(1)
@@ -66,7 +66,7 @@ func forward(c ssh.NewChannel) {
 		Port   uint32
 		Origin []byte `ssh:"rest"`
 	}
-	_ = ssh.Unmarshal(c.ExtraData(), &address) // Dial refuses the port 0
+	_ = ssh.Unmarshal(c.ExtraData(), &address) // on error, the port stays 0, and Dial fails
 	target, err := net.Dial("tcp", net.JoinHostPort(address.Host, fmt.Sprint(address.Port)))
 	if err != nil {
 		_ = c.Reject(ssh.ConnectionFailed, err.Error())

@@ -22,7 +22,7 @@ var errUnsupported = errors.New("unsupported request")
 type session struct {
 	channel  ssh.Channel
 	env      []string
-	terminal *terminal    // nil unless the client has asked for one
+	terminal *terminal    // nil unless the client has asked for a terminal
 	group    atomic.Int64 // the command's process group while the command is running, or 0
 }
 
@@ -38,7 +38,7 @@ func serveSession(c ssh.NewChannel) {
 			fmt.Fprintf(os.Stderr, "mezzo-sshd: %s: %v\n", r.Type, err)
 		}
 		_ = r.Reply(err == nil, nil)
-		if finish != nil { // only now, because the channel must not close before the reply
+		if finish != nil { // wait only after replying, because the channel must not close before the reply
 			go func() { s.exit(finish()) }()
 		}
 	}
@@ -109,7 +109,7 @@ func (s *session) start(arguments ...string) (finish func() int, err error) {
 				_ = input.Close()
 			}()
 		}
-		_ = cmd.Wait() // the status says more
+		_ = cmd.Wait() // the exit status is read from cmd.ProcessState
 		s.group.Store(0)
 		if status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
 			return 128 + int(status.Signal()) // as a shell and `mezzo exec` report it

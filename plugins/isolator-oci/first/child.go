@@ -71,7 +71,7 @@ func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io
 		}
 		c.give(theirs, 0)
 		go func() {
-			_, _ = io.Copy(onlyWriter{ours}, input) // the command may have closed it
+			_, _ = io.Copy(onlyWriter{ours}, input) // the command may have closed its input
 			Close(ours, input)
 		}()
 	}

@@ -43,7 +43,7 @@ func (all *children) start(c *child, p Program, stderr io.Writer) {
 }
 
 func (all *children) fork(c *child, p Program) error {
-	all.mu.Lock() // also guards PATH
+	all.mu.Lock() // the lock also guards this process's PATH variable
 	defer all.mu.Unlock()
 	_ = os.Unsetenv("PATH")
 	for _, v := range p.Env {
@@ -86,7 +86,7 @@ func (all *children) signal(c *child, s syscall.Signal) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.running[c.pid] == c {
-		_ = syscall.Kill(-c.pid, s) // it may have changed its user
+		_ = syscall.Kill(-c.pid, s) // this can fail if the command has switched to another user
 	}
 }
 
@@ -95,7 +95,7 @@ func (all *children) killVisits() {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for pid := range all.running {
-		_ = syscall.Kill(-pid, syscall.SIGKILL) // it may have changed its user
+		_ = syscall.Kill(-pid, syscall.SIGKILL) // this can fail if the command has switched to another user
 	}
 }
 
@@ -151,7 +151,7 @@ func (all *children) visit(v Visit, files []Socket, failed error) {
 			var m Message
 			if _, err := caller.Receive(&m, MaxMessage); err != nil {
 				all.signal(c, syscall.SIGKILL)
-				Close(files...) // nobody may be reading the output
+				Close(files...) // the output may have no reader left, so writes could block
 				return
 			}
 			if c.resize(m.Size); m.Signal != 0 {

@@ -21,7 +21,7 @@ type Command struct {
 	Input   bool
 	Size    *isolator.Terminal // nil without a terminal
 	Groups  []uint32           // the command doesn't run if this process is in any other group
-	Dir     string             // entered with the user's own rights, unless it's empty
+	Dir     string             // if set, the first process changes to this directory with the user's own rights
 	InImage bool               // the runtime entered the working directory as root, so check the user's access
 
 	Rotation isolator.Rotation
@@ -60,7 +60,7 @@ type Visit struct {
 
 // Answer reports a visit's progress.
 type Answer struct {
-	Error  string             `json:",omitempty"` // nothing was run
+	Error  string             `json:",omitempty"` // why the command wasn't run
 	Status syscall.WaitStatus `json:",omitempty"`
 }
 

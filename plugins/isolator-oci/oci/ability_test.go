@@ -102,7 +102,7 @@ func nestedShares(t *testing.T, runtime string) {
 	}
 }
 
-// A task that needs a runtime never runs without it, or in another, because its parent does.
+// A nested container runs in its parent's runtime. If it asks for a different runtime, it's refused.
 func TestNestedNeedsSameRuntime(t *testing.T) {
 	t.Parallel()
 	i, parent := prepared(t, t.TempDir(), "")
@@ -118,7 +118,8 @@ func TestNestedNeedsSameRuntime(t *testing.T) {
 	}
 }
 
-// A command of another user is in the container's cgroups, and has neither the holder's protection nor root's system calls.
+// A command that runs as another user is still in the container's cgroups. It doesn't inherit the holder's oom_score_adj,
+// and can't make the system calls that are allowed only for root.
 func TestOtherUserIsConfined(t *testing.T) {
 	t.Parallel()
 	i, r := prepared(t, t.TempDir(), "exec sleep 1000")
@@ -151,7 +152,7 @@ func TestNoSessionsWhereTheyCouldBeTraced(t *testing.T) {
 	}
 }
 
-// The container decides what its lists of users are, but can't make the holder read anything else.
+// A container controls its /etc/passwd and /etc/group, but can't use them to make the holder read anything else.
 func TestReadList(t *testing.T) {
 	t.Parallel()
 	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "outside")
@@ -168,7 +169,8 @@ func TestReadList(t *testing.T) {
 	}
 }
 
-// A holder of an earlier release has no socket. Its container still stops, and a session says what to do.
+// A holder from an earlier release has no control socket. Its container can still be stopped, and a session fails with an
+// error that says what to do.
 func TestHolderWithoutSocket(t *testing.T) {
 	t.Parallel()
 	i, r := prepared(t, t.TempDir(), "exec sleep 1000")

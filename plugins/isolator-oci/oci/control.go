@@ -39,7 +39,7 @@ type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`
 	Heritage   *heritage            `json:",omitempty"`
-	Unhandled  string               `json:",omitempty"` // a signal of Replace
+	Unhandled  string               `json:",omitempty"` // the signal of a Replace request that no process handles
 }
 
 // atShortPath calls the given function with an alias of path that's short enough for a Unix socket address.

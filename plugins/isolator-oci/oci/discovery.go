@@ -29,7 +29,7 @@ func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]is
 type networkKind int
 
 const (
-	inheritedNetwork networkKind = iota // the machine's, or a parent's that no isolator set up
+	inheritedNetwork networkKind = iota // the machine's network, or the parent container's if no isolator set that up
 	emptyNetwork                        // a new namespace with no connectivity
 	joinedNetwork                       // a namespace that an isolator set up
 )
@@ -65,7 +65,7 @@ func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network n
 	if err == nil {
 		stat, err = process.Stat()
 	}
-	if err != nil { // it has ended, and Start says why
+	if err != nil { // the container has ended, and Start reports why
 		return
 	}
 	record.Pid, record.Start, record.Network = pid, stat.Starttime, fmt.Sprintf("/proc/%d/ns/net", pid)

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// What earlier releases have stored is read whole.
+// Data stored by earlier releases can still be read, with no field lost.
 func TestPromisedFormats(t *testing.T) {
 	t.Parallel()
 	recorded.Format(t, "oci-runtime", runtime{}, nil)

@@ -19,7 +19,7 @@ import (
 // seed is a folder in the sandbox that provides a volume's initial content.
 type seed struct {
 	Folder isolator.Mount
-	IsFile bool // the folder has one file, and the container gets only that
+	IsFile bool // the folder has one file, and only that file is mounted in the container
 	Syncs  bool // see fill.User
 }
 
@@ -36,7 +36,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, 
 		return volume
 	}
 	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
-	if !fills && !isFile(volume.Source) { // a reader has started before the writer
+	if !fills && !isFile(volume.Source) { // the volume has no copy yet, and this container doesn't fill it
 		return from
 	}
 	from.Source = filepath.Dir(from.Source)

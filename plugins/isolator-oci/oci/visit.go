@@ -30,7 +30,7 @@ import (
 // visit asks a holder to run a session or a check. The variables in Program.Env are added to the container's own environment.
 type visit struct {
 	first.Visit
-	Index    uint32 // of the check
+	Index    uint32 // which of the container's checks to run
 	Identity *isolator.Identity
 }
 
@@ -140,7 +140,7 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	if err := errors.Join(json.NewEncoder(description).Encode(process), description.Close()); err != nil {
 		return err
 	}
-	_ = os.Truncate(c.Runtime.Log, 0)  // it may be missing
+	_ = os.Truncate(c.Runtime.Log, 0)  // the log may not exist
 	pid := description.Name() + ".pid" // some versions of runsc can't detach without it
 	defer os.Remove(pid)               //nolint:errcheck // as above
 	cmd := c.Runtime.command(ctx, "exec", "--detach", "--pid-file", pid, "--process", description.Name(), c.Runtime.ID)
@@ -151,7 +151,7 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	for { // the runtime's cgroups have no limits, and exec calls no hook; see moveEarly
 		select {
 		case <-time.After(5 * time.Millisecond):
-			_ = c.Runtime.move(c.Cgroups) // the last call reports what's wrong
+			_ = c.Runtime.move(c.Cgroups) // the final call below reports any error
 		case err := <-done:
 			if errors.Is(err, unix.ECHILD) {
 				err = nil

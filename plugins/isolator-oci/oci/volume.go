@@ -123,7 +123,7 @@ func (r *root) addFolders(at string) error {
 				err = attach(tree, at, path, openTarget)
 			}
 		}
-		if _ = folder.Close(); err != nil { // it only names the folder
+		if _ = folder.Close(); err != nil { // nothing was written, so Close can't lose data
 			return fmt.Errorf("make the image's VOLUME %s: %w", path, err)
 		}
 	}
@@ -180,7 +180,7 @@ func (r *root) makeInSandbox(path string) (*os.File, error) {
 		if i == len(path) {
 			return made, nil
 		}
-		_ = made.Close() // it only names the folder
+		_ = made.Close() // nothing was written, so Close can't lose data
 	}
 	return nil, os.ErrInvalid
 }

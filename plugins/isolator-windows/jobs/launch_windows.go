@@ -105,7 +105,7 @@ func (s *start) start() error {
 	}
 	command := *r.Command
 	if r.Spec.Idle {
-		command.Path, command.Args = "cmd", isolator.Shell("") // it's never resumed, and only there to be killed
+		command.Path, command.Args = "cmd", isolator.Shell("") // a placeholder that stays suspended until it's killed
 	}
 	note, err := initclient.Note{Dir: r.Confinement.Cwd}.Encode(command.Env, r.Checks)
 	if err != nil {

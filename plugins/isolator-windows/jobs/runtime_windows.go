@@ -56,7 +56,7 @@ type Runtime struct {
 // record is the data in a container's handle. Its field names match the checkpoints of older agents, which started
 // containers themselves, so such a checkpoint is also a valid handle.
 type record struct {
-	Pid   int    `json:"pid,omitempty"` // of mezzo-init
+	Pid   int    `json:"pid,omitempty"` // mezzo-init's process ID
 	Start uint64 `json:"start,omitempty"`
 	Job   struct {
 		// Command is the id of the command's process.
@@ -87,7 +87,7 @@ type container struct {
 	killed       atomic.Bool
 	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C starts a process, so clients must not be able to send many at once.
 	interrupting atomic.Bool
-	input        sync.Mutex // guards the end of the input
+	input        sync.Mutex // keeps borrowInput from using a handle that another call is closing
 }
 
 // New returns a runtime whose status files are in RuntimeDir/INSTANCE.
@@ -236,7 +236,7 @@ func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error 
 	if err != nil {
 		return err
 	}
-	if s, _ := initclient.ReadStatus(c.status); s.Released { // by an earlier call, whose answer was lost
+	if s, _ := initclient.ReadStatus(c.status); s.Released { // an earlier call released the command, but its answer was lost
 		if c.init != nil {
 			_ = c.resume() // it fails if the command has just ended
 		}
@@ -324,7 +324,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 	go func() {
 		defer c.interrupting.Store(false)
 		defer sender.Close()
-		_, _ = sender.Wait(context.Background()) // it fails for a command without a console, which is killed after its grace period
+		_, _ = sender.Wait(context.Background()) // without a console, this fails, and the command is killed after its grace period
 	}()
 	return nil
 }
@@ -371,7 +371,7 @@ func (r *Runtime) Usage(_ context.Context, request isolator.UsageRequest) (map[s
 	all := map[string]isolator.Usage{}
 	for _, known := range request.Containers {
 		if c, err := r.running(known.ID); err == nil {
-			if u, err := c.usage(); err == nil { // otherwise, it has just ended
+			if u, err := c.usage(); err == nil { // on error, the container has just ended
 				all[c.id] = u
 			}
 		}

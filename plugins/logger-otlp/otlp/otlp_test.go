@@ -24,7 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
-// receiver keeps the lines of the requests that refuse lets through.
+// receiver is a fake log store. It keeps each request's lines, unless its refuse callback rejects the request.
 type receiver struct {
 	mu     sync.Mutex
 	lines  []string
@@ -80,7 +80,8 @@ func file(t *testing.T, text string) string {
 	return path
 }
 
-// Each line arrives once and whole, however the agent splits and repeats the bytes, while the receiver fails and the plugin restarts.
+// Each line arrives whole and exactly once, no matter how the agent splits and repeats the bytes. That holds even if the
+// receiver fails and the plugin restarts.
 func TestLinesArriveOnce(t *testing.T) {
 	t.Parallel()
 	long := "x" + strings.Repeat("é", maxLine/2)
@@ -127,7 +128,7 @@ func TestPartialSuccessIsNotRepeated(t *testing.T) {
 	}
 }
 
-// records returns those of the latest request.
+// records returns the log records of the latest request.
 func (r *receiver) records() []*logs.LogRecord {
 	return r.requests[len(r.requests)-1].GetScopeLogs()[0].GetLogRecords()
 }

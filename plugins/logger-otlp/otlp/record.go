@@ -19,7 +19,7 @@ type batch struct {
 	container logger.Container
 	stream    string
 	lines     []string
-	time      time.Time // of the first line
+	time      time.Time // the first line's timestamp
 }
 
 // records turns lines into log records. It creates a LoggerProvider each time, because nothing else can set a record's Resource.
@@ -46,7 +46,7 @@ func (l *Logger) source(c logger.Container) *resource.Resource {
 		"container.id": c.ID, "mezzo.agent": c.Agent, "mezzo.framework": c.Framework, "mezzo.role": c.Role, "mezzo.task": c.Task,
 		"mezzo.team": teamName, "mezzo.job": job,
 	}
-	if job != "" { // the tasks of an instance share its executor
+	if job != "" { // an instance's tasks share one executor, so the executor identifies the instance
 		all["mezzo.instance"] = cmp.Or(c.Executor, c.Task)
 	}
 	if l.omitInstanceID {

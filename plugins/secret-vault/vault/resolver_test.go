@@ -31,7 +31,8 @@ const (
 	leaveRoute = "PUT /v1/auth/token/revoke-self"
 )
 
-// fakeVault shows what a real one can't be made to do, and what the plugin sends. TestVault in test/jobs uses a real one.
+// fakeVault records what the plugin sends, and gives answers that a real Vault can't be made to give. TestVault in test/jobs
+// uses a real Vault.
 type fakeVault struct {
 	routes map[string]http.HandlerFunc
 
@@ -93,7 +94,7 @@ func (v *fakeVault) start(t *testing.T) Config {
 	return defaults(server.URL)
 }
 
-// resolve also checks that neither the error nor the log has a token or the secret.
+// resolve reads a secret with a new Resolver. It also checks that neither the error nor the log contains a token or the secret.
 func resolve(ctx context.Context, t *testing.T, c Config, name, key string) (string, error) {
 	t.Helper()
 	var logged bytes.Buffer

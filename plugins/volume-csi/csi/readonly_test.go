@@ -68,7 +68,7 @@ func TestReadOnly(t *testing.T) {
 	mustUnmount(t, v)
 }
 
-// The specification has drivers create the target path, but some expect it to be there.
+// The CSI specification says that the driver creates the target path, but some drivers expect the path to exist already.
 func TestTargetPathExists(t *testing.T) {
 	t.Parallel()
 	for _, needed := range []bool{false, true} {

@@ -73,7 +73,7 @@ func TestRoundTrip(t *testing.T) {
 	archive := pack(t, from)
 	must(t, unpack(t, to, archive))
 	shell(t, stock, "tar -x --xattrs --xattrs-include='*' --numeric-owner", archive)
-	// GNU tar is the judge: it describes all three folders in the same way.
+	// Compare the folders with GNU tar: its listings of the original and of both unpacked copies must be equal.
 	const describe = "tar -c --sort=name --xattrs --numeric-owner . | tar -tvv --full-time --xattrs --xattrs-include='*'"
 	want := shell(t, from, describe, nil)
 	for who, folder := range map[string]string{"Unpack": to, "GNU tar": stock} {
@@ -119,7 +119,7 @@ func TestBadArchives(t *testing.T) {
 	zipped := shell(t, "/", "gzip", whole)
 	for name, c := range map[string]struct {
 		archive []byte
-		want    string // empty if it's accepted
+		want    string // the expected error, or empty if the archive is accepted
 	}{
 		"upward":              {archiveOf(t, tar.Header{Name: "../" + filepath.Base(outside) + "/new"}), "must not contain .."},
 		"through a link":      {archiveOf(t, link, tar.Header{Name: "link/new"}), "through a link"},

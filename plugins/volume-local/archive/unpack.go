@@ -216,7 +216,7 @@ func setMetadata(folder *os.File, name string, h *tar.Header) error {
 // setRights sets the mode and the extended attributes of an entry that isn't a symbolic link.
 func setRights(entry string, h *tar.Header) error {
 	for _, inherited := range []string{accessACL, defaultACL} {
-		_ = unix.Removexattr(entry, inherited) // it exists only if the folder has a default ACL
+		_ = unix.Removexattr(entry, inherited) // an entry inherits ACLs only if its folder has a default ACL
 	}
 	if err := unix.Chmod(entry, uint32(h.Mode&0o7777)); err != nil { //nolint:gosec // 12 bits
 		return err

@@ -35,7 +35,7 @@ func shell(t testing.TB, folder, script string) []byte {
 	return out
 }
 
-// onDisk returns the plugin on a new file system of a type, in a loop device.
+// onDisk returns a plugin that keeps its volumes on a new file system of the given type, on a loop device.
 func onDisk(t testing.TB, fsType, size string, c Config) *Volumes {
 	t.Helper()
 	folder := t.TempDir()
@@ -123,7 +123,7 @@ func TestIdentity(t *testing.T) {
 	})
 }
 
-// A copy of the disk, taken without a sync, has what a power cut would leave.
+// The test simulates a power cut by copying the disk without syncing it first.
 func TestNewVolumeSurvivesPowerCut(t *testing.T) {
 	for _, size := range []sdk.Bytes{0, leastSize} {
 		m := &machine{t: t, Volumes: onDisk(t, "ext4", "64M", Config{Size: &size})}
@@ -240,7 +240,7 @@ func TestRefusedSnapshots(t *testing.T) {
 	m.expectOnly("copy data folder second")
 }
 
-// If the guard was killed, too, the next process thaws the volume.
+// If the guard process was killed along with the plugin, the next plugin process thaws the volume.
 func TestRecoverThaws(t *testing.T) {
 	m := newMachine(t, Config{})
 	path := m.mount("data", "16MiB")

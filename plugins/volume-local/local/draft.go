@@ -62,7 +62,7 @@ func (v *Volumes) makeEmpty(ctx context.Context, draft string, size int64, r vol
 	if err := makeImage(ctx, draft, root, size, user); err != nil {
 		return err
 	}
-	if v.config.Reserve { // after mkfs, which frees the unused blocks
+	if v.config.Reserve { // allocate only after mkfs, because mkfs frees the unused blocks
 		return allocate(draft, size)
 	}
 	return nil
@@ -135,7 +135,7 @@ func (v *Volumes) checkDisk(bytes int64) error {
 // watchDisk returns a function that stops a copy before the disk fills up. If the copy goes into an image, pass any open file in
 // that image. The function then syncs the image before each measurement, because unsynced writes don't show up as used disk space.
 func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
-	var allowed int64 // until the next check
+	var allowed int64 // how many bytes may be written before the next check
 	return func(bytes int64) error {
 		if allowed -= bytes; allowed >= 0 {
 			return nil

@@ -77,7 +77,7 @@ func moveToAgentsCgroups(pid int) {
 		}
 		hierarchy := filepath.Join("/sys/fs/cgroup", fields[1])
 		if _, err := os.Stat(filepath.Join(hierarchy, "cgroup.procs")); err != nil {
-			hierarchy = "/sys/fs/cgroup/unified" // version 2, beside version 1
+			hierarchy = "/sys/fs/cgroup/unified" // the cgroup v2 hierarchy, on a machine that also has v1
 		}
 		if members, err := os.OpenFile(filepath.Join(hierarchy, fields[2], "cgroup.procs"), os.O_WRONLY, 0); err == nil {
 			_, _ = members.WriteString(strconv.Itoa(pid))

@@ -51,7 +51,7 @@ func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error 
 	} else if err := resizeOffline(ctx, image); err != nil {
 		return err
 	}
-	if v.config.Reserve { // the programs may have freed blocks that they cleared
+	if v.config.Reserve { // the resize programs may have deallocated the blocks that they zeroed
 		if err := allocate(image, max(size, info.Size())); err != nil {
 			return err
 		}

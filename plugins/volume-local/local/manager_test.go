@@ -48,7 +48,7 @@ func TestFolderIsDeletedOnlyWhenUnused(t *testing.T) {
 	m.expectFile(outside, "kept", 1)
 }
 
-// A volume whose space is reserved keeps it, whatever the setting is later.
+// A volume keeps its reserved space, even if the reserve setting is turned off later.
 func TestReservedVolumeStaysReserved(t *testing.T) {
 	m := newMachine(t, Config{Reserve: true})
 	m.mount("data", "20MiB")

@@ -30,9 +30,9 @@ func overhead(size int64) int64 { return size / 32 }
 
 // account is the disk usage of one payer's volumes. A payer is the user or principal that a volume counts against.
 type account struct {
-	taken     int64 // what counts against the share
-	data      int64 // their actual data. Only this reduces others' shares, or empty volumes could use those up.
-	unwritten int64 // bytes in their files that aren't on the disk yet
+	taken     int64 // the bytes that count against this payer's share: data plus overhead
+	data      int64 // the bytes of actual data; only these reduce other payers' shares, so empty volumes can't use up those shares
+	unwritten int64 // the bytes in the volumes' files that aren't on the disk yet
 	mounts    []*claim
 }
 
@@ -70,7 +70,7 @@ func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 // mountPoints returns the mount points of the volumes in use, by volume name.
 func (v *Volumes) mountPoints() map[string]string {
 	points := map[string]string{}
-	agents, _ := os.ReadDir(v.mounts) // it's made when it's first needed
+	agents, _ := os.ReadDir(v.mounts) // the folder may not exist yet
 	for _, agent := range agents {
 		names, _ := os.ReadDir(filepath.Join(v.mounts, agent.Name()))
 		for _, e := range names {
