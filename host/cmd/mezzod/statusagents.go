@@ -26,7 +26,7 @@ func (s *clusterStatus) readInactive(ctx context.Context, c *client.Client) (err
 		agentTrouble{"recovering", "the agent hasn't come back since this master became the leader"},
 		agentTrouble{"unreachable", "the agent is unreachable; `mezzo agent gone` removes one that won't come back"},
 	)...)
-	if s.InactiveAgents == nil { // only the counts are known
+	if s.InactiveAgents == nil { // there's no list of inactive agents, so report from the counts
 		s.problem(s.Agents["disconnected"] > 0, "agents are disconnected (see `mezzo agents`)")
 		s.problem(s.Agents["unreachable"] > 0, "agents are unreachable; `mezzo agent gone` removes one that won't come back")
 	}

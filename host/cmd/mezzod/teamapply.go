@@ -55,7 +55,7 @@ func newTeamApply(o *cli.Options) *cobra.Command {
 	prune := cmd.Flags().Bool("prune", false, "remove the teams that the file doesn't name")
 	cmd.Flags().StringSliceVar(&t.reusable, "reuse-name", nil, "let a new team have the `NAME` of a removed team, and get its volumes and logs")
 	var file *teamfile.File
-	cmd.PreRunE = func(cmd *cobra.Command, args []string) (err error) { // mistakes in the file show even without a cluster
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) (err error) { // read the file first, to report its mistakes even without a cluster
 		file, err = readTeamFile(cmd.InOrStdin(), args[0], in)
 		return err
 	}
@@ -105,7 +105,7 @@ func newTeamRemove(o *cli.Options) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		plan.Unnamed = []string{} // there is no file
+		plan.Unnamed = []string{} // this command has no file, so no team is missing from it
 		return t.run(cmd, c, plan)
 	})
 }

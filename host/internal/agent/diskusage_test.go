@@ -33,7 +33,7 @@ func TestFullerDiskKeepsLess(t *testing.T) {
 	}
 }
 
-// A scheduler that is down acknowledges nothing.
+// A scheduler that is down can't acknowledge updates, so a full disk must be cleaned up without waiting for it.
 func TestFullDiskDoesNotWaitForAcknowledgements(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, func(c *Config) { c.GCDelay, c.GCDiskHeadroom = time.Hour, 0.1 })

@@ -11,7 +11,7 @@ import (
 
 var dockerDefaults = &containerizer.ImageCheck{Interval: 30 * time.Second, Timeout: 30 * time.Second, Retries: 3}
 
-// runWithImageCheck runs the task t1, and then restarts the agent, which finds that its container has the check of an image.
+// runWithImageCheck runs the task t1 and restarts the agent. The recovered container has a HEALTHCHECK from its image.
 func (r *rig) runWithImageCheck() (container string) {
 	r.register()
 	c := r.run("t1")

@@ -71,7 +71,8 @@ func TestKeptSandboxesWithTheSameHash(t *testing.T) {
 	}
 }
 
-// A principal whose completed frameworks had many executors loses its own oldest ones. Their sandboxes can still be found.
+// If a principal's completed frameworks had too many executors, the agent forgets only that principal's oldest
+// frameworks. The sandboxes of a forgotten framework can still be found.
 func TestHistoryOfBusyFrameworks(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

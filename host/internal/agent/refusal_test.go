@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// The master hears of each change, even of one that happens while a registration is on its way.
+// The master is told about each change in the agent's refusal, even a change that happens during registration.
 func TestMasterHearsOfRefusals(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -15,10 +15,10 @@ import (
 // sandbox is the directory of an ended container. Keep the struct small, because a principal can have thousands, and
 // they don't count toward its memory quota. All other details are in the container's record on disk.
 type sandbox struct {
-	key    string                // of the record
-	parent unique.Handle[string] // the start of the directory, which a framework's sandboxes share
-	rest   string                // of the directory
-	ended  time.Duration         // on the monotonic clock
+	key    string                // the key of the container's record
+	parent unique.Handle[string] // the prefix of the directory's path, which a framework's sandboxes share
+	rest   string                // the rest of the directory's path
+	ended  time.Duration         // when the container ended, on the monotonic clock
 	owner  uint32                // see ownerHash
 }
 
@@ -111,7 +111,7 @@ func (a *Agent) sandboxRemoved(e SandboxRemoved) {
 		a.setTimer(TimerID{Kind: TimerRemoval, Key: e.Directory}, removalRetry)
 		return
 	}
-	if r, ok := a.removals[e.Directory]; ok { // otherwise it was freed early, and leaves the queue later
+	if r, ok := a.removals[e.Directory]; ok { // otherwise, the sandbox was freed early and is still in the queue
 		delete(a.removals, e.Directory)
 		a.countUndeleted(r.principal, -1)
 		a.counts.removalsSucceeded++

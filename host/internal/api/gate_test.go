@@ -32,7 +32,7 @@ func gatedMaster(t *testing.T, tasks int, policies authorizer.Authorizer) (http.
 	}), gate, changes
 }
 
-// churning is a client that is so slow that all its tasks are replaced while it reads each piece.
+// churning is a client so slow that all its tasks are replaced each time it reads a piece of the response.
 type churning struct {
 	*httptest.ResponseRecorder
 	churn func(piece int)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 )
 
-// count reads records until n of them have contained a text. It calls each for every thousandth.
+// count reads records until n of them have contained the given text. It calls the each function after every 1,000 matches.
 func count(t *testing.T, records *recordio.Reader, n int, text string, each func()) {
 	t.Helper()
 	for got := 0; got < n; {
@@ -29,7 +29,7 @@ func count(t *testing.T, records *recordio.Reader, n int, text string, each func
 	}
 }
 
-// fill adds an agent, and launches tasks on it. It returns them as a RECONCILE names them.
+// fill adds an agent, and launches tasks on it. It returns the tasks' IDs as JSON entries for a RECONCILE call.
 func (s *subscriber) fill(agent, tasks int) (ids []string) {
 	a := s.c.addAgent(s.t, fmt.Sprintf("cpus:%d;mem:%d", tasks, 32*tasks), fmt.Sprint("127.0.0.1:", 6000+agent))
 	offer := dig(s.wait("OFFERS"), "offers", "offers").([]any)[0]
@@ -46,7 +46,8 @@ func (s *subscriber) fill(agent, tasks int) (ids []string) {
 	return ids
 }
 
-// Clients that read nothing until the master has accepted their calls get every event, and a reconciliation takes little memory meanwhile.
+// Clients get every event, even if they read nothing until the master has accepted their calls. A reconciliation uses
+// little memory while it waits for such a client.
 func TestSlowReadersOfALargeFramework(t *testing.T) {
 	t.Parallel()
 	const agents, each = 35, 2000

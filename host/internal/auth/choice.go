@@ -21,7 +21,7 @@ const mostUsers = 32
 func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, users []string, err error) {
 	q := &chooser{control: c, who: who, task: t}
 	own := runas.Framework(t.Framework.User)
-	if roles = q.roles(ctx, own); len(roles) == 0 { // the policy may want another user for the framework
+	if roles = q.roles(ctx, own); len(roles) == 0 { // the policy may require a different user for the framework
 		for _, user := range firstUsers(q.constants(ctx, authorizer.RegisterFramework)["user"]) {
 			if roles = q.roles(ctx, user); len(roles) > 0 {
 				break

@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// The shared teams change decisions without a new revision, also while an answer is on its way.
+// A change to the shared teams can change decisions without changing the revision's ID. That can even happen while an
+// answer is in flight.
 func TestRepeatedRevisionEmptiesTheCache(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

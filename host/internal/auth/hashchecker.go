@@ -16,7 +16,7 @@ import (
 type hashChecker struct {
 	guesses *guesses
 	lines   turn.Lines
-	quick   sync.Map // user name to learned
+	quick   sync.Map // maps a user name to its cached quick hash (type learned)
 }
 
 // learned caches a quick hash of a correct secret. Its sum field identifies the stored slow hash that the secret matched.

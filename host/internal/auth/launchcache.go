@@ -24,7 +24,7 @@ func launchKeys(who Principal, objects []Object, fields []string) []launchKey {
 	keys := make([]launchKey, len(objects))
 	for i, o := range objects {
 		text, err := json.Marshal([]any{subject(who), fields, fieldMap(partial{o, fields})})
-		if err != nil { // the fields have the types of decoded JSON
+		if err != nil { // can't happen: the fields hold only JSON types
 			panic(err)
 		}
 		keys[i] = sha256.Sum256(text)
@@ -70,7 +70,7 @@ func (c *cache) putLaunches(asked uint64, who Principal, objects []Object, answe
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.launches == nil || asked != c.generation.Load() || answer.Revision != c.revision {
-		clear(c.launches) // they may be from older policies
+		clear(c.launches) // the cached decisions may be from older policies
 		return
 	}
 	if len(c.launches)+len(keys) > maxCached {

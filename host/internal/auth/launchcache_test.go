@@ -13,7 +13,7 @@ import (
 func TestLaunchesAreDecidedFromTheCache(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		asked, role, valid, revisions := 0, "web", time.Minute, make(chan string) // the role is the policy, and its revision
+		asked, role, valid, revisions := 0, "web", time.Minute, make(chan string) // role is the only allowed role, and also the revision's ID
 		fields := []string{"role"}
 		c := NewControl(&oracle{
 			authorize: func(r authorizer.Request) (authorizer.Answer, error) {

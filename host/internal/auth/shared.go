@@ -58,7 +58,7 @@ func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
 	}
 	if s.isDerived(name, given) {
 		claim := team.SchedulerClaim
-		if name == team.Metrics { // a task has this secret, so it must not get a scheduler's rights
+		if name == team.Metrics { // a task holds this login's secret, so the login must not get a scheduler's rights
 			claim = team.MetricsClaim
 		}
 		return Principal{
@@ -131,7 +131,7 @@ func (s *Shared) ReplaceSecret(r *http.Request, next user.Hash) error {
 	}
 	defer time.AfterFunc(secretInterval, done)
 	stored := s.documents.Get(replica.Logins)
-	logins, _ := s.logins.Get() // if this is newer than stored, the write fails
+	logins, _ := s.logins.Get() // if logins is newer than stored, the write below fails with a conflict
 	if !bytes.Equal(logins.Users[name].Hash.Sum, u.Hash.Sum) {
 		return ErrNotSharedUser
 	}

@@ -99,7 +99,8 @@ func TestSharedLoginsAreRevoked(t *testing.T) {
 	}
 }
 
-// The test holds the only turn for slow hashes, and its requests can't wait. So a request that would compute one gets ErrCantAuthenticate.
+// The test holds the only slot for computing slow hashes, and its requests can't wait. So any request that needs a slow
+// hash fails with ErrCantAuthenticate.
 func TestSlowHashesAreRare(t *testing.T) {
 	t.Parallel()
 	slow := user.User{Hash: user.SlowHash("chosen")}

@@ -27,7 +27,7 @@ func TestDescribe(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
-	// What is written there, with the blanks filled in, is a configuration that the schema takes.
+	// With its blanks filled in, the description is a configuration that the schema accepts.
 	filled := strings.ReplaceAll(got, "= ...", "= \"x\"")
 	s, err := config.Load(config.Write(t, "good.hcl", "agent {\n work_dir = \"/x\"\n masters = [\"a:1\"]\n}\n"+filled))
 	if err != nil {

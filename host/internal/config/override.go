@@ -35,7 +35,7 @@ func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool)
 		switch {
 		case sameFile(first, last):
 			out = append(out, b)
-		case b != first: // it was handled with the first
+		case b != first: // b was handled along with the group's first block
 		case isList(group):
 			out = append(out, group[slices.IndexFunc(group, func(o *hclsyntax.Block) bool { return sameFile(o, last) }):]...)
 		default:

@@ -17,8 +17,8 @@ func lines(text string) string {
 	return strings.NewReplacer(" { ", " {\n", " }", "\n}", " ; ", "\n").Replace(text) + "\n"
 }
 
-// shownFolder loads the files 0.hcl, 1.hcl and so on, after a valid agent. It returns the effective settings, the warnings or the error.
-// The plugin isolator "p" has the schema everything.
+// shownFolder loads a valid agent block, followed by the given files as 0.hcl, 1.hcl and so on. It returns the warnings and
+// the effective settings, or the error. The plugin isolator "p" uses the schema that everything() returns.
 func shownFolder(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := filepath.Dir(write(t, "0-base.hcl", someAgent))
@@ -43,7 +43,7 @@ func shownFolder(t *testing.T, files ...string) string {
 	return strings.ReplaceAll(out.String(), dir+string(filepath.Separator), "")
 }
 
-// folderCase has files, and texts that shownFolder must have or, after "!", must not have.
+// folderCase is a test case. want lists texts that shownFolder's output must contain. A text that starts with "!" must be absent.
 type folderCase struct{ files, want []string }
 
 func (c folderCase) check(t *testing.T) {
@@ -99,7 +99,7 @@ func TestEffectiveHidesSecrets(t *testing.T) {
 	}}.check(t)
 }
 
-// A new kind of block needs a line in Effective.
+// If you add a new kind of block, add a line for it to Effective.
 func TestEffectiveHasEverySetting(t *testing.T) {
 	t.Parallel()
 	got := shownFolder(t, `master { data_dir = "/m" ; rate_limit "a" {} ; tls { cert_file = "/a" ; key_file = "/a" ; ca_file = "/a" } }`,

@@ -9,7 +9,8 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// Lock files of format 2 are read whole. This isn't in promise_test.go, which also runs in commits that lack the format.
+// Lock files of format 2 can be read without losing any field. This test isn't in promise_test.go, because that file
+// also runs in old commits that lack the format.
 func TestPromisedLockWithSources(t *testing.T) {
 	t.Parallel()
 	promisedLock(t, "lock-with-sources", Lock{Format: lockFormatSources, Plugins: map[string]Locked{LockKey("hook", "site"): {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// The lock files of earlier releases are read whole.
+// The lock files of earlier releases can still be read without losing any field.
 func TestPromisedLock(t *testing.T) {
 	t.Parallel()
 	size := &pluginv1.Attribute{Name: "size", Type: &pluginv1.Type{Kind: pluginv1.Kind_KIND_BYTES}, DefaultJson: `"1024"`, Doc: "The size."}

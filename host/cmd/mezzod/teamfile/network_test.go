@@ -81,7 +81,7 @@ func TestRoutePortsAreChecked(t *testing.T) {
 func TestLowPortsOfTeams(t *testing.T) {
 	t.Parallel()
 	c := newCluster()
-	apply(t, c, `team "old" { low_ports = true }`) // the document then has no such key, as for a team from before the right
+	apply(t, c, `team "old" { low_ports = true }`) // the document omits the key, as for a team that predates low_ports
 	apply(t, c, `team "plain" {}`)
 	if mayUseLowPorts(c.Teams.Teams["plain"]) {
 		t.Error("without the network, a new team has low ports")

@@ -50,7 +50,7 @@ func (a Amounts) String() string {
 func (p *parser) readQuota(role string, block *hcl.Block) {
 	content := p.content(block.Body, &hcl.BodySchema{Attributes: []hcl.AttributeSchema{{Name: "guarantee"}, {Name: "limit"}}})
 	q := Quota{Guarantee: p.readAmounts(content.Attributes["guarantee"]), Limit: p.readAmounts(content.Attributes["limit"])}
-	maps.DeleteFunc(q.Guarantee, func(_ string, amount float64) bool { return amount == 0 }) // as the master does
+	maps.DeleteFunc(q.Guarantee, func(_ string, amount float64) bool { return amount == 0 }) // the master also drops guarantees of zero
 	for _, name := range slices.Sorted(maps.Keys(q.Guarantee)) {
 		if limit, limited := q.Limit[name]; limited && limit < q.Guarantee[name] {
 			p.report(block.DefRange, "the guarantee for %s is above its limit", name)

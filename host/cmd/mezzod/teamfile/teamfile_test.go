@@ -11,12 +11,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// parse takes a semicolon for the end of a line.
+// parse parses a teams file in which semicolons stand for line breaks.
 func parse(text string) (*File, error) {
 	return Parse("teams.hcl", []byte(strings.ReplaceAll(text, ";", "\n")), hclfile.Inputs{})
 }
 
-// apply changes a cluster, and returns the plan.
+// apply applies the text of a teams file to c, and returns the plan.
 func apply(t *testing.T, c *Cluster, text string, remove ...string) *Plan {
 	t.Helper()
 	f, err := parse(text)

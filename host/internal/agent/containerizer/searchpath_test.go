@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Isolators add folders to search paths, whoever has set those.
+// Isolators' folders are appended to search path variables, whether or not those variables are already set.
 func TestWithFolders(t *testing.T) {
 	t.Parallel()
 	got := WithFolders([]string{"OWN=/a:/bb", "EMPTY=", "THERE=/b:/a", "OTHER=1"},

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 )
 
-// Holes take no room, but reading them takes time that no task pays for.
+// Holes in sparse files take no disk space, but they need a limit, because reading them takes time that isn't charged to any task.
 func TestHolesHaveALimit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

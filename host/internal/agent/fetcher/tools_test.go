@@ -70,7 +70,8 @@ func TestJar(t *testing.T) {
 	unpacksAlike(t, "app.zip", `mkdir -p app/conf; echo ok >app/conf/x; jar -cf ../app.jar app; mv ../app.jar ../a`, "unzip -q ../a")
 }
 
-// unpacksAlike makes the archive ../a with one script, and compares what the fetcher and another script unpack.
+// unpacksAlike runs the pack script, which must create the archive ../a. It then checks that the fetcher extracts the same
+// files as the unpack script.
 func unpacksAlike(t *testing.T, name, pack, unpack string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -120,7 +121,7 @@ func TestZipFromWindows(t *testing.T) {
 	}
 }
 
-// A link may lead anywhere, but no later entry or URI changes what it leads to.
+// A symlink may point anywhere, but no later archive entry or URI can modify the file or folder that it points to.
 func TestNothingChangesThroughLinks(t *testing.T) {
 	t.Parallel()
 	outside := t.TempDir()

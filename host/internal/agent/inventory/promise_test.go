@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// What earlier releases have stored is read whole.
+// Data that earlier releases stored can still be read without losing any field.
 func TestPromisedFormats(t *testing.T) {
 	t.Parallel()
 	gpus, err := resource.Parse("gpus:2", "*")

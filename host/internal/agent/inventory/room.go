@@ -41,7 +41,7 @@ func (f folder) refusal(factor uint64) agent.Refusal {
 // filledBy reports whether a sandbox is large enough to be blamed for a full disk: at least f.least bytes, or minInodes inodes.
 func (f folder) filledBy(sandbox string) (filled bool) {
 	var bytes, inodes uint64
-	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // what can't be read doesn't count
+	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // unreadable entries don't count
 		if err != nil {
 			return nil
 		}
@@ -67,7 +67,7 @@ const diskGlance = 250 * time.Millisecond
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)
-	most, mostBefore := free, free // the largest free share in this interval, and in the previous one
+	most, mostBefore := free, free // the highest fraction of free space in this interval, and in the previous one
 	for backoff.Sleep(ctx, min(diskGlance, v.Conf.DiskWatchInterval)) == nil {
 		free = 1 - usedShare(v.Conf.WorkDir)
 		most = max(most, free)

@@ -40,7 +40,7 @@ func TestLacking(t *testing.T) {
 	}
 }
 
-// A disk that is always nearly full is reported only at the interval. One that is filling up is reported at once.
+// A disk that is always nearly full is reported only at the regular interval. A disk that is filling up is reported at once.
 func TestWatchDiskHurriesWhileTheDiskFillsUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// What earlier releases have stored is read whole.
+// Data that earlier releases stored can still be read without losing any field.
 func TestPromisedFormats(t *testing.T) {
 	t.Parallel()
 	recorded.Format(t, "logger", record{}, nil)

@@ -9,7 +9,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// auditor is an agent that looks for each reported status on disk.
+// auditor is a fake agent that checks that each reported status is already saved on disk.
 type auditor struct{ *rig }
 
 func (a auditor) Post(e agent.Event) {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The agent would have to close what a task sends, and closing a locked pipe takes as long as the task likes.
+// The agent would have to close any file descriptors that a task sends, and a task can block that forever by locking a pipe.
 func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	t.Parallel()
 	c := Config{Folder: t.TempDir(), Shared: filepath.Join(t.TempDir(), "s"), Control: RefuseFiles, Log: slog.New(slog.DiscardHandler)}
@@ -33,7 +33,7 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	}
 	var want error = syscall.EPERM
 	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
-		want = nil // older kernels can't refuse them, but the socket must work there
+		want = nil // older kernels can't refuse file descriptors, but the socket must still work
 	}
 	send := func(when string) {
 		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {

@@ -19,7 +19,7 @@ func mustAppend(t *testing.T, s *Store, ops ...record.Op) {
 	}
 }
 
-// snapshotNow writes a snapshot. It appends the operations after the snapshot has begun, but before the store uses it.
+// snapshotNow writes a snapshot. It appends the given operations after the snapshot has begun, but before the store switches to it.
 func snapshotNow(t *testing.T, s *Store, meanwhile ...record.Op) {
 	t.Helper()
 	s.snapshots.Wait()

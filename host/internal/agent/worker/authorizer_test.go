@@ -24,7 +24,7 @@ func (undecided) Authorize(ctx context.Context, _ authorizer.Request) (authorize
 	return authorizer.Answer{}, ctx.Err()
 }
 
-// Launches that wait for the authorizer don't each have a copy of their framework.
+// Launches that wait for the authorizer don't each keep a copy of their FrameworkInfo in memory.
 func TestWaitingLaunches(t *testing.T) { //nolint:paralleltest // it measures the heap
 	framework, _ := proto.Marshal(&mesos.FrameworkInfo{User: new(""), Name: new(""), WebuiUrl: new(string(make([]byte, 31<<10)))})
 	task, _ := proto.Marshal(&mesos.TaskInfo{Name: new(""), TaskId: &mesos.TaskID{Value: new("t")}, AgentId: &mesos.AgentID{Value: new("a")}})

@@ -17,7 +17,7 @@ type Resizer struct {
 	Timeout    time.Duration
 	Post       func(agent.Event)
 	Ctx        context.Context //nolint:containedctx // ends with the agent
-	hurries    sync.Map        // by container: the channel that tells its Update to stop waiting
+	hurries    sync.Map        // maps a container's ID to the channel that tells its Update to stop waiting
 }
 
 // Hurry tells the container's running Resize to stop waiting for persistent volumes.

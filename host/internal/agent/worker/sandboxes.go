@@ -17,8 +17,8 @@ type Sandboxes struct {
 	post   func(agent.Event)
 
 	mu      sync.Mutex
-	waiting map[string][]string // directories by principal
-	workers map[string]int      // by principal
+	waiting map[string][]string // the directories to delete, by principal
+	workers map[string]int      // the number of running workers, by principal
 }
 
 // removalsAtOnce is how many sandboxes of one principal are deleted at a time. The limit is per principal because a
@@ -28,7 +28,7 @@ const removalsAtOnce = 4
 // NewSandboxes returns a worker for the sandboxes in workDir.
 func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
 	return &Sandboxes{post: post, waiting: map[string][]string{}, workers: map[string]int{}, remove: func(dir string) error {
-		unlinked := launcher.UnlinkLatest(dir) // first, or the link would keep the empty folders above it
+		unlinked := launcher.UnlinkLatest(dir) // remove the link first, or it would keep empty parent folders from being deleted
 		return errors.Join(unlinked, trash.Remove(workDir, dir))
 	}}
 }

@@ -33,7 +33,7 @@ func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Pri
 		return err
 	}
 	rootName, _, _ := strings.Cut(query.Get("container"), ".")
-	t, root := e.lookUp(s, query.Get("container")), e.root(s, rootName) // a group's ports may be its executor's
+	t, root := e.lookUp(s, query.Get("container")), e.root(s, rootName) // a task group's ports may belong to its executor
 	if t == nil || root == nil {
 		return notFound(auth.ID(query.Get("container")))
 	}

@@ -21,7 +21,7 @@ func (m busyMaster) Enqueue(_ context.Context, e master.Event) error {
 	return nil
 }
 
-// A principal's changes don't pile up in front of a slow allocator, and a hanging one doesn't stop them for good.
+// A principal's changes don't pile up in front of a slow allocator, and an allocator that hangs doesn't block them forever.
 func TestOnePrincipalHasFewChangesAtTheAllocator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestOnePrincipalHasFewChangesAtTheAllocator(t *testing.T) {
 	})
 }
 
-// An allocator that is slow, but works, falls no further behind however long a principal keeps sending changes.
+// A slow allocator's backlog stays bounded, no matter how long a principal keeps sending changes.
 func TestSlowAllocatorKeepsUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

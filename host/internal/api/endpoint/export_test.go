@@ -2,7 +2,8 @@ package endpoint
 
 import "testing"
 
-// TakeAllPieces makes responses create their long lists twice, until the test ends. The test can't be parallel.
+// TakeAllPieces exhausts the shared pool of pieces until the test ends, so that responses have to encode their long lists
+// twice. The test can't be parallel.
 func TakeAllPieces(t *testing.T) {
 	t.Helper()
 	lentPieces.Add(maxPieces)

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// named authenticates callers by the header Name, and calls checking first.
+// named is an authenticator that takes the principal from the Name header. If checking is set, it calls that function first.
 type named struct {
 	auth.NoAuthentication
 	checking func(*http.Request)
@@ -122,7 +122,7 @@ func TestRequestsHaveClasses(t *testing.T) {
 		{"/state", nil, "reads"},
 		{"/kill", nil, "changes"},
 		{"/call", text(300), "agents"},
-		{"/call", io.MultiReader(text(300)), "agents"}, // without a length
+		{"/call", io.MultiReader(text(300)), "agents"}, // this body has no Content-Length
 		{"/call", text(20_000), "changes"},
 	} {
 		if got := post(mux, tt.path, tt.body).Body.String(); got != tt.want {
@@ -186,7 +186,7 @@ func TestStrangersBodyTakesNoSeat(t *testing.T) {
 	})
 }
 
-// A reader that doesn't read has no seat, and its response ends when it's shed.
+// A request whose client has stopped reading holds no seat at the gate. Its response ends when the gate sheds the request.
 func TestStalledReader(t *testing.T) {
 	t.Parallel()
 	tickets, ended := make(chan *admit.Ticket, 1), make(chan struct{})
@@ -194,7 +194,7 @@ func TestStalledReader(t *testing.T) {
 		Route{Path: "/endless", Realm: "r", Handler: func(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 			defer close(ended)
 			tickets <- admit.From(r.Context())
-			for piece := make([]byte, 64<<20); ; { // more than the kernel takes
+			for piece := make([]byte, 64<<20); ; { // more than the kernel will buffer
 				if _, err := w.Write(piece); err != nil {
 					return nil //nolint:nilerr // the response has begun
 				}

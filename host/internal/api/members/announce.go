@@ -10,7 +10,7 @@ import (
 
 // NotMember returns the advice for a master that belongs to no cluster.
 func NotMember(c *config.Master) string {
-	if c.TLS.Renews() { // its certificate is from a cluster that exists
+	if c.TLS.Renews() { // an existing cluster issued this master's certificate
 		return fmt.Sprintf("this master is waiting to be added to its cluster: `mezzo cluster join` does that for a new machine; after a restore, "+
 			"run `mezzo master join %s` on the restored master's machine", c.RaftAddress())
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// wantsCredentials is an authenticator that finds none.
+// wantsCredentials is an authenticator that always reports missing credentials.
 type wantsCredentials struct{ auth.NoAuthentication }
 
 func (wantsCredentials) Authenticate(*http.Request) (auth.Principal, error) {
 	return auth.Principal{}, auth.ErrNoCredentials
 }
 
-// Anonymous writes include neither the masters' secret nor changes to the members.
+// Even if anonymous writes are allowed, a guest can't get the masters' secret from a backup, or add or remove masters.
 func TestGuestsAreRefused(t *testing.T) {
 	t.Parallel()
 	mux := endpoint.NewMux(wantsCredentials{})

@@ -41,7 +41,7 @@ func TestTypesMatchTheMeanings(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range expand("resource_providers/PROVIDER/csi_plugin/rpcs_{finished,failed,cancelled}") { // their line also has a gauge
+	for _, name := range expand("resource_providers/PROVIDER/csi_plugin/rpcs_{finished,failed,cancelled}") { // these share a line with a gauge
 		want[name] = "COUNTER"
 	}
 	registry := prometheus.NewRegistry()

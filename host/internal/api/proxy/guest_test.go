@@ -9,14 +9,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// wantsCredentials is an authenticator that finds none, as in a tunnel.
+// wantsCredentials is an authenticator that always reports missing credentials, as happens for requests through a tunnel.
 type wantsCredentials struct{ auth.NoAuthentication }
 
 func (wantsCredentials) Authenticate(*http.Request) (auth.Principal, error) {
 	return auth.Principal{}, auth.ErrNoCredentials
 }
 
-// A master that lets clients without credentials in doesn't open an agent that wants credentials.
+// Even if the master admits clients without credentials, each agent applies its own rules to those clients.
 func TestAgentDecidesAboutGuests(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -108,8 +108,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	case resp.StatusCode == http.StatusForbidden:
 		e.Denied = cmp.Or(e.Denied, "refused by the agent")
 	case resp.Header.Get(reportsHeader) != "":
-		changes = changes && resp.StatusCode < http.StatusBadRequest // an error means that it failed before authorization
-	case !p.config.Control.Enabled(): // the agent asks nothing then, so any POST may be a change
+		changes = changes && resp.StatusCode < http.StatusBadRequest // an error here means the request failed before authorization
+	case !p.config.Control.Enabled(): // without an authorizer, the agent asks for no decisions, so any POST may be a change
 		changes = pending.posted && resp.StatusCode < http.StatusBadRequest
 	}
 	if changes || e.Denied != "" {

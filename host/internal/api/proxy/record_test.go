@@ -11,10 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// unasked is an authorizer that is there, but gets no questions.
+// unasked is an authorizer that is configured, but never called.
 type unasked struct{ authorizer.Authorizer }
 
-// recordsOf returns the records of a POST from alice, for which an agent does something and then responds.
+// recordsOf returns the audit records for a POST from alice. The agent function plays the agent's part, and resp is the agent's response.
 func recordsOf(t *testing.T, policies authorizer.Authorizer, agent func(*Proxy, *pendingRecord), resp *http.Response) []audit.Record {
 	t.Helper()
 	a := audit.Open(t.TempDir(), audit.MinSize, audit.Daemon{Kind: audit.Master}, slog.New(slog.DiscardHandler))

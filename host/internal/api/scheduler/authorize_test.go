@@ -24,7 +24,8 @@ func (mute) Authorize(context.Context, authorizer.Request) (authorizer.Answer, e
 	return authorizer.Answer{}, errors.New("the authorizer must not be asked")
 }
 
-// An offer that is made after the authorizer was asked may be for a role and an agent that it wasn't asked about.
+// An ACCEPT can't use an offer that's created after authorization, because the authorizer wasn't asked about that offer's
+// role and agent.
 func TestNothingIsLaunchedOnLaterOffers(t *testing.T) {
 	t.Parallel()
 	m := &stepped{machine: master.New(master.Config{ID: "m"}, registry.NewState(), loop.Time{})}

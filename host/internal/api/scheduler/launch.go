@@ -21,7 +21,7 @@ type launchPart struct {
 	cache      *launchCache
 	info       *mesos.TaskInfo
 	group      *mesos.ExecutorInfo // nil unless the task is in a group
-	op, index  int                 // where the task is in the call
+	op, index  int                 // the index of the operation in the call, and of the task in the operation
 	possible   runas.Trusts
 	isExecutor bool
 }
@@ -100,7 +100,7 @@ func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Ca
 		if allowed != 0 {
 			continue
 		}
-		if p.op == explained { // a group fails as a whole, and a reason that quotes its executor would stay in memory once for each task
+		if p.op == explained { // keep one reason per group: the group fails as a whole, and a copy for each task would waste memory
 			reason = ""
 		} else if p.group != nil {
 			explained = p.op
@@ -123,7 +123,7 @@ type launchCache struct {
 	last     *launchPart
 	task     *auth.Task
 	accept   *scheduler.Call_Accept
-	group    taskinfo.Amounts // total for the group of last, or nil
+	group    taskinfo.Amounts // the total resources of last's task group, or nil
 }
 
 func (p *launchPart) task() *auth.Task {

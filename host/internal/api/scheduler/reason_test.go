@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// A policy's reason can quote a group's executor. A call that waits for earlier ones must not keep a copy for each task.
+// A policy's reason for a denial can be long, because it can quote a group's executor. A queued call must not keep a copy
+// of the reason for each task in the group.
 func TestOneReasonForEachGroup(t *testing.T) {
 	t.Parallel()
 	tasks := []*mesos.TaskInfo{{}, {}}

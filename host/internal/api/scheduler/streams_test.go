@@ -25,7 +25,7 @@ func TestEventsForClosedStreamsAreDropped(t *testing.T) {
 	}
 }
 
-// A SUBSCRIBE waits for this, even if its client hangs up.
+// A SUBSCRIBE waits for the answered channel even if its client hangs up, so that channel must be closed in every case.
 func TestEverySubscriptionIsAnswered(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*Streams){
@@ -45,7 +45,8 @@ func TestEverySubscriptionIsAnswered(t *testing.T) {
 	}
 }
 
-// A framework that is behind gets each update once, however often agents repeat it. One that has read an update gets the repeat.
+// A framework that is behind gets each update only once, no matter how often agents resend it. Once the framework has read
+// an update, it does get the next repeat.
 func TestRepeatsDontPileUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -118,7 +118,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	if err != nil {
 		return err
 	}
-	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // for the encoded document
+	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // charge for the encoded response
 		return err
 	}
 	return respond(w, r, d)
@@ -200,7 +200,7 @@ func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
 	if bytes.Count(body, []byte(",")) > maxValues {
 		return request, endpoint.Errorf(http.StatusRequestEntityTooLarge, "The request has too many changes; send at most 1,000 at a time")
 	}
-	if err := admit.From(r.Context()).Hold(int64(len(body))); err != nil { // for the decoded documents
+	if err := admit.From(r.Context()).Hold(int64(len(body))); err != nil { // charge for the decoded documents
 		return request, err
 	}
 	if err := json.Unmarshal(body, &request); err != nil {

@@ -48,7 +48,7 @@ type Stream struct {
 type queued struct {
 	kind    proto.Message // a nil pointer of the event's type
 	encoded []byte
-	key     uint64 // see SendOnce; 0 for others
+	key     uint64 // the key from SendOnce; 0 for other events
 }
 
 func (q queued) size() int { return overhead + cap(q.encoded) }

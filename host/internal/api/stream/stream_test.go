@@ -64,7 +64,7 @@ func TestEventsArriveInOrder(t *testing.T) {
 	}
 }
 
-// Events that may get lost don't end a stream, however many there are. Others do once the ledger is full.
+// Events from SendLosable never end a stream, no matter how many there are. Other events end it once the gate's memory ledger is full.
 func TestLedgerIsTheLimit(t *testing.T) {
 	t.Parallel()
 	const memory = 8 << 20

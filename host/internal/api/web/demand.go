@@ -15,8 +15,8 @@ type demand struct {
 
 	mu    sync.Mutex
 	pages int
-	stop  context.CancelFunc // nil unless the index runs
-	idle  *time.Timer        // nil unless the index runs without pages
+	stop  context.CancelFunc // nil unless the index is running
+	idle  *time.Timer        // nil unless the index is running with no page open
 }
 
 func (d *demand) run(ctx context.Context, follow func(context.Context)) {

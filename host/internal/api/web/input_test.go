@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// A refusal stays in memory until the client has read it, and no budget counts it.
+// A refusal must be short, because it stays in memory until the client has read it, and isn't charged to any memory budget.
 func TestRefusedHandshakesAreShort(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"Connection", "Upgrade", "Sec-WebSocket-Version", "Sec-WebSocket-Key", "Origin"} {

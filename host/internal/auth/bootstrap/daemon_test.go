@@ -37,7 +37,7 @@ func TestCertificatesRenew(t *testing.T) {
 		t.Fatalf("the master's certificate has %s left", left)
 	}
 	outlive()
-	m.awaitLeader() // with a new connection
+	m.awaitLeader() // this opens a new connection, which needs the renewed certificate
 	if cert := agentCertificate(machine); time.Now().After(cert.NotAfter) || cert.Subject.CommonName != joined.Name {
 		t.Errorf("the agent's certificate is for %s, until %s", cert.Subject, cert.NotAfter)
 	}
@@ -95,7 +95,7 @@ func TestAgentFollowsReplacedMasters(t *testing.T) {
 		copied, err := replica.Open(filepath.Join(machine.WorkDir, "documents"))
 		return err == nil && strings.Contains(string(copied.Get(transport.MastersKey).Data), second.http)
 	})
-	_, _ = first.call(http.MethodPost, "/masters/leave?master="+first.raft) // the answer may get lost with the leadership
+	_, _ = first.call(http.MethodPost, "/masters/leave?master="+first.raft) // the response may be lost when the master steps down
 	eventually(t, "the second master leads", func() bool { return strings.Contains(second.log(), "this master is the leader") })
 	first.stop(syscall.SIGTERM)
 	second.awaitActiveAgents(1)
@@ -112,7 +112,7 @@ func TestAgentFollowsReplacedMasters(t *testing.T) {
 		check(t, Leave(ctx, machine.WorkDir, []string{first.http, second.http}))
 	}
 	second.awaitActiveAgents(0)
-	agent.stop(syscall.SIGKILL) // it may have shut down already, because it's gone
+	agent.stop(syscall.SIGKILL) // the agent may already have exited, because it has left the cluster
 	agent.start()
 	eventually(t, "the master refuses the agent", func() bool { return strings.Contains(second.log(), name+" has left the cluster") })
 	_, err = Join(ctx, second.token(join.AgentRole, 1, time.Hour), machine)

@@ -53,7 +53,7 @@ func greet(ctx context.Context, master string, cas []*x509.Certificate) error {
 // Serves reports whether a GET of the given path returns status 200, following a redirect to the leader. It returns
 // false if the agent in workDir doesn't trust the master.
 func Serves(ctx context.Context, workDir, master, path string) bool {
-	cas, _ := tlsconfig.ReadCAs(AgentCAFile(workDir)) // without them, no master is trusted
+	cas, _ := tlsconfig.ReadCAs(AgentCAFile(workDir)) // on error, no master is trusted
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+master+path, nil)
 	if err != nil {
 		return false

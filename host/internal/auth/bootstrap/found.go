@@ -104,7 +104,7 @@ func (m Machine) foundMaster(ca certificate.CA) error {
 		return err
 	}
 	f := m.files()
-	if err := errors.Join(os.RemoveAll(f.CA), os.RemoveAll(f.Cert)); err != nil { // they're from an attempt that didn't finish
+	if err := errors.Join(os.RemoveAll(f.CA), os.RemoveAll(f.Cert)); err != nil { // an unfinished attempt may have left these files
 		return err
 	}
 	_, err = ca.Renew(f, m.Hosts, time.Now(), firstLifetime)

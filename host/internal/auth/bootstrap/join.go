@@ -150,7 +150,7 @@ func Leave(ctx context.Context, workDir string, masters []string) error {
 	}
 	err = newSession(masters, cas).post(ctx, join.LeavePath, join.Departure{Certificate: pair.Leaf.Raw, CSR: csr}, &struct{}{})
 	if errors.As(err, &refusedError{}) {
-		return nil // the cluster doesn't accept the certificate anyway, as after a change of its key
+		return nil // the cluster already rejects the certificate, for example because the cluster key has changed
 	}
 	return err
 }

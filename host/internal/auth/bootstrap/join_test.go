@@ -24,7 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
-// joinAll lets machines join at once, and returns those that have succeeded.
+// joinAll joins the given number of machines concurrently, and returns the machines that succeeded.
 func joinAll(t *testing.T, token *Token, machines int) (joined []Machine) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -120,7 +120,8 @@ func TestBadTokens(t *testing.T) {
 	must(Join(ctx, changed(func(token *Token) { token.Masters = []string{newMaster(t, "720h").http, other.http, m.http} }), newMachine(t)))
 }
 
-// standIn serves the cluster's CA as a master does, with another certificate or clock. It fails the test if it gets a token.
+// standIn starts a fake master that serves the cluster's CA, but with a different certificate or a skewed clock. It returns
+// a token that points to the fake master. The test fails if a client sends the token there.
 func standIn(t *testing.T, m *master, certFile, keyFile string, skew time.Duration) *Token {
 	ca := must(tlsconfig.ReadCAs(m.files().CA))[0]
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

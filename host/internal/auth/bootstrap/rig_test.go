@@ -33,7 +33,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// daemonVariable makes the test binary run the daemon in that configuration file.
+// daemonVariable is an environment variable that names a configuration file. If it's set, the test binary runs that daemon.
 const daemonVariable = "ENROLL_TEST_DAEMON"
 
 // programs is the folder with a copy of the test binary, and with the programs that an agent expects beside it.
@@ -185,7 +185,7 @@ func nextHost() string {
 func freeAddresses(t *testing.T, host string, n int) (free []string) {
 	for range n {
 		l := must(new(net.ListenConfig).Listen(t.Context(), "tcp", host+":0"))
-		defer l.Close() // only at the end, so that the ports differ
+		defer l.Close() // keep all listeners open until the end, so that the ports differ
 		free = append(free, l.Addr().String())
 	}
 	return free
@@ -251,7 +251,7 @@ func (m *master) awaitLeader() {
 	eventually(m.t, "there is a leader", func() bool { _, err := m.call(http.MethodGet, replica.Path); return err == nil })
 }
 
-// token returns a new token, as a machine gets it.
+// token creates a token and parses its text, as a joining machine would.
 func (m *master) token(role join.Role, uses int, ttl time.Duration) *Token {
 	return must(ParseToken(must(CreateToken(m.t.Context(), m.client(), TokenOptions{Role: role, Uses: uses, TTL: ttl})).String()))
 }

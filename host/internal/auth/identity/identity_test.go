@@ -29,7 +29,7 @@ func TestKeysRotate(t *testing.T) {
 		{0, time.Hour, "0 current, 1 next"},
 		{23 * time.Hour, time.Minute, "0 current, 1 next"},
 		{24 * time.Hour, time.Minute, "0 retired, 1 current, 2 next"},
-		{25 * time.Hour, time.Minute, "0 retired, 1 current, 2 next"}, // its tokens from before the setting changed
+		{25 * time.Hour, time.Minute, "0 retired, 1 current, 2 next"}, // key 0's one-hour tokens may still be valid
 		{25*time.Hour + 2*time.Minute, time.Minute, "1 current, 2 next"},
 		{1000 * time.Hour, time.Minute, "1 retired, 2 current, 3 next"}, // after a long time without a leader, a published key signs
 	} {
@@ -124,7 +124,7 @@ func (f failing) Authorize(context.Context, authorizer.Request) (authorizer.Answ
 	return authorizer.Answer{}, sdk.Errorf(f.code, "no answer")
 }
 
-// An agent must try again while the authorizer is down, but not if that will never know the action.
+// An agent must retry while the authorizer is down, but not if the authorizer doesn't support the action.
 func TestFailingAuthorizer(t *testing.T) {
 	t.Parallel()
 	task := &auth.Task{Framework: &auth.Framework{}, Info: func() *mesos.TaskInfo { return &mesos.TaskInfo{} }}

@@ -106,7 +106,7 @@ func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time
 
 // signingKeys returns the keyring. It first updates the keyring if there's no Current key or that key's TokenLifetime is too short.
 func (i *Issuer) signingKeys(ctx context.Context) (keyring, error) {
-	r, _ := i.keys.Get() // edit reports an invalid document
+	r, _ := i.keys.Get() // if the document is invalid, i.edit reports that below
 	if current := r.find(Current); current != nil && current.TokenLifetime >= i.TokenLifetime {
 		return r, nil
 	}

@@ -109,12 +109,12 @@ func (i *Issuer) authorize(ctx context.Context, object *auth.Identity, entry *au
 
 // sign completes the claims, and returns them as a token.
 func (i *Issuer) sign(ctx context.Context, c *claims) (link.Token, error) {
-	now := time.Now() // before the key is read, so that the token can't outlive the key
+	now := time.Now() // take the time before reading the key, so that the token can't outlive the key
 	r, err := i.signingKeys(ctx)
 	if err != nil {
 		return link.Token{}, err
 	}
-	if !i.Leader().Ready { // the next leader may have dropped the key
+	if !i.Leader().Ready { // a new leader may have dropped the key
 		return link.Token{}, replica.ErrNoLeader
 	}
 	c.Issuer, c.Subject, c.ID = i.name(r), c.subject(), rand.Text()

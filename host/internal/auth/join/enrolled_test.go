@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// enrolledAgent returns an agent whose certificate has expired some time ago.
+// enrolledAgent returns an enrolled agent whose certificate expired the given time ago.
 func (m *master) enrolledAgent(ago time.Duration) *Agent {
 	a := m.agent(&Token{})
 	a.Enrolled = true

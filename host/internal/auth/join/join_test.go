@@ -54,7 +54,7 @@ func newMaster(t *testing.T) *master {
 	return m
 }
 
-// restart gives the master a key for each letter.
+// restart restarts the master with one join key for each of the given letters.
 func (m *master) restart(letters string, c Config) {
 	keys := ""
 	for _, letter := range letters {
@@ -152,7 +152,7 @@ func TestRequestChoosesNothing(t *testing.T) {
 	}
 }
 
-// Each restart is another master, too: they share only the key.
+// Each restart also stands in for a different master, because only the join key carries over.
 func TestNameOutlastsTokensAndKeys(t *testing.T) {
 	t.Parallel()
 	m := newMaster(t)

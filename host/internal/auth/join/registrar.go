@@ -166,7 +166,7 @@ func (g *Registrar) count(ctx context.Context, id, name string) error {
 	g.counting.Lock()
 	defer g.counting.Unlock()
 	return edit(ctx, g.Authority.documents, TokensKey, func(t *Tokens) error {
-		grant := t.ByID[id] // if it's gone, it counts as expired
+		grant := t.ByID[id] // a deleted token counts as expired
 		if err := grant.admits(id, name); err != nil || !grant.counts(name) {
 			return err
 		}
@@ -187,7 +187,7 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	if err == nil {
 		cert, err = g.Authority.authentic(d.Certificate, csr)
 	}
-	if err == nil && !isEnrolled(cert) { // such an agent keeps its token, so it could fill the document with any number of names
+	if err == nil && !isEnrolled(cert) { // an agent that keeps its token could rejoin and fill the document with revoked names
 		err = errors.New("only a machine that `mezzo cluster join` has added can revoke its own certificate")
 	}
 	if err != nil {

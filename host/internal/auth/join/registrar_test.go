@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// The documents have no leader, so a request that gets as far as the write is answered with status 503.
+// The test has no leader, so a request that gets as far as writing the revocation fails with status 503.
 func TestOnlyEnrolledAgentsWriteARevocation(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "key")

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// caFile writes a CA's certificate. Without a parent, the CA signs it itself.
+// caFile writes a CA's certificate to a file. If parent is nil, the certificate is self-signed.
 func caFile(t *testing.T, name string, parent *tls.Certificate) (string, *tls.Certificate) {
 	t.Helper()
 	public, key, _ := ed25519.GenerateKey(nil)

@@ -15,7 +15,7 @@ func JoinAuthority(m *config.Master) (*join.Authority, error) {
 	c := join.Config{KeyFile: m.JoinKeyFile, Lifetime: m.JoinCertificateLifetime, RevokedTokens: m.RevokedJoinTokens, RevokedAgents: m.RevokedAgents}
 	if m.TLS.Renew {
 		c.ReadCAs = func() []*x509.Certificate {
-			cas, _ := ReadCAs(m.TLS.CAFile) // agents reject an answer without CAs
+			cas, _ := ReadCAs(m.TLS.CAFile) // on error, the response has no CAs, and agents reject it
 			return cas
 		}
 		return join.Open(c)

@@ -66,7 +66,7 @@ const sameAsUser = math.MinInt32
 
 // withHome returns an account with the given IDs, and the home folder that the image lists for the UID.
 func (lists userLists) withHome(ids *fetcher.Owner) account {
-	found, _ := lists.lookUp(fmt.Sprint(cmp.Or(ids, &fetcher.Owner{}).UID), 0) // without an entry, there's no home
+	found, _ := lists.lookUp(fmt.Sprint(cmp.Or(ids, &fetcher.Owner{}).UID), 0) // if the image doesn't list the UID, home is empty
 	return account{ids, found.home}
 }
 
@@ -170,7 +170,7 @@ func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
 }
 
 func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
-	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use this range without accounts
+	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use these IDs without creating accounts
 	first := l.config.Privileges.FirstID
 	_, end := principalIDs(first)
 	switch name, ok := accounts[int(id)]; {
@@ -178,7 +178,7 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 		return cmp.Or(name, "an account")
 	case id >= firstDynamic && id <= lastDynamic:
 		return "a service"
-	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in those namespaces would take it for their own user
+	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in user namespaces run with these IDs
 		return "a user namespace"
 	}
 	return ""
@@ -188,12 +188,12 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 // fetcher can see the machine's files, so it must never run with IDs that an image has chosen.
 func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
-		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
+		last := firstID + initproto.UserIDs - 1 // images avoid ID 65535, so this ID owns no team's files in host paths
 		return &fetcher.Owner{UID: last, GID: last}, nil
 	}
 	owner, err := l.resolve(ctx, s.User)
 	if (s.Image != nil || s.Idle) && (isUnknownUser(err) || err != nil && s.Trust == containerizer.AsRoot) {
-		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // its image, or a nested container's, may know the user
+		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the user may exist in this container's image, or a nested one's
 	}
 	return owner, err
 }

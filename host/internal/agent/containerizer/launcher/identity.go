@@ -22,19 +22,19 @@ type memo struct {
 	Trust        containerizer.Trust
 	Home         string // the default for HOME
 	UID          uint32
-	ExtraGroups  []uint32 // from isolators
+	ExtraGroups  []uint32 // groups that isolators added
 	Capabilities *capabilitySets
 	NoNewPrivs   bool
 	OwnRoot      bool
-	Filtered     bool   // it has a seccomp profile
-	Seccomp      []byte `json:",omitempty"` // that profile; only in version 1
+	Filtered     bool   // the container has a seccomp profile
+	Seccomp      []byte `json:",omitempty"` // the seccomp profile; only in version 1
 	Unconfined   bool   // the task asked for no seccomp profile
 
 	NoUserNamespaces bool
 }
 
 func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
-	has, _ := setsOf(c.Capabilities) // can't fail: the names came from named
+	has, _ := setsOf(c.Capabilities) // can't fail: capabilitySets.named produced the names
 	out := memo{
 		User: s.User, Trust: m.trust, Home: m.defaultHome(s.Sandbox), ExtraGroups: m.AdditionalGIDs, Capabilities: has, NoNewPrivs: c.NoNewPrivileges,
 		OwnRoot: len(m.RootFS) > 0, Filtered: c.Seccomp != "", Unconfined: s.Linux.Unconfined, NoUserNamespaces: c.NoUserNamespaces,

@@ -71,7 +71,7 @@ func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 			continue
 		}
 		if err := writeDurably(filepath.Join(folder, fmt.Sprint(first)), principal+"\n"); err != nil {
-			r.owners = nil // reload, because the file may exist
+			r.owners = nil // read the folder again next time, because the file may exist despite the error
 			return 0, err
 		}
 		r.owners[first], r.ranges[principal] = principal, first

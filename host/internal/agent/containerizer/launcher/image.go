@@ -40,7 +40,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 		return err
 	}
 	inSandbox := func(u containerizer.URI) bool { return fetcher.IsUpload(u.Value) && u.OutputFile == "" }
-	if want.WorkingDir == "" && slices.ContainsFunc(c.spec.URIs, inSandbox) { // the task starts where its upload is
+	if want.WorkingDir == "" && slices.ContainsFunc(c.spec.URIs, inSandbox) { // start in the sandbox, where the upload is unpacked
 		found.WorkingDir = ""
 	}
 	if startsInRoot(&c.spec, found) {
@@ -60,7 +60,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	signal := stopSignal(want, view.StopSignal, plan.stderr)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.record.Image, c.record.StopSignal = recordOf(view), signal // they're saved before the command starts
+	c.record.Image, c.record.StopSignal = recordOf(view), signal // the record is saved before the command starts
 	return nil
 }
 

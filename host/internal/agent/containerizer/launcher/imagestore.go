@@ -133,7 +133,7 @@ func (l *Launcher) releaseImages(c *container) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.record.Image, c.record.VolumeImages = nil, nil // or the plugin's next process would hold them
+	c.record.Image, c.record.VolumeImages = nil, nil // otherwise, a restarted plugin would be told that the images are in use
 	return nil
 }
 

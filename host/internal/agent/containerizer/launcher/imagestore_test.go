@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The store knows nothing about the containers of an agent that kept the images itself.
+// Older agents managed images themselves, so the image store has no record of their containers. The launcher must tell
+// the store which images those containers use.
 func TestImagesOfOlderContainersAreHeld(t *testing.T) {
 	t.Parallel()
 	l := &Launcher{config: Config{Images: &isolator.ImageSettings{}}, containers: map[string]*container{}}
@@ -35,7 +36,7 @@ func TestImagesOfOlderContainersAreHeld(t *testing.T) {
 	}
 }
 
-// A long pull is repeated each time that the plugin is replaced, but a launch doesn't wait forever for a plugin that is down.
+// A long pull is retried each time the plugin is replaced, but a launch doesn't wait forever for a plugin that is down.
 func TestImageCallsWaitForThePlugin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -103,7 +103,7 @@ func (in *input) useStream(ctx context.Context, terminal bool) error {
 		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		_, _ = own.Close(), a.stdin.Close() // they may be closed already
+		_, _ = own.Close(), a.stdin.Close() // ignore errors: the files may be closed already
 		a.stdin = nil
 		return nil
 	}

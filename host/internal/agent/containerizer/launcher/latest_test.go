@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Removing an old sandbox never takes the link from a new one, even at the same moment.
+// Removing an old sandbox never deletes the runs/latest link of a new sandbox, even if the link is created at the same moment.
 func TestLatestSurvivesRemovalOfOldRun(t *testing.T) {
 	t.Parallel()
 	runs := filepath.Join(t.TempDir(), "runs")

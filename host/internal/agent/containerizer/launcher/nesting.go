@@ -17,9 +17,9 @@ type heritage struct {
 	// Inside is the sandbox's path inside the container. Mapped says that the container has a user namespace.
 	Inside string `json:"inside,omitempty"`
 	Mapped bool   `json:"mapped,omitempty"`
-	// FirstID is the machine's ID for root in that namespace; 0 if an older release has started the container.
+	// FirstID is the UID on the machine that root in the user namespace maps to. It's 0 if an older release started the container.
 	FirstID uint32 `json:"first_id,omitempty"`
-	// Confined says that root in that namespace must have no rights on the machine.
+	// Confined says that root in the user namespace must have no rights on the machine.
 	Confined bool `json:"confined,omitempty"`
 	// Volumes holds the bind mounts in the sandbox, keyed by their path relative to the sandbox.
 	Volumes map[string]sharedPath `json:"volumes,omitempty"`
@@ -57,7 +57,7 @@ func (l *Launcher) prepareNesting(_ context.Context, c *container, plan *merged)
 	}
 	parent, asked := c.parent.recorded(), &c.spec.Linux
 	plan.parent, plan.inherited = parent.Heritage, parent.Persistent
-	plan.parentPID, asked.SharePID = asked.SharePID, false // from here on, SharePID would mean the machine's namespace
+	plan.parentPID, asked.SharePID = asked.SharePID, false // later code takes SharePID to mean the machine's PID namespace
 	asked.ShareIPC = asked.ShareIPC && l.config.Namespaces
 	if !plan.hasNamespace(isolator.NetworkNamespace) {
 		plan.Networks = parent.Networks
@@ -82,10 +82,10 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	}
 	for _, v := range m.volumes {
 		if slices.ContainsFunc(m.persistent, func(a attachment) bool { return a.Source == v.Source }) {
-			continue // these can change, so they're in the record instead
+			continue // persistent volumes can change, so the record lists them instead
 		}
 		if path, ok := strings.CutPrefix(v.Destination, h.Inside+separator); ok && v.Type == "bind" {
-			path = strings.Clone(path) // or the record would keep the whole destination in memory
+			path = strings.Clone(path) // otherwise, the record would keep the whole destination string in memory
 			h.Volumes[path] = sharedPath{Source: v.Source, ReadOnly: slices.Contains(v.Options, "ro"), In: m.volumeAround(v.Source)}
 		}
 	}

@@ -29,7 +29,7 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	}
 	l.spawn(func() {
 		defer p.Close()
-		_ = p.Wait(l.ctx) // if the agent ends first, the process keeps running
+		_ = p.Wait(l.ctx) // if the agent exits first, the port holder keeps running
 	})
 	return nil
 }

@@ -127,7 +127,7 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // without an address, the probe uses loopback
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // if the lookup fails, the probe uses loopback
 	if len(found) == 0 {
 		return netip.Addr{}, false
 	}
@@ -186,7 +186,7 @@ func (m *merged) traces(c *capabilitySets) bool {
 func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
 	able := i.can(isolator.CanCheckCommands)
 	switch {
-	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // it could ptrace the privileged process that starts checks
+	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // the container could ptrace the privileged process that starts checks
 		return nil, errors.New("a container with CAP_SYS_PTRACE can't have checks of type COMMAND: use HTTP or TCP")
 	case traces:
 		m.skipImageCheck("the container has CAP_SYS_PTRACE")

@@ -78,7 +78,8 @@ func (s *stuckStore) Put(string, []byte) error {
 	return os.ErrClosed
 }
 
-// A principal's launches start a few at a time. Those that stall hold up neither its later ones for long, nor those of others at all.
+// A principal's launches start a few at a time. Stalled launches delay the same principal's later launches only briefly,
+// and don't delay other principals at all.
 func TestLaunchesTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,7 +98,8 @@ func TestLaunchesTakeTurns(t *testing.T) {
 	})
 }
 
-// A principal has a few downloads with its own memory, and one with the agent's. Neither kind waits for the other, or for other principals.
+// A principal can run a few downloads on its containers' memory, and one more on memory borrowed from the agent.
+// Neither kind of download waits for the other kind, or for other principals.
 func TestDownloadsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

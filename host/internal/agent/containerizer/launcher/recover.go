@@ -65,7 +65,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 
 // checkConfigured returns an error if the configuration lacks a plugin that containers still need.
 func (l *Launcher) checkConfigured(checkpoints []containerizer.Checkpoint, records []record) error {
-	missing := map[string][]string{} // containers by isolator
+	missing := map[string][]string{} // maps each missing isolator to the containers that need it
 	for i, r := range records {
 		for _, v := range r.Volumes {
 			if l.volumes.plugin(v.Plugin) == nil {
@@ -120,7 +120,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	}
 	l.chargeRecovered(i)
 	close(i.ready)
-	var orphans sync.WaitGroup // in parallel, because one can keep another from exiting
+	var orphans sync.WaitGroup // destroy orphans in parallel, because one orphan can keep another from exiting
 	for _, u := range unknown {
 		orphans.Go(func() { l.cleanUnknown(i, []isolator.Container{u}) })
 	}
@@ -142,7 +142,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 func (l *Launcher) recordedState(c *container) *isolator.State {
 	r := &c.record
 	switch {
-	case r.Debug: // it ended with the previous agent
+	case r.Debug: // a debug container ends when the agent that started it exits
 		return &isolator.State{Started: true, Exit: new(isolator.ExitOf(int(syscall.SIGKILL)))}
 	case !c.runtime.builtIn:
 		return &isolator.State{Started: r.Released}
@@ -171,7 +171,7 @@ func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Reco
 	case state.Exit != nil:
 		exited := l.noteExit(c, *state.Exit)
 		r.State, r.WaitStatus, r.Known = containerizer.Ended, exited.WaitStatus, exited.Known
-		c.end() // the agent may dismiss it as soon as Recover returns
+		c.end() // the agent may dismiss the container as soon as Recover returns
 		l.watch(c, l.isolatorsOf(c))
 		l.spawn(func() { l.ended(c, exited) })
 	default:
@@ -181,7 +181,7 @@ func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Reco
 		c.begin()
 		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
-		if r.State, r.Pid = containerizer.Running, p.pid; c.recorded().Killed { // the previous agent died before killing it
+		if r.State, r.Pid = containerizer.Running, p.pid; c.recorded().Killed { // the previous agent died before it could kill the container
 			c.kill()
 		}
 		l.spawn(func() { l.follow(c) })

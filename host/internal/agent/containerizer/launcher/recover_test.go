@@ -45,7 +45,8 @@ func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 	})
 }
 
-// A command can reach a limit before its runtime has said that it started. The task must end for that limit, not as a failed launch.
+// A command can hit a resource limit before its runtime reports that the command has started. The task must then end
+// because of that limit, not as a failed launch.
 func TestLimitInterruptsNoLaunch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,7 +65,7 @@ func TestLimitInterruptsNoLaunch(t *testing.T) {
 	})
 }
 
-// The built-in runtime gets what the agent has recorded when it started a container itself.
+// Older agents started containers themselves. The state that they recorded is handed over to the built-in runtime.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
 	r, err := parseRecord([]byte(`{"version":1,"boot":"b","pid":5,"start":6,"control":true,"shared_pid":true,"joined_network":"/n","guest":true,

@@ -98,7 +98,7 @@ func (m *merged) forLauncher(s containerizer.Spec, resolve bool) isolator.Plan {
 		p.Mounts = slices.Concat(m.ownFiles(s.Sandbox), m.Mounts)
 	}
 	for i := 0; resolve && i < len(p.Mounts); i++ {
-		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // Launch reports errors
+		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // Launch will report a bad path
 			p.Mounts[i].Source = path
 		}
 	}
@@ -111,7 +111,7 @@ func (m *merged) taskMounts(s *containerizer.Spec) (all []isolator.TaskMount) {
 		one := isolator.TaskMount{Mount: v, Unmapped: m.unmapped[v.Source]}
 		one.Fill = m.named[v.Source] && !slices.Contains(v.Options, "ro") && m.image != nil && !s.Idle
 		if v.Type == isolator.SecretMount {
-			n, _ := strconv.Atoi(v.Source) // addSecretFiles has written it
+			n, _ := strconv.Atoi(v.Source) // addSecretFiles set Source to an index into m.secrets
 			one.Mount.Source, one.Content, one.Mode = "", []byte(m.secrets[n].content), m.secrets[n].mode
 		}
 		all = append(all, one)
@@ -137,7 +137,7 @@ func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merge
 			has.drop(setFileCaps)
 		}
 		out.Capabilities, out.NoRoot, out.Traces = has.named(), has.NoRoot, m.traces(has)
-		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // a smaller bounding set keeps root from gaining the rest
+		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // instead, shrink the bounding set so that root gains no more capabilities
 			out.Capabilities.Bounding, out.NoRoot = out.Capabilities.Effective, false
 		}
 	}

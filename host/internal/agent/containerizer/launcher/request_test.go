@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The built-in runtime must be able to tell an image's variables from the task's, or an image could bring a ticket for the names of jobs.
+// The built-in runtime must be able to tell an image's variables from the task's. Otherwise, an image could set MEZZO_DNS
+// and choose how job names are resolved.
 func TestBuiltInRuntimeGetsOnlyTheImagesVariables(t *testing.T) {
 	t.Parallel()
 	image := &isolator.Image{Env: []string{"MEZZO_DNS=team.mezzo KEY 192.0.2.1:5055"}, Labels: map[string]string{"large": "text"}}

@@ -52,9 +52,9 @@ type rig struct {
 	t         *testing.T
 	dir       string
 	store     *store
-	log       bytes.Buffer // read it after close
+	log       bytes.Buffer // read this only after the launcher is closed
 	isolators []*fake
-	runtime   *mortal // the built-in one; nil for plain processes
+	runtime   *mortal // the built-in runtime; nil for plain processes
 	l         *launcher.Launcher
 	recovered []containerizer.Recovered
 }
@@ -73,7 +73,7 @@ func (r *rig) close() {
 	}
 }
 
-// start creates a launcher that recovers the containers of the one before.
+// start creates a launcher, which recovers the previous launcher's containers.
 func (r *rig) start() {
 	r.t.Helper()
 	config := launcher.Config{

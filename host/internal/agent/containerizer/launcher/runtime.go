@@ -136,7 +136,7 @@ func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, p
 		c.mu.Unlock()
 	}
 	var start uint64
-	if pid != 0 { // if the built-in runtime's process has ended already, Start says why
+	if pid != 0 { // with the built-in runtime, the process may have exited already; Start then reports why
 		if start, err = startTime(pid); !i.builtIn && (err != nil || l.inUse(pid, c)) {
 			return i.Launcher.Bug("it says that the first process of container %s is %d, which doesn't exist or belongs to another container", c.id, pid)
 		}
@@ -168,7 +168,7 @@ func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *me
 		{!onWindows && slices.ContainsFunc(s.Command.Environment, isSecret), isolator.CanKeepSecrets, "have secrets"}, // OCI runtimes write them to disk
 		{secretFiles, isolator.CanKeepSecrets, "have secrets in files"},
 		{secretFiles, isolator.CanMountVolumes, "have secrets in files"},
-		{len(tokenFiles(s)) > 0, isolator.CanDiscover, "have identity tokens"}, // they couldn't be renewed
+		{len(tokenFiles(s)) > 0, isolator.CanDiscover, "have identity tokens"}, // without this ability, the tokens couldn't be renewed
 		{secretChecks, isolator.CanCheckCommands, "have checks with secrets of their own"},
 		{revealing != "", isolator.CanMountVolumes, "mount " + revealing + ", which has the agent's own folders in it,"},
 		{m.temporary != "" && len(m.RootFS) == 0, isolator.CanKeepFilesPrivate, "do without an image on an agent with private_files"},
@@ -225,7 +225,7 @@ func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 		c.mu.Unlock()
 		return l.save(c)
 	}
-	if err := note(true); err != nil { // if the plugin doesn't answer, the command may be running, so the next agent must assume that it is
+	if err := note(true); err != nil { // save first: if the plugin doesn't answer, the next agent must assume that the command is running
 		return err
 	}
 	if err := p.start(ctx); err != nil && sdk.CodeOf(err).Final() && !errors.Is(err, errDestroyed) && !errors.Is(err, errClosed) {

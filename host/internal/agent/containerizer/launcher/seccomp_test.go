@@ -25,7 +25,7 @@ func TestProfileNames(t *testing.T) {
 	}
 }
 
-// mezzo-init doesn't keep its rights in a container that could trace it.
+// mezzo-init must not stay privileged in a container that could ptrace it, so such a container can't have command checks.
 func TestProbesWithPtrace(t *testing.T) {
 	t.Parallel()
 	for kind, refused := range map[containerizer.ProbeKind]bool{containerizer.ProbeCommand: true, containerizer.ProbeTCP: false} {

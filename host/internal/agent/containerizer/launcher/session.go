@@ -89,7 +89,7 @@ func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, s
 			return status, fmt.Errorf("prepare the command's streams: %w", err)
 		}
 		*path = streams[n].path
-		defer func() { streams[n].finish(last); last = "" }() // stderr goes first
+		defer func() { streams[n].finish(last); last = "" }() // deferred calls run in reverse, so only stderr gets the final message
 	}
 	begin := func(pid int) {
 		p.pid = pid

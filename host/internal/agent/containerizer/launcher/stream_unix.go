@@ -34,7 +34,7 @@ func (l *Launcher) newStream(bool) (*stream, error) {
 		return nil, err
 	}
 	remove := sync.OnceFunc(func() {
-		_, _ = socket.Close(), os.Remove(path) // nothing was written
+		_, _ = socket.Close(), os.Remove(path) // ignore errors: nothing was written to the listener
 		done()
 	})
 	take := func() (*os.File, error) {

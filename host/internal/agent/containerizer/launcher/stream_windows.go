@@ -120,7 +120,7 @@ func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use f
 	}
 	group.Go(func() {
 		stop := context.AfterFunc(ctx, func() {
-			own, _ := os.Open(name) // only a connection ends the wait
+			own, _ := os.Open(name) // the only way to interrupt ConnectNamedPipe is to connect
 			closeFiles(own)
 		})
 		_ = windows.ConnectNamedPipe(h, nil) // it also fails if the client connected first

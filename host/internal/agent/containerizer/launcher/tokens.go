@@ -170,7 +170,7 @@ func (l *Launcher) tryRenewal(ctx context.Context, c *container, f tokenFile, to
 			return err
 		}
 	}
-	done, err := l.takeLaunchTurn(c) // the runtime may start a process
+	done, err := l.takeLaunchTurn(c) // this counts as a launch, because the runtime may start a process
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// tokenMaster signs tokens that are due after ten minutes, unless it has an error to return.
+// tokenMaster is a fake master. It signs tokens that are due for renewal after ten minutes, unless err returns an error.
 type tokenMaster struct {
 	err    func() error
 	signed int
@@ -28,7 +28,7 @@ func (m *tokenMaster) sign(_ context.Context, r containerizer.TokenRequest) (con
 	return containerizer.Token{JWT: fmt.Sprint(r.Task, " ", r.Audience, " ", m.signed), Renew: time.Now().Add(10 * time.Minute)}, nil
 }
 
-// launching returns a launcher that asks the master, and a task's container with volumes for some references.
+// launching returns a launcher that gets its tokens from m, and a task's container with one secret volume per reference.
 func (m *tokenMaster) launching(all ...containerizer.SecretReference) (*Launcher, *container) {
 	s := containerizer.Spec{Task: "web", Scheduled: true}
 	for n := range all {
@@ -78,7 +78,7 @@ func TestSlowLaunchGetsFreshToken(t *testing.T) {
 	})
 }
 
-// tokenEcho is a secret plugin whose secrets are the tokens that it gets.
+// tokenEcho is a secret plugin that returns the request's identity token as the secret.
 type tokenEcho struct{}
 
 func (tokenEcho) Resolve(_ context.Context, r secret.ResolveRequest) ([]byte, error) {

@@ -25,7 +25,7 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (boo
 	value, asked := s.Labels[usersLabel]
 	who := "the task asks for a user namespace"
 	switch {
-	case s.Idle: // only a command enters the namespace
+	case s.Idle: // an idle container has no command to run in a user namespace
 		return false, nil
 	case asked && value != "true" && value != "false":
 		return false, fmt.Errorf("the task's label %s must be true or false", usersLabel)
@@ -161,7 +161,7 @@ func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	return err == nil && c != nil && slices.Contains(kernel.CapabilityNames(c.Effective), "CAP_NET_BIND_SERVICE")
 }
 
-// mapsIDs reports whether a folder supports an ID-mapped mount. The container's runtime isn't chosen yet, so it asks the built-in one.
+// mapsIDs reports whether a folder supports an ID-mapped mount. It asks the built-in runtime, because the container has no runtime yet.
 func (l *Launcher) mapsIDs(ctx context.Context, path string, first uint32) (bool, error) {
 	if err := l.builtIn.await(ctx); err != nil {
 		return false, err

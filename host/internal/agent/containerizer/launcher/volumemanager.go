@@ -38,7 +38,7 @@ func (p *volumePlugin) list(ctx context.Context) (found []volume.Info, err error
 func idOf(plugin, key string) volumeID {
 	name, driver, other := strings.Cut(key, "@")
 	id := volumeID{Plugin: plugin, Driver: plugin}
-	id.Name, _ = url.PathUnescape(name) // an error leaves it empty
+	id.Name, _ = url.PathUnescape(name) // on error, Name is empty
 	if other {
 		id.Driver, _ = url.PathUnescape(driver)
 	}
@@ -119,7 +119,7 @@ func (l *Launcher) changeVolume(ctx context.Context, ref containerizer.VolumeRef
 	if err != nil {
 		return err
 	}
-	if ref.ID != "" && info.ID != ref.ID { // a plugin without IDs wouldn't check it
+	if ref.ID != "" && info.ID != ref.ID { // check here, because a plugin without IDs would ignore ref.ID
 		return errOtherID(info.ID, ref.ID)
 	}
 	use, release := l.holdForRequest(ref.Principal, id)

@@ -18,7 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 )
 
-// hostFolder makes a folder that all users can write to. Its file private belongs to root, and theirs to the ID of the image's app.
+// hostFolder makes a folder that all users can write to. It holds two files: "private" belongs to root, and "theirs"
+// belongs to the UID of the image's user "app".
 func (r *rig) hostFolder(name string) string {
 	r.t.Helper()
 	path := filepath.Join(r.folder, name)
@@ -107,7 +108,7 @@ func TestConfinedRootMaySetBitsWhereTheyHaveNoEffect(t *testing.T) { //nolint:pa
 	r.expect(s, "")
 }
 
-// The setuid programs that a container leaves in its own volumes are out of reach, or have no effect.
+// If a container leaves setuid programs in its own volumes, other users either can't reach them or gain nothing by running them.
 func TestConfinedRootLeavesNoWayToRoot(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
@@ -165,7 +166,7 @@ func TestConfinedRootGetsNothingElse(t *testing.T) {
 	r.expect(s, itoa(firstID))
 }
 
-// An entrypoint like that of PostgreSQL finds its data again, whichever way it runs next time.
+// An entrypoint like PostgreSQL's finds its data again on the next run, whether or not that run uses a user namespace.
 func TestStockEntrypointKeepsItsData(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
@@ -191,7 +192,7 @@ func TestEmptyVolumeGetsTheImagesFolder(t *testing.T) {
 	const show = "ls -A; stat -c %u:%a . seed deep deep/tool; readlink link"
 	for _, trust := range []containerizer.Trust{asRoot, inNamespace} {
 		name := fmt.Sprint("v", trust)
-		if err := os.MkdirAll(r.addVolume(name)+"/.mezzo-draft/deep", 0o700); err != nil { // of a launch that was killed
+		if err := os.MkdirAll(r.addVolume(name)+"/.mezzo-draft/deep", 0o700); err != nil { // left by a launch that was killed
 			t.Fatal(err)
 		}
 		run(name, "", trust, name, "/data", show+"; rm seed", "deep link seed 4321:750 4321:640 0:2755 0:755 /etc/passwd")
@@ -222,7 +223,8 @@ func TestVolumesOfTheImageStayWritable(t *testing.T) {
 	}
 }
 
-// mezzo-init enters the working directory as the machine's root, which could take the command past a closed folder.
+// mezzo-init changes to the working directory as the machine's root. That must not get the command past a folder that
+// the command itself can't enter.
 func TestConfinedRootStartsBehindNoClosedFolder(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)

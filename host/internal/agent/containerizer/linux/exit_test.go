@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// An agent of the release notes in the status file that it's about to kill a container. If it dies then, the next one does that.
+// An agent of an earlier release writes to the status file that it's about to kill a container. If that agent dies before
+// the kill, the next agent kills the container.
 func TestDestroyedBeforeRestart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

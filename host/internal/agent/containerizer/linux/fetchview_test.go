@@ -95,7 +95,8 @@ func emptyNetwork(t *testing.T) string {
 	return path
 }
 
-// A download never falls back to the machine's network, nor to what the cache has from there or from another principal.
+// A download for a task with its own network never falls back to the machine's network. It also never uses a cached file
+// that came from the machine's network, or that another principal downloaded.
 func TestIsolatedFetchingFromServers(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))

@@ -59,7 +59,8 @@ func TestUsersResolveInTheImage(t *testing.T) {
 	r.expect(r.inImage("large", "plain", "70000", inNamespace, "id -u"), "failed: only IDs up to 65535")
 }
 
-// Without a namespace or the right to be root, a name means the machine's account, and nothing else leads to the machine's IDs.
+// If a task has neither a user namespace nor the right to be root, a user name that exists on the machine means the
+// machine's account. The image can't select the machine's IDs in any other way.
 func TestImageCantChooseIDsOfTheMachine(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
@@ -209,12 +210,12 @@ func TestHomeWithoutAnImage(t *testing.T) {
 	r.expect(own, "/own")
 }
 
-// A team gets no group of the machine with group-add.
+// A team's task can't use group-add to join one of the machine's groups.
 func TestGroupAdd(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
 	r.addImage(t, "plain", v1.Config{})
-	path := r.hostFolder("host") // the group root may read its file private
+	path := r.hostFolder("host") // the root group can read the file "private" in this folder
 	for id, tt := range map[string]struct {
 		user         string
 		trust        containerizer.Trust

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Opening the output again by any of its names neither erases it nor writes over it.
+// Reopening stdout or stderr, by any of their paths, neither truncates nor overwrites the earlier output.
 func TestReopenedOutput(t *testing.T) {
 	t.Parallel()
 	const (
@@ -37,7 +37,7 @@ func TestReopenedOutput(t *testing.T) {
 	}
 }
 
-// A process that has given up root can still open the output, as nginx's workers do. Nothing else of mezzo-init's is in reach.
+// A process that has dropped root can still open stdout, as nginx's workers do. It can't reach mezzo-init's other file descriptors.
 func TestReopenedOutputAfterDroppingRoot(t *testing.T) {
 	t.Parallel()
 	r, _ := withImage(t, map[string]string{
@@ -50,7 +50,7 @@ func TestReopenedOutputAfterDroppingRoot(t *testing.T) {
 	}
 }
 
-// What a command wrote before its container was destroyed is in the file when the end is reported.
+// Everything that a command wrote before its container was destroyed is in the output file by the time the exit is reported.
 func TestOutputOfDestroyedContainers(t *testing.T) {
 	t.Parallel()
 	r := withNames(t)

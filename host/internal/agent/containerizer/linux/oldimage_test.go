@@ -12,7 +12,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// ageImages rewrites the descriptions of all images as the agents did that knew no VOLUME, and restarts.
+// ageImages rewrites all images' descriptions in the format of older agents, which didn't support VOLUME. It then restarts the agent.
 func (r *rig) ageImages() {
 	r.t.Helper()
 	paths, _ := filepath.Glob(r.config.Images.Folder + "/images/*.json")

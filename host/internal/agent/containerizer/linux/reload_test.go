@@ -26,7 +26,8 @@ func (p pausing) Isolate(context.Context, isolator.IsolateRequest) error {
 	return nil
 }
 
-// A container that waits for its release ends with the runtime's process. So a reload waits for the launch, and a crash fails it.
+// A container whose command hasn't started yet dies with the runtime's process. So reloading the runtime waits for
+// the launch to finish, and a crash of the runtime fails the launch.
 func TestRuntimeEndsDuringLaunch(t *testing.T) {
 	t.Parallel()
 	p := pausing{newRecorder("pausing", &journal{}), make(chan struct{}), make(chan struct{})}
@@ -65,7 +66,8 @@ func TestRuntimeEndsDuringLaunch(t *testing.T) {
 	}
 }
 
-// A reload ends a guest's running check with all its processes, and that doesn't count against the task.
+// Reloading the runtime kills all processes of a running check in a guest (a nested container without its own mezzo-init).
+// That doesn't count as a failed check.
 func TestReloadSkipsRunningCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

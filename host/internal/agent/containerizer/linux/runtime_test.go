@@ -26,9 +26,9 @@ type agent struct {
 	plugins *plugin.Host
 }
 
-// newAgent starts the runtime as an agent does. Its program is next to mezzo-init.
+// newAgent starts the runtime plugin as a real agent does. The plugin's program is in the same folder as mezzo-init.
 func newAgent(c launcher.Config) (*agent, error) {
-	sockets, err := os.MkdirTemp(filepath.Dir(c.InitPath), "p") // a short path, which also goes if this process is killed
+	sockets, err := os.MkdirTemp(filepath.Dir(c.InitPath), "p") // a short path that's cleaned up even if this process is killed
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (a *agent) Close() error {
 	return a.Launcher.Close()
 }
 
-// Containers would stay in the plugin's cgroup, and end with it.
+// The runtime plugin can't have its own cgroup, because containers would stay in that cgroup and be killed with the plugin.
 func TestRuntimeCantHaveCgroup(t *testing.T) {
 	t.Parallel()
 	sockets, err := os.MkdirTemp(filepath.Dir(initPath), "p")

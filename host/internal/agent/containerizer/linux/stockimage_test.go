@@ -29,14 +29,14 @@ import (
 // firstID is the machine's ID for root in user namespaces.
 const firstID = 0x70000000
 
-// entry is a file in a layer. The names of folders end with a slash, and the content of links begins with an arrow.
+// entry is a file in a layer. A folder's name ends with a slash, and a symlink's content starts with an arrow (->).
 type entry struct {
 	name, content string
 	mode          int64
 	owner         int
 }
 
-// stockFiles returns busybox with a setuid su, and accounts of which some have the IDs of the machine's.
+// stockFiles returns an image's files: busybox, a setuid su, and accounts. Some of the accounts use IDs that also exist on the machine.
 func stockFiles(t *testing.T) []entry {
 	t.Helper()
 	busybox, err := os.ReadFile("/bin/busybox")
@@ -90,7 +90,7 @@ func layerOf(t *testing.T, entries []entry) v1.Layer {
 	return static.NewLayer(b.Bytes(), types.DockerUncompressedLayer)
 }
 
-// ownNetworks gives a network to the containers whose ids say so.
+// ownNetworks is an isolator that gives a network namespace to each container with "network" in its ID.
 type ownNetworks struct{ *recorder }
 
 func (i ownNetworks) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
@@ -101,7 +101,7 @@ func (i ownNetworks) Prepare(ctx context.Context, s isolator.Spec) (isolator.Pla
 	return plan, err
 }
 
-// withRegistry returns a rig that pulls the images of addImage. Its driver has the volumes of addVolume.
+// withRegistry returns a rig that can pull the images from addImage, and mount the volumes from addVolume.
 func withRegistry(t *testing.T, change ...func(*launcher.Config)) *rig {
 	t.Helper()
 	return newRig(t, append([]func(*launcher.Config){func(c *launcher.Config) {
@@ -147,7 +147,7 @@ func (r *rig) addVolume(volume string) string {
 	return path
 }
 
-// inImage returns a container with an image. Without a user, it runs as the image's.
+// inImage returns the spec of a container with an image. If user is empty, the container runs as the image's user.
 func (r *rig) inImage(id, image, user string, trust containerizer.Trust, command string) containerizer.Spec {
 	s := r.shell(id, command)
 	s.Image, s.User, s.Trust = &containerizer.Image{Name: image}, user, trust
@@ -171,7 +171,7 @@ func (r *rig) result(s containerizer.Spec) string {
 	return strings.Join(strings.Fields(r.read(s.ID, "stdout")), " ")
 }
 
-// expect runs a container. wanted is its whole output, or "failed: " and a part of the reason.
+// expect runs a container and checks the result. wanted is either the whole output, or "failed: " followed by part of the error.
 func (r *rig) expect(s containerizer.Spec, wanted string) {
 	r.t.Helper()
 	got := r.result(s)

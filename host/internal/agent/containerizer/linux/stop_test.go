@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
 )
 
-// worker is a script that reports each SIGTERM, and then ends once the sandbox has the file go. Its only child is a sleep that ignores the signal.
+// worker is a script that reports each SIGTERM. After a SIGTERM, it exits once the sandbox has a file named "go". Its only
+// child is a sleep that ignores the signal.
 const worker = `trap 'echo $1 signaled; stop=1' TERM; echo $1 ready
 until [ "$stop" ] && [ -e go ]; do (trap '' TERM; exec sleep 0.02); done 2>/dev/null; echo $1 done`
 
@@ -63,7 +64,8 @@ func eachKind(t *testing.T, f func(t *testing.T, r *rig, spec func(command strin
 	}
 }
 
-// The shell dies at once. Its child, one in another session and a daemon each get the signal once, and all the time that they need.
+// The shell dies at once. Its child, a process in another session and a daemon each get the signal exactly once, and
+// then get as much time to exit as they need.
 func TestGraceCoversAllProcesses(t *testing.T) {
 	t.Parallel()
 	names := []string{"child", "session", "daemon"}
@@ -80,7 +82,7 @@ func TestGraceCoversAllProcesses(t *testing.T) {
 		if s.ID != "posix" {
 			r.restart()
 		}
-		r.stopTask(s.ID, false) // as the next agent does
+		r.stopTask(s.ID, false) // a restarted agent calls Stop again
 		r.letGo(s.ID)
 		exited, stdout := want[containerizer.Exited](r, s.ID), r.read(s.ID, "stdout")
 		if exited.WaitStatus != int(syscall.SIGTERM) || strings.Count(stdout, " signaled") != 3 || strings.Count(stdout, " done") != 3 {
@@ -108,7 +110,7 @@ func TestKillEndsGrace(t *testing.T) {
 	})
 }
 
-// An executor has been told to end, so it gets no signal. What it leaves behind does.
+// An executor that has already been told to exit gets no signal. The processes that it leaves behind do get the signal.
 func TestGraceAfterToldCommand(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, r *rig, spec func(string) containerizer.Spec) {
@@ -118,7 +120,7 @@ func TestGraceAfterToldCommand(t *testing.T) {
 		r.awaitOutput(s.ID, "executor ready")
 		r.letGo(s.ID)
 		r.stopTask(s.ID, true)
-		if err := r.c.Kill(t.Context(), s.ID, syscall.SIGCONT); err != nil { // it comes after Stop, and does nothing to the worker
+		if err := r.c.Kill(t.Context(), s.ID, syscall.SIGCONT); err != nil { // this signal arrives after Stop, and doesn't affect the worker
 			t.Fatal(err)
 		}
 		if exited, stdout := want[containerizer.Exited](r, s.ID), r.read(s.ID, "stdout"); exited.WaitStatus != 7<<8 || !strings.HasSuffix(stdout, "left done\n") {
@@ -127,7 +129,7 @@ func TestGraceAfterToldCommand(t *testing.T) {
 	})
 }
 
-// Other signals start no grace period, so the command's end takes the rest along.
+// A signal sent with Kill starts no grace period, so the remaining processes are killed as soon as the command exits.
 func TestNoGraceWithoutStop(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, r *rig, spec func(string) containerizer.Spec) {
@@ -141,7 +143,8 @@ func TestNoGraceWithoutStop(t *testing.T) {
 	})
 }
 
-// In an image, a command that handles the signal ends its children in its own order. A shell can't while it waits for one in the foreground.
+// In an image, a command that handles the signal gets to stop its children in the order that it chooses. A shell can't
+// do that while it's waiting for a foreground child, so that child gets the signal too.
 func TestServerStopsItsChildren(t *testing.T) {
 	t.Parallel()
 	r := withNames(t)

@@ -21,7 +21,7 @@ import (
 
 const showFirstID = "awk '{print $2}' /proc/self/uid_map"
 
-// withRanges returns a rig whose shared range of IDs begins at first. It has the image plain.
+// withRanges returns a rig whose shared range of IDs begins at first. The rig has an image named "plain".
 func withRanges(t *testing.T, first uint32) *rig {
 	t.Helper()
 	r := withRegistry(t, func(c *launcher.Config) {
@@ -87,7 +87,8 @@ func TestPrincipalsHaveTheirOwnIDs(t *testing.T) {
 	}
 }
 
-// With room for two ranges, some of these names have the same hash. Each keeps its range, whoever comes first after a restart.
+// Only two ranges are available, so at least two of these principals hash to the same range. Each principal still gets
+// its own range, and keeps it no matter who launches first after a restart.
 func TestRangesOfIDsAreNeverShared(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][2]string{{"a", "b"}, {"a", "c"}, {"b", "c"}} {
@@ -102,7 +103,7 @@ func TestRangesOfIDsAreNeverShared(t *testing.T) {
 	}
 }
 
-// A driver's volume can be reached in other ways than through its mount point.
+// A driver's volume may also be mounted elsewhere, so root in a user namespace must not be able to leave setuid programs in it.
 func TestConfinedRootSetsNoBitsInForeignVolumes(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t, func(c *launcher.Config) { c.PrivateVolumes = nil })
@@ -157,7 +158,8 @@ func TestTaskWithoutItsNamespaceLearnsTheRemedy(t *testing.T) {
 	}
 }
 
-// A launch was killed when it had moved a part of its complete copy into place.
+// A launch copied the image's files to a draft folder in the volume, and was killed while moving them into place. The
+// next launch finishes the move.
 func TestInterruptedCopyToVolumeIsFinished(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
