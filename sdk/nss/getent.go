@@ -35,7 +35,7 @@ const (
 // entry is a parsed line in the format of /etc/passwd or /etc/group.
 type entry struct {
 	name, id            string
-	gid, fullName, home string // only of users
+	gid, fullName, home string // these fields are empty for a group
 }
 
 func (e *entry) user() *user.User {

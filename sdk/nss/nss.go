@@ -96,7 +96,7 @@ func Names(ctx context.Context, in Database, ids ...uint32) (map[uint32]string, 
 	all, err := query(ctx, in, keys...)
 	names := map[uint32]string{}
 	for _, e := range slices.Backward(all) {
-		id, _ := strconv.ParseUint(e.id, 10, 32) // query has checked it
+		id, _ := strconv.ParseUint(e.id, 10, 32) // query has already validated the ID
 		names[uint32(id)] = e.name
 	}
 	return names, err

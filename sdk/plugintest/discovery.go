@@ -94,7 +94,7 @@ func (p *ablePlugin) serveNames(queryKey, answerKey string, address net.IP) stri
 				return
 			}
 			if answer := signedAnswer(query[:n], queryKey, answerKey, address); answer != nil {
-				_, _ = conn.WriteTo(answer, from) // the resolver asks again
+				_, _ = conn.WriteTo(answer, from) // if this fails, the resolver retries
 			}
 		}
 	}()

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/plugintest"
 )
 
-// Plugins of different kinds pass the checks of shared documents, which are skipped for a plugin that reads none.
+// Plugins of different kinds pass the shared document checks. Those checks are skipped for a plugin that doesn't read documents.
 func TestDocuments(t *testing.T) {
 	t.Parallel()
 	for _, p := range [][2]string{{"authorizer", "reads"}, {"allocator", "reads"}, {"isolator", "reads"}, {"hook", "reads"}, {"secret", "good"}} {
@@ -26,7 +26,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// A plugin gets the documents of the options in the other checks, too.
+// The plugin also gets Options.Documents in checks that aren't about documents.
 func TestSuppliedDocuments(t *testing.T) {
 	t.Parallel()
 	poison := document.Document{Key: document.Key{Owner: plugintest.Owner, Name: "poison"}, Version: 1, Audience: document.Cluster}

@@ -87,7 +87,7 @@ func checkSecrets(p *ablePlugin) {
 // keeps checks that secret doesn't appear in any file in the plugin's data folder or the container's sandbox.
 func (p *ablePlugin) keeps(c *launched, secret string) {
 	forms := []string{secret}
-	for shift := range 3 { // base64 depends on where a text starts
+	for shift := range 3 { // the secret's base64 form depends on its offset in the encoded data
 		forms = append(forms, base64.StdEncoding.EncodeToString([]byte(secret[shift:shift+18])))
 	}
 	for _, top := range []string{p.dir, c.sandbox} {
@@ -95,7 +95,7 @@ func (p *ablePlugin) keeps(c *launched, secret string) {
 			if err != nil || !entry.Type().IsRegular() {
 				return nil //nolint:nilerr // files come and go
 			}
-			text, _ := os.ReadFile(path) // as above
+			text, _ := os.ReadFile(path) // the file may have been deleted by now
 			for _, form := range forms {
 				if bytes.Contains(text, []byte(form)) {
 					p.bench.errorf("the file %s has the command's secret", path)

@@ -62,7 +62,7 @@ func checkTerminal(p *ablePlugin) {
 // session is a call of Enter.
 type session struct {
 	container *launched
-	id, dir   string // the folder has the sockets, and files with what came through them
+	id, dir   string // dir holds the session's sockets, and files with the output received on them
 	ended     chan waited
 	written   chan error // gets a value when stdout has ended
 	leave     context.CancelFunc
@@ -94,7 +94,7 @@ func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string
 		return p.listen(s.dir, name, func(conn net.Conn) {
 			f, err := os.Create(filepath.Join(s.dir, name+".txt"))
 			if err == nil {
-				_, _ = io.Copy(f, conn) // the file shows what's missing
+				_, _ = io.Copy(f, conn) // if the copy fails, the check notices the missing output
 				err = f.Close()
 			}
 			done <- err

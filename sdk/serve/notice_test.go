@@ -18,7 +18,8 @@ func (noticer) TakeBack(context.Context, allocator.TakeBackRequest) ([]allocator
 	return []allocator.Notice{{Framework: "f", Agent: "a", Tasks: []string{"t"}}}, nil
 }
 
-// A notice and a snapshot can cross on the stream. The next snapshot is made after the host has got the notice.
+// A notice and a snapshot can cross on the stream, so the snapshot may lack the notice. The loop must ask for another
+// snapshot, which the host makes after it has received the notice.
 func TestSnapshotThatCrossesNoticesIsRepeated(t *testing.T) {
 	t.Parallel()
 	out := make(chan *outgoing, 10)

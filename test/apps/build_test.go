@@ -51,7 +51,7 @@ func buildersFolder(t *testing.T) string {
 	return cache
 }
 
-// followTutorial runs the tutorial as a team's member, on two machines with a front door. A client asks for the page all the while.
+// followTutorial runs the tutorial as a team member, on two machines with a front door. Meanwhile, a client keeps requesting the page.
 const followTutorial = `
 cluster 2
 teams shop
@@ -102,7 +102,8 @@ func codeIn(page, language string) (code string) {
 	return code
 }
 
-// saveTutorialImages puts stand-ins for the tutorial's stock images into a folder. Python's has the packages that pip would download.
+// saveTutorialImages saves stand-ins for the tutorial's stock images in dir. The Python image includes the packages
+// that pip would otherwise download.
 func saveTutorialImages(t *testing.T, dir, installed string) {
 	t.Helper()
 	saveComposeImages(t, dir, installed)
@@ -119,7 +120,7 @@ func saveTutorialImages(t *testing.T, dir, installed string) {
 	check(t, tarball.WriteToFile(filepath.Join(dir, "python.tar"), name.MustParseReference("docker.io/library/python:3.15-slim"), image))
 }
 
-// builtProject is a Compose project whose services print what their images have. All but "other" have the same build.
+// builtProject is a Compose project whose services print their images' contents. All services except "other" share one build.
 const builtProject = `
 mkdir -p shop/app
 head -c 3M /dev/urandom >shop/app/ballast1
@@ -165,7 +166,7 @@ laptop $(login)
 laptop buildah pull --quiet docker-archive:shared/box.tar
 `
 
-// badBuilds deploys and sends nothing.
+// badBuilds tries builds and pushes that must fail. They must not deploy a job or upload any data.
 const badBuilds = `
 refused 'no image builder; install Docker' on 9 env PATH=/mnt/bin mezzo job run shop
 refused 'build shop/web: .buildah build. failed' laptop env TARGET=broken mezzo job run shop
@@ -179,7 +180,7 @@ m job plan shop | grep 'shop/web: new job'
 echo "after bad input and a plan: $(m job status -o json | jq length) jobs, $(m image list -o json | jq .used) bytes"
 `
 
-// goodBuilds breaks the first transfer after 5 MB, and then changes the project.
+// goodBuilds resets the first image upload after 5 MB, and then changes the project.
 const goodBuilds = `
 on 9 nft -f - <<-END
 table ip cut {

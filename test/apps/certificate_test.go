@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// pebblePrelude runs an ACME server outside the cluster. For it, all names lead to m1, unless `resolve NAME ADDRESS` says otherwise.
+// pebblePrelude runs an ACME server outside the cluster. That server resolves every name to m1, unless `resolve NAME
+// ADDRESS` sets another address.
 const pebblePrelude = `
 # self_sign NAME ALTERNATIVES makes NAME.key and NAME.pem.
 self_sign() {

@@ -135,7 +135,7 @@ func TestComposeAnswersAsOnDocker(t *testing.T) {
 		`^agents: m1 m2; agents with the pages: 1$`, `^on the user's machine: first$`, `\bshop_guest_book_db-data\b`)
 }
 
-// saveComposeImages puts the project's images into a folder. They are made of the packages that are installed in another.
+// saveComposeImages saves the project's images in dir. It builds them from the packages in the installed folder.
 func saveComposeImages(t *testing.T, dir, installed string) {
 	t.Helper()
 	bin, _ := filepath.Glob(filepath.Join(installed, "postgres/usr/lib/postgresql/*/bin")) // the pattern is valid
@@ -163,7 +163,7 @@ func saveComposeImages(t *testing.T, dir, installed string) {
 	save("guestbook", postgres, v1.Config{User: "app", Cmd: []string{"busybox", "httpd", "-f", "-p", "3000", "-h", "/app"}})
 }
 
-// composeFiles returns a layer with what Debian's packages lack, and the application.
+// composeFiles returns a layer with the application, and with the files that Debian's packages don't provide.
 func composeFiles(t *testing.T) v1.Layer {
 	t.Helper()
 	var b bytes.Buffer

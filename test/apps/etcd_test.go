@@ -58,8 +58,8 @@ func saveEtcdImage(t *testing.T, dir string) {
 	check(t, tarball.WriteToFile(filepath.Join(dir, "etcd:latest.tar"), name.MustParseReference("etcd:latest"), image))
 }
 
-// The example job keeps its quorum through an update and through two drains at once, and regains it after all machines restart. Its names
-// work for its team, and tell another team nothing.
+// The example job keeps its quorum through an update and through two drains at once, and regains it after all machines
+// restart. The job's DNS names resolve for its own team, and reveal nothing to another team.
 func TestEtcdIsOneJob(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared := t.TempDir()
 	saveEtcdImage(t, shared)

@@ -80,7 +80,7 @@ func saveHAProxyImage(t *testing.T, dir string) {
 	}
 }
 
-// routedService is a job file whose page takes a while, and has a text and the client's address.
+// routedService writes a job file for a web service. Its page responds slowly, and shows a given text and the client's address.
 const routedService = `
 cat >web.hcl <<-'END'
 variable "text" {}
@@ -110,7 +110,8 @@ get() { curl -fsS -m 20 -d x -H 'X-Forwarded-For: 192.0.2.1' -H "Host: ${1:-shop
 instances() { as shop-dev job status web -o json | jq -c '[.instances[].id]'; }
 `
 
-// A door from an image serves a job through a canary update, a drain and its own replacement, and while there is no scheduler.
+// A front door that runs from an image keeps serving a job during a canary update, a drain, the door's own replacement,
+// and a scheduler outage.
 func TestFrontDoor(t *testing.T) {
 	shared := t.TempDir()
 	saveHAProxyImage(t, shared)

@@ -142,7 +142,7 @@ func TestAddressesLastForTwoTeams(t *testing.T) {
 		`^exposed: open$`, `^alone: open$`)
 }
 
-// The range has four addresses, so an ended one is used again at once.
+// The range has only four addresses, so the address of an ended container is reused right away.
 func TestFreshAnswerWinsInAFullRange(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), lastingPrelude+`
@@ -171,8 +171,9 @@ func TestFreshAnswerWinsInAFullRange(t *testing.T) {
 		`^after a fresh answer: other$`, `^without one: two$`)
 }
 
-// lastingScript replaces a server again and again, and each time measures how long its first address lags behind DNS. Then it compares the
-// throughput to that address with that to the server's own, in turns. Both containers are on one machine, where a translation weighs most.
+// lastingScript replaces a server repeatedly, and each time measures how long the server's first address lags behind
+// DNS. It then alternates between measuring throughput to that old address and to the server's current address. Both
+// containers are on one machine, where the cost of address translation is most visible.
 const lastingScript = lastingPrelude + `
 cluster 1
 teams shop
@@ -195,8 +196,8 @@ eventually "rate direct $own_address"
 for _ in $(seq $rounds); do echo "rates $(rate client $first_address) $(rate direct $own_address)"; done
 `
 
-// BenchmarkLastingAddress measures how soon an old address leads to a ready replacement, and its throughput against that of a client
-// without redirects. Each iteration is one round of both, so use -benchtime 9x or so.
+// BenchmarkLastingAddress measures how soon an old address reaches a ready replacement. It also compares throughput to that
+// address with the throughput of a client without redirects. Each iteration measures both once, so use about -benchtime 9x.
 func BenchmarkLastingAddress(b *testing.B) {
 	rounds := 0
 	for b.Loop() {

@@ -100,7 +100,8 @@ END
 python3 receive.py 2>/dev/null &
 `
 
-// One command installs monitoring on a new cluster. A crash loop reaches a webhook and a mail server, and only the job's team sees its day.
+// One command installs monitoring on a new cluster. An alert about a crash loop reaches a webhook and a mail server.
+// Only the job's own team can see the job's metrics for the last day.
 func TestInstallMonitoring(t *testing.T) {
 	shared := t.TempDir()
 	saveMonitoringImage(t, shared, "prometheus", "prometheus")

@@ -12,8 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// refuseMappedOverlays makes the programs that this goroutine starts see what Linux 5.15 answers to an overlay of an ID-mapped mount.
-// A filter can't follow pointers, so it knows the overlays of containers by their flags, and refuses those without user namespaces, too.
+// refuseMappedOverlays makes an overlay on an ID-mapped mount fail as it does on Linux 5.15, for programs that this
+// goroutine starts. A seccomp filter can't follow pointers, so it recognizes a container's overlay by the mount flags.
+// As a result, it also refuses the overlays of containers without a user namespace.
 func refuseMappedOverlays(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()      // the thread ends with the test
@@ -33,7 +34,8 @@ func refuseMappedOverlays(t *testing.T) {
 	}
 }
 
-// On a kernel like Ubuntu 22.04's, a team runs a Compose file like the guide's first, and its volume lasts. Disk limits still hold.
+// On a kernel like Ubuntu 22.04's, a team can run a Compose file like the guide's first example, and the volume keeps
+// its data. Disk limits still apply.
 func TestComposeWithoutMappedOverlays(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared := t.TempDir()
 	saveServers(t, shared)

@@ -61,7 +61,7 @@ func saveServers(t *testing.T, dir string) {
 	check(t, tarball.WriteToFile(filepath.Join(dir, "servers:latest.tar"), tag, image))
 }
 
-// serversFiles returns a layer with what Debian's packages lack.
+// serversFiles returns a layer with the files that Debian's packages don't provide.
 func serversFiles(t *testing.T) v1.Layer {
 	t.Helper()
 	var b bytes.Buffer

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// shopJobs runs the team shop's Redis on m1, its PostgreSQL on m2, and a web server on each machine. For each request, a web server
-// stores a customer's card in both, and answers with how many each of them has.
+// shopJobs runs the shop team's Redis on m1, its PostgreSQL on m2, and a web server on each machine. For each request,
+// a web server stores a customer's card in both databases, and responds with the number of cards in each.
 const shopJobs = `
 on 2 iptables -P FORWARD DROP # as on a machine with Docker
 redis() {
@@ -74,7 +74,8 @@ webs=$(forwarded web)
 eventually visit
 `
 
-// shopIsolation tries the shop's servers from another team's tasks. Each way is first shown to work for somebody who may use it.
+// shopIsolation tries to reach the shop's servers from another team's tasks. It first shows that each route works for a
+// client that is allowed to use it.
 const shopIsolation = `
 # probe USER JOB MACHINE SETTING runs a task from which to try ports.
 probe() {
@@ -142,7 +143,7 @@ echo "cards on the cable: $(grep -ac card-of-a-customer cable.pcap)"
 for peer in 1 3; do echo "packets in the tunnel to m$peer: $(tcpdump -nr cable.pcap udp port 5054 and host 10.7.0.$peer 2>/dev/null | wc -l)"; done
 `
 
-// shopOutages takes all daemons and plugins away, and then the machines.
+// shopOutages stops all daemons and plugins, and then the machines themselves.
 const shopOutages = `
 instances() { for job in redis db web; do as shop-dev job status $job -o json | jq -er '.instances[].id'; done | sort; }
 start_all() { launch 2 join; launch 3 join; serve 1 init; as admin wait --agents 3 --timeout 2m; }

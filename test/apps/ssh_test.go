@@ -25,7 +25,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// sshPrelude has workspaces on m2, and two laptops that reach only the master. alice has a saved login, and bob has variables.
+// sshPrelude sets up workspaces on m2, and two laptops that can reach only the master. alice uses a saved login, and
+// bob uses environment variables.
 const sshPrelude = `
 cluster 2
 as admin agents deactivate m1 >/dev/null

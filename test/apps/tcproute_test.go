@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Redis keeps its address through a crash and a move. The port is one job's, for as long as its team has the right to it.
+// Redis keeps its address through a crash and a move. The port belongs to one job for as long as the job's team may use that port.
 func TestTCPRoute(t *testing.T) {
 	shared := t.TempDir()
 	saveHAProxyImage(t, shared)

@@ -117,7 +117,7 @@ redis 6379 PING || true
 wait $forwarding || echo "the command has ended with $?"
 `
 
-// From a laptop that reaches only the master, a member uses Redis and other servers, until that person is only a viewer.
+// From a laptop that reaches only the master, a team member uses Redis and other servers. Access ends when the member becomes a viewer.
 func TestForward(t *testing.T) {
 	shared := t.TempDir()
 	saveServers(t, shared)

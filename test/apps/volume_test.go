@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// saveDebianImage puts an image into a folder that has Debian's base system, busybox, and some more of the layers in test/workloads/install.
+// saveDebianImage saves an image in dir. The image has Debian's base system, busybox, and the named layers from test/workloads/install.
 func saveDebianImage(t *testing.T, dir, as string, config v1.Config, more ...string) {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -198,7 +198,7 @@ intact() {
 }
 `
 
-// Whatever goes wrong with a backup or a restore says why, and leaves the old data in use.
+// A backup or a restore that fails reports why, and leaves the old data in use.
 func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, withRestic(t), "cluster 2; teams shop other"+volumesPrelude+notesJob+`
 		refused 'no backup|unable to open|does not exist' dev job volume restore shop_notes

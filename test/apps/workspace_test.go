@@ -109,7 +109,7 @@ as olga workspace delete bob --yes
 eventually '! as olga job volume list | grep workspace-of-bob'
 `
 
-// A workspace keeps its home through lost connections, stops and the absence of its machine. It's its person's alone.
+// A workspace keeps its home folder when connections drop, when it stops, and while its machine is away. Only its owner can use it.
 func TestWorkspace(t *testing.T) {
 	shared := t.TempDir()
 	bare, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}})

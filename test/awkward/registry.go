@@ -47,8 +47,8 @@ type Quirks struct {
 
 // Values for Trouble that aren't HTTP statuses.
 const (
-	Reset = -1 // before the answer
-	Cut   = -2 // in its body
+	Reset = -1 // reset the connection before the response
+	Cut   = -2 // reset the connection in the middle of the response body
 )
 
 // Registry serves one image under every name.
@@ -63,7 +63,7 @@ type Registry struct {
 	scheme           string
 	manifest         []byte
 	mediaType        string
-	config           string            // its digest
+	config           string            // the digest of the image's config
 	blobs            map[string][]byte // by digest
 	epoch            atomic.Int64      // tokens and signed URLs from earlier epochs have expired
 	mu               sync.Mutex

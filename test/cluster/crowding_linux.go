@@ -15,7 +15,7 @@ func Stretch(t testing.TB) func(limit time.Duration) time.Duration {
 	began, before := time.Now(), othersCPUTime(t)
 	return func(limit time.Duration) time.Duration {
 		t.Helper()
-		const most = 0.9 // so that a test can still fail
+		const most = 0.9 // cap the share, so that the limit stays finite and a test can still time out
 		taken := (othersCPUTime(t) - before) / (time.Since(began).Seconds() * float64(runtime.NumCPU()))
 		return time.Duration(float64(limit) / (1 - min(max(taken, 0), most)))
 	}
@@ -39,7 +39,7 @@ func othersCPUTime(t testing.TB) float64 {
 	const ticksPerSecond = 100
 	seconds := machine.CPUTotal.User + machine.CPUTotal.Nice + machine.CPUTotal.System + machine.CPUTotal.SoftIRQ + machine.CPUTotal.Steal
 	for _, p := range visible {
-		if s, err := p.Stat(); err == nil { // otherwise it has ended, and counts for its parent
+		if s, err := p.Stat(); err == nil { // on error, the process has ended, and its time counts toward its parent
 			seconds -= s.CPUTime() + float64(s.CUTime+s.CSTime)/ticksPerSecond
 		}
 	}

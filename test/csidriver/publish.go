@@ -35,7 +35,7 @@ func (d *Driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRe
 		return &csi.NodePublishVolumeResponse{}, nil
 	}
 	if !d.NeedsTarget {
-		if err := os.Mkdir(r.GetTargetPath(), 0o755); err != nil && !errors.Is(err, os.ErrExist) { // its parent is the caller's job
+		if err := os.Mkdir(r.GetTargetPath(), 0o755); err != nil && !errors.Is(err, os.ErrExist) { // the caller must create the parent folder
 			return nil, err
 		}
 	}

@@ -68,7 +68,7 @@ func TestInitJoinAndLeave(t *testing.T) {
 	s.expect(s.on(1, "mezzo master list"), "1 of 1 healthy", 1)
 	s.expect(s.on(1, strings.Replace(runJob, "once", "alone", 1)), "alone: run 1 succeeded", 1)
 
-	// A machine that has left can come back, also as another kind.
+	// A machine that has left can rejoin, even with a different set of daemons.
 	join(2, "--uses 1")
 	expectUnits(2, off, off, on)
 	s.on(1, "mezzo wait --agents 2")

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
-// publish puts the history and the work tree into a repository without tags, and makes git use that for Mezzo's URL. Go gets a new module cache,
-// because this repository isn't the real one. It takes other modules from the machine's cache.
+// publish copies the git history and the work tree into a repository without tags, and redirects Mezzo's URL to that repository.
+// Go gets a new module cache, because this repository isn't the real one. All other modules come from the machine's module cache.
 const publish = `export GOCACHE=$2 GOPROXY=file://$3/cache/download GOSUMDB=off GOPRIVATE=github.com/mezzo-cluster/mezzo
 	export GOMODCACHE=~/modules GOBIN=$4 GOFLAGS="$GOFLAGS -modcacherw" CGO_ENABLED=0
 	git config --global url."file://$HOME/origin".insteadOf https://github.com/mezzo-cluster/mezzo
@@ -39,7 +39,8 @@ func localCluster(user string) string {
 // ranBoth matches the output of localCluster.
 const ranBoth = `(?s)task 42.*once: run 1 succeeded`
 
-// What `go install` installs from a git URL runs a cluster on a machine that has nothing else, and creates a plugin with the SDK from that URL.
+// The programs that `go install` builds from a git URL can run a cluster on an otherwise empty machine. They can also
+// create a plugin that uses the SDK from the same URL.
 func TestInstallWithGo(t *testing.T) {
 	s := newSite(t)
 	repository, err := filepath.Abs("../..")
@@ -67,7 +68,7 @@ func TestInstallWithGo(t *testing.T) {
 		s.expect(s.run("mezzo plugin new hook mine"), "go mod tidy", 0)
 		s.run("(cd hook-mine; grep -q 'mezzo/sdk " + sdk + " h1:' go.sum; GOPROXY=off go build -o bin/hook-mine .; mezzo plugin verify --config local.hcl bin/hook-mine)")
 
-		// If the repository doesn't have the SDK, the command says what else to do, and that works.
+		// If the repository doesn't have the SDK, the command suggests an alternative, which must work.
 		advice := s.run(`rm -r ~/origin ~/modules/cache/vcs ~/modules/{,cache/download/}github.com/mezzo-cluster; git init -q --bare ~/origin
 			mezzo plugin new hook other`)
 		s.expect(advice, "unknown revision", 1)

@@ -77,7 +77,7 @@ func (s *site) runProject() project {
 	return p
 }
 
-// checkModules checks that only master1 uses the expression socket of nftables.
+// checkModules checks that only master1 uses the nftables "socket" expression.
 func (s *site) checkModules() {
 	s.t.Helper()
 	s.expect(s.on(master1, "cat /proc/modules"), `(?m)^nft_socket `, 1)
@@ -131,11 +131,11 @@ func (s *site) leave(before [3]state) {
 	}
 }
 
-// restore starts the cluster again on master1, whose service answers again with the data in its volume.
+// restore restores the cluster on master1 from the backup, and waits until the web service responds with its volume's old data.
 func (s *site) restore(p project) {
 	s.step("restore")
 	printed := s.on(master1, "mezzo cluster init --restore cluster.backup --key cluster.key --address master1")
-	s.openFirewalls(master1, printed) // it's still open
+	s.openFirewalls(master1, printed) // the firewall is still open, so init must print no commands
 	s.on(master1, loginLine.FindString(printed)+" --principal admin --secret-file admin-secret; mezzo cluster leave agent1 --yes")
 	s.expect(printed, "has its local volumes again: default_shop_web", 1)
 	s.awaitOutput("curl -sS -m 60 10.0.0.1:8080/cgi-bin/id", p.web)

@@ -33,8 +33,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// serveOutside starts what the machines find around them: a DNS server, www.example.com and registry.example.com.
-// The DNS server isn't at port 53, so a container gets its answers only through the resolver of its machine.
+// serveOutside starts the servers outside the cluster: a DNS server, www.example.com and registry.example.com. The DNS
+// server doesn't listen on port 53, so a container can only reach it through its machine's resolver.
 func (s *site) serveOutside() {
 	s.t.Helper()
 	s.start("dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --user=root --no-hosts --no-resolv --port=5300 --local=/#/ " +

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// state is what a machine gets back when it leaves its cluster, in lines.
+// state holds the network settings and firewall rules that must be restored when a machine leaves its cluster, as lines of text.
 type state struct{ network, rules []string }
 
 func (s *site) state(machine int) state {
 	s.t.Helper()
-	// The kernel changes these by itself. Its WireGuard turns off send_redirects until the next boot.
+	// Ignore the settings that the kernel changes by itself. For example, its WireGuard module turns off send_redirects until the next boot.
 	const ignored = `nf_conntrack_count|nf_log|stable_secret|tcp_fastopen_key|conf.all.send_redirects`
 	return state{
 		network: strings.Split(s.on(machine, `sysctl -a -r '^(net|user)\.' 2>/dev/null | grep -vE '`+ignored+`'

@@ -10,7 +10,7 @@ import (
 // bootVirtual starts two virtual machines, which get the addresses 10.0.0.1 and 10.0.0.2.
 func (s *site) bootVirtual(first, second string) {
 	s.t.Helper()
-	// A reboot can cut a connection without a word.
+	// A reboot can drop a connection silently, so ssh needs timeouts.
 	s.run(`printf '%s\n' 'ConnectTimeout 60' 'ServerAliveInterval 10' 'ServerAliveCountMax 18' >>~/.ssh/config`)
 	for i, name := range []string{first, second} {
 		s.start(fmt.Sprintf("unshare --mount virtual-machine %s %d %s", name, i+1, s.t.TempDir()))

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Clients without credentials get what allow_anonymous opens, and there only what the policies give their team.
+// Clients without credentials can only make the requests that allow_anonymous lists, and only if the policies allow those for their team.
 func TestAnonymousClients(t *testing.T) {
 	t.Parallel()
 	claimer := cluster.Login{Principal: "anonymous", Secret: "claimers-secret"}

@@ -152,7 +152,7 @@ deny contains "no raw packets" if "CAP_NET_RAW" in input.object.capabilities
 deny contains "not your namespace" if "namespace=db" in input.object.network_labels
 `
 
-// The answer about a task is the message that its launch would fail with.
+// When a client asks whether a task is allowed, a denial has the same message that launching the task would fail with.
 func TestAuthorizeLaunches(t *testing.T) {
 	t.Parallel()
 	s := guarded(t)

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// An agent pulls from a site's own registry, with its CA, token server, object store and credential helper. What it can't overcome ends in a
-// status that names the cause and the setting.
+// An agent pulls from a site's own registry, which has its own CA, token server, object store and credential helper. If
+// a pull fails anyway, the task's status names the cause and the relevant setting.
 func TestAwkwardRegistries(t *testing.T) {
 	t.Parallel()
 	const secret = "password-of-helper"

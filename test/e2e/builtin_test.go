@@ -35,7 +35,7 @@ func withOwnRuntime(t *testing.T, settings string, missing bool) (*cluster.Clust
 	return c, dir
 }
 
-// runtimeOf waits until the agent's runtime is ready with another process than before.
+// runtimeOf waits until the agent's runtime is ready, and its PID differs from before.
 func runtimeOf(t *testing.T, a *cluster.Agent, before int) (found pluginStatus) {
 	t.Helper()
 	cluster.Eventually(t, "the runtime is ready", func() error {

@@ -65,7 +65,7 @@ func TestRunChoosesRoleAndUser(t *testing.T) {
 	}
 }
 
-// The default user stays if it's allowed for this task, even though a plain task could only run as another one.
+// `mezzo run` keeps the default user if the policies allow it for this task, even though a plain task would need a different user.
 func TestRunKeepsAllowedUser(t *testing.T) {
 	t.Parallel()
 	site := guarded(t)

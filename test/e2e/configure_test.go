@@ -17,7 +17,7 @@ func TestConfigurationGuide(t *testing.T) {
 	new(cluster.Cluster).FollowTutorial(t, "configure.md", []string{"Variables", "Override settings on one machine"})
 }
 
-// A master's flags give its variables their values at every reload, and the file with values is read again.
+// On every reload, a master sets its variables from its flags again, and rereads the --var-file.
 func TestVariablesSurviveReload(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{})

@@ -34,7 +34,7 @@ func TestUnwritableDecisionLog(t *testing.T) {
 	c.Master.Start()
 	defer c.Master.End(syscall.SIGTERM)
 	list := func() string {
-		c.Mezzo("log-level", "normal") // a decision
+		c.Mezzo("log-level", "normal") // make the authorizer log a decision
 		return c.Mezzo("plugin", "list").Stdout
 	}
 	awaitText(t, list, "aren't reaching the decision log: .*permission denied")

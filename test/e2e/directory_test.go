@@ -31,8 +31,8 @@ case "$*" in
 esac
 `
 
-// startWithDirectory starts a cluster whose daemons have more accounts in NSS, in mount namespaces of their own. It returns the folder
-// with those accounts and with the daemons' getent.
+// startWithDirectory starts a cluster whose daemons run in their own mount namespaces, where NSS has extra accounts. It
+// returns the folder that holds those accounts and the daemons' getent.
 func startWithDirectory(t *testing.T) (*cluster.Cluster, string) {
 	t.Helper()
 	if found, _ := filepath.Glob("/usr/lib/libnss_extrausers.so*"); found == nil {
@@ -59,7 +59,7 @@ func TestUsersOfADirectory(t *testing.T) {
 	t.Parallel()
 	c, dir := startWithDirectory(t)
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
-	f.Launch(cluster.Shell("hangs", "true", cluster.User("hangs"))) // nobody else waits for it
+	f.Launch(cluster.Shell("hangs", "true", cluster.User("hangs"))) // this user's lookup hangs, which must not delay other tasks
 
 	out := f.Output(a, "alice", `echo $(id -u) $(id -G) $HOME $(stat -c %u:%g . stdout)`, cluster.User("dir-alice"))
 	if strings.TrimSpace(out) != "7001 7100 7101 /var/lib/extrausers/home 7001:7100 7001:7100" {
@@ -89,7 +89,7 @@ func TestUsersOfADirectory(t *testing.T) {
 	badUsersFail(t, c, f, dir)
 }
 
-// badUsersFail launches tasks whose users can't be looked up, or pose as those of the directory.
+// badUsersFail launches tasks that must fail: their users can't be looked up, or have the IDs of accounts in the directory.
 func badUsersFail(t *testing.T, c *cluster.Cluster, f *cluster.Framework, dir string) {
 	t.Helper()
 	image := inImage(push(t, serveRegistry(t, nil)+"/poses", busybox(t, v1.Config{},

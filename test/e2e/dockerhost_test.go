@@ -20,7 +20,7 @@ func mustFailWith(t *testing.T, f *cluster.Framework, id, want string, changes .
 	}
 }
 
-// The names of add-host follow the usual ones, for every user and in every runtime.
+// The add-host entries come after the usual entries in /etc/hosts, for every user and in every runtime.
 func TestAddHost(t *testing.T) {
 	t.Parallel()
 	docker, c := asDocker(serveApp(t), false), cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})
@@ -61,7 +61,7 @@ func pathAsName(path string) cluster.Change {
 	}
 }
 
-// Masters and agents both judge such a volume as a host path.
+// Masters and agents both authorize a volume whose name is a path as a host path.
 func TestVolumeNamedByPath(t *testing.T) {
 	t.Parallel()
 	image, folder, policies := serveApp(t), t.TempDir(), t.TempDir()

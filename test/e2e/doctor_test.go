@@ -17,7 +17,7 @@ import (
 
 type finding struct{ Check, State, Detail, Fix string }
 
-// doctorErrors runs mezzo doctor, and returns its errors by their checks.
+// doctorErrors runs mezzo doctor, and returns its errors, keyed by the name of the check.
 func doctorErrors(t *testing.T, file string) map[string]finding {
 	t.Helper()
 	r := cluster.Command(t, "mezzo", "doctor", "-o", "json", file)

@@ -29,7 +29,7 @@ func documentsAs(c *cluster.Cluster, who cluster.Login) replica.Client {
 	return replica.Client{Masters: masters}
 }
 
-// putDocument replaces a document, whatever version it has, and returns the new one.
+// putDocument replaces a document regardless of its current version, and returns the new version.
 func putDocument(t *testing.T, c replica.Client, key document.Key, audience document.Audience, data string) uint64 {
 	t.Helper()
 	old, _ := c.Get(t.Context(), key) // if this fails, so does the write

@@ -42,7 +42,7 @@ func mustPrintWithGPU(f *cluster.Framework, a *cluster.Agent, id, script, want s
 	}
 }
 
-// After a boot, device files are missing. A GPU is offered once they could be made, and not before.
+// After a boot, a GPU's device files are missing. The GPU isn't offered until they have been created.
 func TestGPUsAfterBoot(t *testing.T) {
 	t.Parallel()
 	s, d := withGPUs(t, twoGPUs[0])
@@ -76,7 +76,7 @@ func TestHungModprobe(t *testing.T) {
 	mustOffer(gpuUser(t, c), 0)
 }
 
-// A GPU without memory of its own works. One that wants a reboot doesn't.
+// A GPU without its own memory is usable. A GPU that needs a reboot isn't.
 func TestUnusualGPUs(t *testing.T) {
 	t.Parallel()
 	s, _ := withGPUs(t, nvml.GPU{UUID: "GPU-aaaa", Condition: "reboot"}, nvml.GPU{UUID: "GPU-bbbb", Minor: 1, Condition: "shared"})
@@ -142,7 +142,7 @@ func TestGPUDriverIsLate(t *testing.T) {
 	mustPrintWithGPU(f, a, "task", "echo $NVIDIA_VISIBLE_DEVICES | cut -c-4", "GPU-\n")
 }
 
-// New MIG devices have no device files. The test covers a part of /proc, so it runs alone.
+// New MIG devices have no device files. The test mounts over part of /proc, so it can't run in parallel.
 func TestMIGRepartitioned(t *testing.T) {
 	whole, divided := nvml.GPU{UUID: "GPU-aaaa"}, nvml.GPU{UUID: "GPU-bbbb", Minor: 1, MIG: []string{"MIG-old"}}
 	s, d := withGPUs(t, whole, divided)

@@ -85,7 +85,7 @@ os.execl("/bin/sleep", "/bin/sleep", "100000")`, d.Root + "/dev/nvidia0"}
 	mustSee(other, a, "next", "GPU-aaaa")
 }
 
-// A holder's parts end even if the plugin or the agent misses the holder's end.
+// Tasks that use parts of a GPU end with the task that holds the GPU, even if the plugin or the agent misses the holder's exit.
 func TestGPUHolderEndsUnnoticed(t *testing.T) {
 	t.Parallel()
 	s, _ := withGPUs(t, twoGPUs[0])

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
 
-// twoIslands returns GPU-0 to GPU-7. The even ones have NVLinks to each other, and so have the odd ones. PCIe would group them
-// differently: a NUMA node has 0 to 3, and a switch 0 and 1.
+// twoIslands returns GPU-0 to GPU-7. NVLink connects the even GPUs to each other, and the odd GPUs to each other. PCIe
+// groups them differently: for example, GPUs 0 to 3 share a NUMA node, and GPUs 0 and 1 share a switch.
 func twoIslands() (all []nvml.GPU) {
 	for n := range 8 {
 		all = append(all, nvml.GPU{UUID: fmt.Sprint("GPU-", n), Minor: n, Node: n / 4, Switch: n / 2, NVLinks: []int{(n + 2) % 8, (n + 4) % 8, (n + 6) % 8}})
@@ -50,7 +50,7 @@ func TestGPUTopology(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*nvml.GPU)
 		old    bool
-		tasks  string // the GPUs of each
+		tasks  string // the numbers of the GPUs that each task should get, one word per task
 	}{
 		"NVLink":      {change: func(*nvml.GPU) {}, tasks: "02 1357 46"},
 		"PCIe":        {change: func(g *nvml.GPU) { g.NVLinks, g.Node, g.Switch = nil, g.Minor%2, g.Minor%4 }, tasks: "04 1357 26"},
@@ -78,7 +78,7 @@ func TestGPUTopology(t *testing.T) {
 	}
 }
 
-// mustHaveGPUAttributes checks the attributes of the only agent that begin with gpu_.
+// mustHaveGPUAttributes checks the gpu_* attributes of the cluster's only agent.
 func mustHaveGPUAttributes(c *cluster.Cluster, want string) {
 	c.T.Helper()
 	var agents []struct{ Attributes map[string]string }
@@ -129,7 +129,7 @@ func TestGPUAttributes(t *testing.T) {
 	const mixed = "gpu_memory=15360 gpu_model=NVIDIA-L40S/Tesla-T4 gpu_parts=true"
 	second.Name, second.Memory = "Tesla T4", 15360
 	restart(mixed, first, second)
-	restart(mixed, first) // the missing one may come back
+	restart(mixed, first) // the attributes don't change, because the missing GPU may come back
 	second.Condition = "shared"
 	restart("gpu_model=NVIDIA-L40S/Tesla-T4 gpu_parts=true", first, second)
 	if now := agentIDs(c); !slices.Equal(now, ids) {

@@ -116,7 +116,7 @@ func TestAgentsJoinWithAToken(t *testing.T) {
 	for _, a := range g.Agents {
 		a.End(syscall.SIGTERM)
 		a.Start()
-		awaitText(t, a.Output, "(?s)agent started.*agent started") // without a master
+		awaitText(t, a.Output, "(?s)agent started.*agent started") // the agent starts even though no master is running
 	}
 	g.Master.Args[1] = plain
 	g.Master.Start()
@@ -135,7 +135,7 @@ func TestAgentsJoinWithAToken(t *testing.T) {
 	}
 }
 
-// passesOnlyAsAgent checks that an agent's certificate is worth nothing to a client or with one.
+// passesOnlyAsAgent checks that a client can't sign in with an agent's certificate, and that clients don't trust it as a server's.
 func passesOnlyAsAgent(t *testing.T, g group, a *cluster.Agent, ca string) {
 	t.Helper()
 	file := filepath.Join(a.WorkDir(), "joined.pem")

@@ -18,7 +18,7 @@ import (
 
 func guid(n int) string { return fmt.Sprintf("%08x-170e-4a14-91b3-4b78e0739963", n) }
 
-// entraUser is a user in so many groups, with claims like those of Microsoft Entra ID.
+// entraUser is a user who belongs to the given number of groups, with claims like those of Microsoft Entra ID.
 type entraUser struct {
 	mockoidc.MockUser
 	groups int

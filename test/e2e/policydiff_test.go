@@ -96,7 +96,7 @@ func TestChangePolicyGuide(t *testing.T) {
 	})
 }
 
-// Logs are read as people have them, and broken lines don't keep the others from being compared.
+// `mezzo policy diff` reads logs in several forms, such as gzipped or with CRLF. A broken line doesn't stop it from comparing the rest.
 func TestPolicyDiffOfBrokenLogs(t *testing.T) {
 	t.Parallel()
 	dir, policies := t.TempDir(), t.TempDir()

@@ -35,7 +35,7 @@ func newPushSite(t *testing.T) pushSite {
 	return pushSite{c, filepath.Join(c.Dir, "master.hcl")}
 }
 
-// share adds shared = true to a daemon's configuration. With only, it also removes the folder from there.
+// share adds shared = true to a daemon's configuration. If only is set, it also removes the setting for the policy folder.
 func (c pushSite) share(config string, only bool) {
 	c.T.Helper()
 	folder := fmt.Sprintf("policies = %q", c.Site.Policies)
@@ -183,7 +183,8 @@ func TestPolicyLockOutAndRecovery(t *testing.T) {
 	saysAll(t, c.Mezzo("policy", "push", "--yes", work), 0, "in force on 1 master and 1 agent")
 }
 
-// Shared teams count at once, in the daemons and in the tools. An agent keeps them and its policies while no master answers.
+// Changes to shared teams take effect right away, in the daemons and in the tools. An agent keeps its teams and
+// policies while no master is reachable.
 func TestSharedTeamsInPolicies(t *testing.T) {
 	t.Parallel()
 	c := newPushSite(t)
@@ -220,7 +221,7 @@ func TestSharedTeamsInPolicies(t *testing.T) {
 		})
 	}
 	awaitExplained("denied")
-	web.Launch(cluster.Sleeper("late")) // the master has cached the decision about the first
+	web.Launch(cluster.Sleeper("late")) // the master has cached its decision about the task "early"
 	web.Await("late", mesos.TaskState_TASK_ERROR)
 
 	c.Master.End(syscall.SIGTERM)

@@ -124,7 +124,8 @@ func TestMachineIsReadOnlyForNobody(t *testing.T) {
 	f.End("member", "STARTING RUNNING FINISHED")
 }
 
-// The machine's collector of core dumps would let every task of the user nobody read them. Only a limit of 1 keeps them from it.
+// The machine's core dump collector would let every task that runs as nobody read the dumps. Only a core size limit of
+// 1 keeps the kernel from sending dumps to the collector.
 func TestNobodyLeavesNoCoreDumps(t *testing.T) {
 	t.Parallel()
 	c, f := startPrivate(t)

@@ -41,7 +41,7 @@ func programWith(t *testing.T, content []byte) string {
 	return path
 }
 
-// siteVersion returns hook-site with another version of five characters. It saves compiling.
+// siteVersion returns a copy of hook-site with a new version, which must have five characters. It patches the binary to avoid compiling.
 func siteVersion(t *testing.T, version string) string {
 	t.Helper()
 	return programWith(t, bytes.ReplaceAll([]byte(fileText(t, filepath.Join(cluster.Suite.Bin, "hook-site"))), []byte("0.1.0"), []byte(version)))
@@ -56,7 +56,7 @@ func riscvVersion(t *testing.T, version string) string {
 	return programWith(t, append(header, version...))
 }
 
-// sourceBlock returns the block of the hook site.
+// sourceBlock returns a plugin block for the hook "site".
 func sourceBlock(source, version, key, more string) string {
 	return fmt.Sprintf("plugin \"hook\" \"site\" {\n  source = %q\n  version = %q\n  trusted_keys = [%q]\n  %s\n}\n", source, version, key, more)
 }
@@ -159,7 +159,7 @@ func TestPublishRefused(t *testing.T) {
 func TestPublishWithLogin(t *testing.T) {
 	t.Parallel()
 	v, dir := cluster.NewVendor(t), t.TempDir()
-	users := cluster.Write(t, dir, "htpasswd", "acme:$2b$04$Mhg8mDJ1049eD5DmxqjF4OUDVDswC7jlB65eCBHN/SFe5MvC/X4wC\n") // secret
+	users := cluster.Write(t, dir, "htpasswd", "acme:$2b$04$Mhg8mDJ1049eD5DmxqjF4OUDVDswC7jlB65eCBHN/SFe5MvC/X4wC\n") // password: secret
 	r := cluster.StartRegistry(t, "REGISTRY_AUTH=htpasswd", "REGISTRY_AUTH_HTPASSWD_REALM=test", "REGISTRY_AUTH_HTPASSWD_PATH="+users)
 	source := r.Address + "/acme/hook-site"
 	login := func(password string) string {
@@ -224,7 +224,7 @@ func TestLockSource(t *testing.T) {
 	mustSay(t, cluster.Command(t, "mezzo", "plugin", "lock", config), 1, `it's another plugin: "site"`)
 }
 
-// Locking runs a local program as root only if its block has its checksum.
+// `mezzo plugin lock` runs a local program as root only if the plugin's block has the program's checksum.
 func TestLockWithoutRoot(t *testing.T) {
 	t.Parallel()
 	script := programWith(t, []byte("#!/bin/sh\n[ $(/usr/bin/id -u) = 0 ] && echo I am root >&2 || echo I am a user >&2\nexit 1\n"))

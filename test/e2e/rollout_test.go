@@ -124,7 +124,7 @@ func (f *fleet) rollout(version string, flags ...string) cluster.Result {
 	return f.Mezzo(append([]string{"plugin", "rollout", "isolator", "mine", version}, flags...)...)
 }
 
-// Three versions of a new plugin roll over five agents. The bad ones go back, and no task notices.
+// Three versions of a new plugin are rolled out to five agents. The bad versions are rolled back, and no task is affected.
 func TestRollout(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t)

@@ -117,7 +117,7 @@ func TestRuntimesTaskGroups(t *testing.T) {
 	awaitNoRuntimeState(t, a)
 }
 
-// Without labels, a group runs in the runtime that the image of its first task has.
+// Without labels, the image of a group's first task decides which runtime the group uses.
 func TestRuntimesGroupByImage(t *testing.T) {
 	t.Parallel()
 	crun, err := exec.LookPath("crun")

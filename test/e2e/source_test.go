@@ -154,7 +154,7 @@ func TestSourceHangs(t *testing.T) {
 	old, reloaded := s.runs("0.1.0"), make(chan cluster.Result, 1)
 	go func() {
 		reloaded <- s.reload()
-		_ = silent.Close() // or Accept would wait forever if the agent never asks
+		_ = silent.Close() // unblock Accept in case the agent never connects
 	}()
 	conn, err := silent.Accept()
 	if err != nil {
@@ -168,7 +168,8 @@ func TestSourceHangs(t *testing.T) {
 	s.runs("0.1.0")
 }
 
-// followShipping does what a section of a guide says, in dir and for the first agent. It replaces oldnew in the page first.
+// followShipping runs the steps in a section of a guide, in dir and for the first agent. oldnew holds pairs of old and
+// new text to replace in those steps.
 func followShipping(t *testing.T, c *cluster.Cluster, dir, guide, heading string, oldnew ...string) {
 	t.Helper()
 	a := c.Agents[0]

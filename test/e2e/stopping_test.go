@@ -32,7 +32,7 @@ func withStopSignal(image, signal string) cluster.Change {
 	}
 }
 
-// A task gets its own stop signal or else its image's, also from the next agent.
+// A task gets its own stop signal, or its image's if it sets none. This still works after the agent restarts.
 func TestStopSignal(t *testing.T) {
 	t.Parallel()
 	host, c := serveRegistry(t, nil), cluster.Start(t, cluster.Site{})
@@ -100,7 +100,7 @@ func TestOutputAndGraceInImages(t *testing.T) {
 	}
 }
 
-// The image's HEALTHCHECK is the health check of a task that asks for it and has none, also for the next agent.
+// A task without its own health check can ask for its image's HEALTHCHECK. This still works after the agent restarts.
 func TestImageHealthCheck(t *testing.T) {
 	t.Parallel()
 	host, c := serveRegistry(t, nil), cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})

@@ -115,7 +115,7 @@ func TestTokensAreRenewed(t *testing.T) {
 	w.renewed("from the next agent")
 
 	token := c.Mezzo("exec", "plain", "--", "sh", "-c", `cat "$TOKEN"`)
-	header, _, found := strings.Cut(token.Stdout, ".") // all tokens of the cluster have it
+	header, _, found := strings.Cut(token.Stdout, ".") // all of the cluster's tokens have the same header
 	if !found {
 		t.Fatalf("a session can't read the token: %s", token)
 	}

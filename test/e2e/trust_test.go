@@ -13,13 +13,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// printIdentity prints the user's ID, and the machine's ID for root: 0 unless the command is in a user namespace.
+// printIdentity prints the user's ID, and the ID that root maps to on the machine. The second is 0 outside a user namespace.
 const printIdentity = `set -- $(cat /proc/self/uid_map); echo $(id -u) $2`
 
-// The first IDs of user namespaces, as printIdentity prints them: of the team web, and of tasks without a principal.
+// The machine IDs that root maps to, as printIdentity prints them. The first is for the web team, and the second is for
+// tasks without a principal.
 const inNamespace, inSharedRange = " 2116485120\n", " 1879048192\n"
 
-// machineOnly is a policy that doesn't know about user namespaces: only the operator may be another user than nobody.
+// machineOnly is a policy that doesn't know about user namespaces. Everyone except the operator must run tasks as the user nobody.
 const machineOnly = `package mezzo.authz
 default allow := true
 deny contains "only nobody" if {
@@ -139,7 +140,7 @@ func TestNoNamespaceWithoutPolicy(t *testing.T) {
 	}
 }
 
-// A team that may be root, but may not have NET_RAW, doesn't get it as one of Docker's defaults.
+// If a team may run as root but may not have NET_RAW, its tasks don't get NET_RAW, even though Docker grants it by default.
 func TestDeniedCapabilityIsNoDefault(t *testing.T) {
 	t.Parallel()
 	policies := t.TempDir()

@@ -21,7 +21,7 @@ type meteredFramework struct {
 	*cluster.Framework
 
 	lasting, brief []string
-	// cpuSeconds is what the brief tasks use, from how long they sleep.
+	// cpuSeconds is the total usage of the brief tasks, computed from how long they sleep.
 	cpuSeconds float64
 }
 
@@ -50,7 +50,7 @@ func (f *meteredFramework) churn(round int) {
 	f.Await(f.brief[len(f.brief)-1], mesos.TaskState_TASK_FINISHED)
 }
 
-// compare ends the tasks, and checks that the cluster has recorded what they have used, within some percent.
+// compare ends the tasks, and checks that the cluster's recorded usage is within the given percentage of their real usage.
 func (f *meteredFramework) compare(c *cluster.Cluster, percent float64) {
 	f.T.Helper()
 	for _, id := range f.brief {

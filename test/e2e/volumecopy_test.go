@@ -28,10 +28,10 @@ type volumeSite struct {
 	*cluster.Cluster
 	f     *cluster.Framework
 	disk  string
-	agent string // its ID
+	agent string // the agent's ID
 }
 
-// startVolumeSite starts such a cluster. plugin is more text for the plugin's block.
+// startVolumeSite starts a volumeSite. The agent and plugin arguments are extra settings for the agent's and the plugin's blocks.
 func startVolumeSite(t *testing.T, agent, plugin string) *volumeSite {
 	s, site := &volumeSite{disk: t.TempDir()}, guarded(t)
 	if err := unix.Mount("tmpfs", s.disk, "tmpfs", 0, "size=1g,mode=700"); err != nil {
@@ -317,7 +317,7 @@ func TestTasksOutlastSnapshot(t *testing.T) {
 
 func TestVolumeThawsAfterKill(t *testing.T) {
 	t.Parallel()
-	s := startVolumeSite(t, "", "cgroup {}") // the agent kills everything in that
+	s := startVolumeSite(t, "", "cgroup {}") // the agent kills every process in the plugin's cgroup
 	a, progress := s.Agents[0], s.runWriter()
 	p, status := s.freeze("web-copy")
 	p.send(t, syscall.SIGKILL)

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// ownSettings are those that say where a daemon is and how it joins its cluster. Each test's cluster has its own.
+// ownSettings are the settings that say where a daemon is and how it joins its cluster. Each test cluster sets them itself.
 var ownSettings = []string{
 	"listen", "agent_listen", "raft_listen", "data_dir", "work_dir", "masters", "enrolled", "raft_key_file", "join_key_file",
 	"resources",
@@ -29,7 +29,7 @@ var ownSettings = []string{
 type defaults struct {
 	// settings has the lines of the blocks master and agent, by the block and the setting.
 	settings map[string]map[string]string
-	// plugins are those that look after tasks.
+	// plugins holds the volume and isolator plugins, except for isolator-cluster.
 	plugins []pluginBlock
 }
 

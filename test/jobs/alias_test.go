@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The deployer ci may run site and app/*. An alias must not bring it the requests for other names.
+// The deployer ci may run site and app/*. It must not be able to use an alias to receive requests for other names.
 func TestAliasesAreDecidedLikeNames(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)

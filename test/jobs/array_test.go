@@ -30,7 +30,8 @@ func TestArraySurvivesKills(t *testing.T) {
 	c.Start()
 	s, dir := c.StartJobs(), t.TempDir()
 	u := newUser(t, leader.Login{}, s)
-	// Index 7 fails until it's fixed. Each ten wait for their gate, so that the kills hit a run that is under way.
+	// Index 7 fails until it's fixed. Each group of ten indexes waits for its own gate file, so that the kills happen in
+	// the middle of the run.
 	array := fmt.Sprintf(`type = "batch";  count = 30;  max_parallel = 4;  restart { retries = 1 }
 		task { command = "cd %s; until [ -e gate$((MEZZO_INDEX / 10)) ]; do sleep 0.1; done; [ $MEZZO_INDEX != 7 -o -e fixed ] && echo $MEZZO_INDEX >>done" }`, dir)
 	says(t, u.run("a", array, "--detach"), 0)

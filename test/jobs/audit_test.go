@@ -84,7 +84,7 @@ func (s *auditedSite) audit(name string, args ...string) cluster.Result {
 	return s.as(name, append([]string{"audit", "--scheduler", s.schedulers[0].Address}, args...)...)
 }
 
-// one returns the only record that some flags select.
+// one returns the audit record that the flags select. It fails the test unless there's exactly one, and it came from the given daemon.
 func (s *auditedSite) one(daemon string, flags ...string) audit.Record {
 	s.T.Helper()
 	var found struct{ Records []audit.Record }
@@ -116,7 +116,7 @@ func TestAuditTrail(t *testing.T) {
 	follower, firstLeader := s.schedulers[1], s.Address
 	says(t, s.user("alice", follower).run("site", `type = "service";  task {;  command = "sleep 600";  }`), 0)
 	task := s.user("alice", follower).serving("site", 1).Instances[0].ID
-	postFrom(t, "127.0.0.9", "http://"+follower.Address+"/v1/jobs", `{"secrets": {"db": "dmFsdWUtaHVzaA=="}}`) // value-hush
+	postFrom(t, "127.0.0.9", "http://"+follower.Address+"/v1/jobs", `{"secrets": {"db": "dmFsdWUtaHVzaA=="}}`) // base64 of "value-hush"
 	says(t, s.as("alice", "exec", "-e", "TOKEN=variable-hush", task, "--", "echo", "two words"), 0, "two words")
 	says(t, s.as("mallory", "exec", task, "--", "id"), 125, "not authorized")
 	says(t, s.as("mallory", "logs", task), 1, "not authorized")

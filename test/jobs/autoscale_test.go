@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// startMeasured starts a cluster with TLS and the shipped policies everywhere, and a scheduler for the team web. It can't measure the job blind.
+// startMeasured starts a cluster with TLS and the shipped policies everywhere, and a scheduler for the web team. An
+// extra rule keeps the scheduler from measuring the job named "blind".
 func startMeasured(t *testing.T) (*cluster.Jobs, *user) {
 	dir := t.TempDir()
 	logins := fmt.Sprintf(`authentication "basic" { credentials_file = %q }`, cluster.Write(t, dir, "credentials",
@@ -44,7 +45,7 @@ func TestAutoscale(t *testing.T) {
 		says(t, u.run(name, fmt.Sprintf("task {\n%s\n}\nautoscale {\nwarm_up = \"1s\"\n%s\n}\n%s", task, autoscale, quick)), 0)
 	}
 	const idle = `command = "exec sleep 1000"`
-	// Both use many times their target, however busy the machine is.
+	// The jobs mem and cpu use many times their targets, no matter how busy the machine is.
 	run("mem", `command = "dd if=/dev/zero bs=64M count=1 | sleep 1000"`, "max = 2;  mem = 20")
 	run("cpu", `command = "while sleep 0.05; do :; done";  cpus = 0.02`, "max = 2;  cpu = 1")
 	run("blind", idle, `max = 2;  mem = 1`)

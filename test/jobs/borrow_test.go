@@ -40,7 +40,7 @@ func TestBorrowersGiveBackAndRunAgain(t *testing.T) {
 	guest.serving("busy", 3)
 	says(t, guest.mezzo("job", "status", "busy"), 0, "running (borrowing)")
 
-	// The allocator would choose the youngest. The scheduler chooses by priority, and doesn't wait for the deadline.
+	// The allocator would preempt the youngest task. The scheduler picks by priority instead, and doesn't wait for the deadline.
 	says(t, guest.run("idle", sleepers(1, "preemptible = true", "priority = -1"), "--detach"), 0)
 	if now := guest.serving("idle", 1).Instances[0]; now.ID != idle.ID {
 		t.Fatalf("a new priority has replaced %s with %s", idle.ID, now.ID)
@@ -52,7 +52,7 @@ func TestBorrowersGiveBackAndRunAgain(t *testing.T) {
 		t.Fatalf("%s was stopped, too", busy.Ended[0].ID)
 	}
 
-	// Without a scheduler, the master ends the borrowers. One notice is enough for all instances of the owner.
+	// If the borrowers' scheduler is down, the master kills them. One notice frees enough resources for all of the owner's instances.
 	scheduler.Kill()
 	says(t, c.Mezzo("quota", "set", "owner", "--lend", "cpus:4", "--notice", "4s"), 0)
 	says(t, owner.run("rest", sleepers(5), "--detach"), 0)

@@ -44,7 +44,7 @@ func refused(t *testing.T, err error, want string) {
 	}
 }
 
-// testsWord is a job that succeeds if its image has a word.
+// testsWord returns a job that succeeds if its image's WORD variable equals the parameter WANT.
 func testsWord(image string) string {
 	return fmt.Sprintf(`type = "batch";  parameter "WANT" {};  task {;  image = %q;  command = "[ $WORD = $WANT ]";  }`, image)
 }
@@ -55,7 +55,7 @@ func TestSchedulersKeepImages(t *testing.T) {
 	n := newUser(t, logins["operator"], all...).leader()
 	first, second, third := all[n], all[(n+1)%3], all[(n+2)%3]
 	ml, shop := newUser(t, logins["ml"], second, third), newUser(t, logins["shop"], second, third)
-	layers, err := randomImage(t, 6<<20).Layers() // more than any other request may have
+	layers, err := randomImage(t, 6<<20).Layers() // over the size limit for other requests
 	must(t, err)
 	one, err := mutate.AppendLayers(shellImage(t, v1.Config{Env: []string{"WORD=one"}}), layers...)
 	must(t, err)
@@ -96,7 +96,7 @@ func TestSchedulersKeepImages(t *testing.T) {
 	says(t, ml.run("app", testsWord("images.mezzo/ml/app")), 1, "don't have image images.mezzo/ml/app:latest", "mezzo image push")
 	refused(t, ml.client.RemoveImage(t.Context(), "app"), "not found")
 
-	first.Start() // otherwise, nobody could tell that an image is missing
+	first.Start() // while a scheduler is down, the others can't be sure that an image is missing
 	newUser(t, logins["operator"], all...).leader()
 	imagesArePrivate(t, shop, logins["shop"], second, two)
 }

@@ -89,7 +89,7 @@ func TestStatusNamesMissingAgents(t *testing.T) {
 	awaitClusterStatus(t, c, `Healthy: +yes`)
 }
 
-// A machine is installed again under its old name, while the masters still miss its old agent.
+// A machine is reinstalled with the same host name, while the masters are still waiting for its old agent to return.
 func TestGoneSparesAnAgentWithTheSameHostName(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 2, Master: `agent_reregister_timeout = "15s"`})

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// checked makes an instance wait for its server before it gets requests.
+// checked is a health check that keeps requests away from an instance until its server is up.
 const checked = `health {;  interval = "1s";  timeout = "30s";  }`
 
 // onFirstAgent starts a cluster with two agents and a scheduler, and calls start while only the first agent takes tasks.
@@ -78,7 +78,7 @@ func TestDrainLosesNoRequest(t *testing.T) {
 	says(t, c.Mezzo("maintenance"), 0, "No maintenance is planned")
 }
 
-// The team's user changes first. The master then refuses updates of the framework that don't have the earlier one.
+// The test first changes the team's user. After that, the master refuses framework updates that don't name the original user.
 func TestDrainSaysWhatCannotMove(t *testing.T) {
 	t.Parallel()
 	c, s, u := onFirstAgent(t, cluster.Site{NoAuthorizer: true, Isolators: func(c *cluster.Cluster) string { return c.Plugin("volume", "local", "") }}, func(u *user) {
@@ -109,7 +109,7 @@ func TestDrainSaysWhatCannotMove(t *testing.T) {
 
 func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 	t.Parallel()
-	// Replacements don't count for an hour, so no move ends by itself.
+	// A replacement must be healthy for an hour before it counts, so no move finishes during the test.
 	const slow = `update {;  healthy_for = "1h";  deadline = "0s";  drain = "0s";  }`
 	c, s, u := onFirstAgent(t, cluster.Site{}, func(u *user) {
 		says(t, u.run("web", page("echo hi", "")+slow, "-d"), 0)

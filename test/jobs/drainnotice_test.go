@@ -85,7 +85,7 @@ func TestDrainNoticeSurvivesAFailover(t *testing.T) {
 		return errors.New("none is elected")
 	})
 	m.Resubscribe()
-	// The command would announce a lost notice again, but with another deadline.
+	// If the notice had been lost, the drain command would send it again with a different deadline. So check that the deadline is the same.
 	second := m.asked()
 	if lending.CauseOf(second) != lending.Drain || !lending.Deadline(second).Equal(lending.Deadline(first)) ||
 		second.GetUnavailability().GetDuration().GetNanoseconds() >= int64(left) {

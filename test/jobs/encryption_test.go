@@ -32,10 +32,10 @@ func giveKey(t *testing.T, s *cluster.Jobs, key string) {
 	must(t, os.WriteFile(s.Config, fmt.Appendf(config, "encryption_key_file = %q\n", key), 0o600))
 }
 
-// revealing returns the files in a folder that have the password, as it is or as secrets are stored.
+// revealing returns the files in a folder that contain the password, in plain text or in base64.
 func revealing(t *testing.T, dir string) (found []string) {
 	must(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
-		data, _ := os.ReadFile(path) // a folder, or a file that a scheduler has just removed
+		data, _ := os.ReadFile(path) // this fails for a folder, or for a file that a scheduler has just removed
 		if bytes.Contains(data, []byte(password)) || bytes.Contains(data, []byte(base64.StdEncoding.EncodeToString([]byte(password)))) {
 			found = append(found, path)
 		}
@@ -74,7 +74,7 @@ func TestEncryption(t *testing.T) {
 		s.Kill()
 		giveKey(t, s, key)
 		for s.Start(); s.Running() && !cluster.Exists(s.DataDir+"/store.encrypting") && !cluster.Exists(s.DataDir+"/store/key-id"); {
-			continue // a pause would miss the moment
+			continue // don't sleep, or the encryption could finish before the kill
 		}
 		s.Kill()
 		s.Start()

@@ -22,8 +22,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// withInstances starts a scheduler whose first team has a job with running instances for each count. Its master admits everybody, and
-// never answers a subscription, so they stay without any agents.
+// withInstances starts a scheduler whose first team has one job for each count, with that many running instances. The fake
+// master admits everybody and never answers a subscription, so the instances keep their state even though there are no agents.
 func withInstances(t *testing.T, counts ...int) victim {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/authorize" || r.URL.Path == "/" {
@@ -120,7 +120,7 @@ func TestFloodOfOneTeam(t *testing.T) { //nolint:paralleltest // it keeps the CP
 	v.checkGrowth(before)
 }
 
-// The reader takes a long listing in pieces, and its team changes between them.
+// A client reads a long listing in pieces, while its team's state changes between the pieces.
 func TestSlowReaderGetsAllTasks(t *testing.T) {
 	t.Parallel()
 	v := withInstances(t, 10_000, 10_000, 10_000)

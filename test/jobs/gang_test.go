@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// member is the body of a gang of two that fills both agents. Each instance writes its variables to DIR/JOB.RANK, and DIR/JOB.RANK.saved
-// when it's stopped. It fails once if DIR/JOB.fail exists, and succeeds when DIR/JOB.done does.
+// member returns the body of a gang job whose two instances fill both agents. Each instance writes its variables to DIR/JOB.RANK,
+// and creates DIR/JOB.RANK.saved when it's stopped. It fails once if DIR/JOB.fail exists, and succeeds once DIR/JOB.done exists.
 func member(dir string, more ...string) string {
 	return fmt.Sprintf(`type = "batch";  gang = true;  count = 2;  %s
 		task {
@@ -30,7 +30,7 @@ func member(dir string, more ...string) string {
 		}`, strings.Join(more, "\n"), dir)
 }
 
-// whole waits until both instances of a member run, and are none of the old ones.
+// whole waits until both instances of a job from the member function are running, and neither is one of the old instances.
 func (u *user) whole(dir, name string, old ...*job.Instance) []*job.Instance {
 	u.t.Helper()
 	return u.await(name, "whole", func(s api.Status) bool {
@@ -75,7 +75,7 @@ func TestGangs(t *testing.T) {
 	u.await("low", "queued", func(s api.Status) bool { return strings.Contains(s.Waiting, "room for 0") })
 	says(t, u.mezzo("job", "status", "low"), 0, "number 1 in the queue; all 2 instances must start together", "preempted by high")
 
-	// Each offer now has all that is left of the quota.
+	// With this limit, each offer uses up the rest of the quota.
 	says(t, c.Mezzo("quota", "set", "*", "--limit", "cpus:6", "--force"), 0)
 	cluster.Write(t, dir, "high.done", "")
 	u.whole(dir, "low", second...)

@@ -66,7 +66,8 @@ func (s gpuSite) gpuJob(name, settings string, gpus float64) string {
 
 func (s gpuSite) finish(name string) { cluster.Write(s.T, s.driver.Root, name+".done", "") }
 
-// awaitParts waits until alice's job has so many running instances, all on the only holder. It returns their IDs and the holder's.
+// awaitParts waits until alice's job has count running instances, all sharing the only GPU holder. It returns the
+// instances' IDs and the holder's ID.
 func (s gpuSite) awaitParts(name string, count int, notOn string) (ids []string, holder string) {
 	s.T.Helper()
 	s.userOf("alice").await(name, fmt.Sprint(count, " instances share a GPU"), func(status api.Status) bool {
@@ -191,7 +192,7 @@ func TestPartsOfAGPUAreRefused(t *testing.T) {
 	says(t, s.as("vera", "job", "run", s.file("small", `command = "true"; gpus = 0.25`)), 1, "may not use GPUs")
 }
 
-// The test covers a part of /proc, so it runs alone.
+// The test mounts over part of /proc, so it can't run in parallel.
 func TestNoPartOfAMIGDevice(t *testing.T) {
 	divided := nvml.GPU{UUID: "GPU-aaaa", MIG: []string{"MIG-first", "MIG-second"}}
 	d := nvml.Install(t, divided)

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// service is a service of a Compose file that only waits. These clusters don't have the network cluster.
+// service returns a Compose service that only sleeps. It uses the host network, because these clusters have no "cluster" network.
 func service(name, more string) string {
 	return fmt.Sprintf("  %s:\n    image: $IMAGE\n    network_mode: host\n    mem_limit: 64m\n    command: sleep 1000\n    %s\n", name, more)
 }
@@ -77,7 +77,8 @@ func TestComposeProjectIsAGroup(t *testing.T) {
 	})
 }
 
-// A service without mem_limit has a limit above its request. A new team may have that, and another team's project must work, too.
+// A service without mem_limit gets a memory limit above its request. A new team is allowed to do that. The same project
+// must also work for a team that isn't.
 func TestComposeProjectFitsThePolicies(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
@@ -122,7 +123,7 @@ func TestPreferredPortsArePrinted(t *testing.T) {
 	c := newCluster(t, cluster.Site{Agents: 2})
 	c.Start()
 	u := newUser(t, leader.Login{}, c.StartJobs())
-	offered := regexp.MustCompile(`ports:\[(\d+)`).FindStringSubmatch(c.Site.Resources)[1] // by the last agent alone
+	offered := regexp.MustCompile(`ports:\[(\d+)`).FindStringSubmatch(c.Site.Resources)[1] // only the last agent offers this port
 	body := func(text, port string) string {
 		return strings.Replace(page("echo "+text, "cpus = 0.5"), `port "http" {}`, `port "http" { prefer = `+port+` }`, 1) + quick
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The master's refusal quotes the method, so it's longer than the scheduler's buffer. Sending it waits for a body that never comes.
+// The master's error quotes the long method, so the response doesn't fit in the scheduler's buffer. To send the
+// response, the scheduler then waits for a request body that never arrives.
 func TestIdleStrangersDoNotBlockSignIn(t *testing.T) {
 	t.Parallel()
 	attack(t, map[string]func(victim){"without bodies": func(v victim) {

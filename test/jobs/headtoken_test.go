@@ -127,7 +127,7 @@ func tokenIsNarrow(h tokenHolder) {
 	}
 }
 
-// Nobody gets more from a head's token than from the policies.
+// A head's token never grants more than the policies allow.
 func TestPoliciesDecideAboutHeads(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)

@@ -28,7 +28,7 @@ func (s *sharedSite) submit(who, text string) {
 	says(s.T, s.as(who, "job", "run", "--detach", cluster.Write(s.T, s.T.TempDir(), "job.hcl", text)), 0)
 }
 
-// awaitTasks waits until a job has exactly so many running tasks, and returns their IDs.
+// awaitTasks waits until a job has exactly count running tasks, and returns their IDs.
 func (s *sharedSite) awaitTasks(who, job string, count int) (ids []string) {
 	s.T.Helper()
 	cluster.Eventually(s.T, fmt.Sprintf("%s has %d tasks", job, count), func() error {
@@ -97,7 +97,7 @@ func TestLendAndTakeBack(t *testing.T) {
 		}
 	}`)
 	s.awaitTasks("alice", "train", 3)
-	left := s.awaitTasks("bob", "sweep", 3) // one CPU was free, so two were enough
+	left := s.awaitTasks("bob", "sweep", 3) // one CPU was free, so only two borrowers had to stop
 	s.awaitFiles("saved", 2)
 	if slices.ContainsFunc(left, func(id string) bool { return !slices.Contains(borrowers, id) }) {
 		t.Errorf("the borrowers were %v, and now they are %v", borrowers, left)
@@ -113,7 +113,7 @@ func TestLendAndTakeBack(t *testing.T) {
 	s.awaitTasks("bob", "api", 3)
 }
 
-// awaitFiles waits until exactly so many sandboxes have a file.
+// awaitFiles waits until exactly count sandboxes have a file with the given name.
 func (s *sharedSite) awaitFiles(name string, count int) {
 	s.T.Helper()
 	cluster.Eventually(s.T, fmt.Sprintf("%d sandboxes have the file %s", count, name), func() error {

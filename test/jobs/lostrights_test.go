@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// give sets more keys of the teams shop and ml.
+// give applies the teams shop and ml, each with the given extra settings.
 func (s governedSite) give(shop, ml string) {
 	s.T.Helper()
 	const teams = "team \"shop\" {\n members = [\"alice\"]\n %s\n}\nteam \"ml\" {\n members = [\"bob\"]\n %s\n}"

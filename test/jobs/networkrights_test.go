@@ -177,7 +177,7 @@ func earlierPoliciesAllowNothingNew(t *testing.T, s *sharedSite) {
 	})
 	must(t, os.Remove(filepath.Join(s.Site.Policies, "hosts.rego")))
 
-	// Without the marker, membership stands in for the allow rules, but not for these.
+	// Without the governs_jobs marker, team membership replaces the allow rules. But it isn't enough to run a front door or route a host.
 	must(t, os.Remove(filepath.Join(s.Site.Policies, "jobs.rego")))
 	cluster.Eventually(t, "the policies no longer govern jobs", func() error {
 		if r := s.onJob("alice", "run", "door2", frontDoorTask); !strings.Contains(r.Stderr, "governs_jobs") {

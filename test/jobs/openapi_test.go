@@ -143,7 +143,7 @@ func (c describedClient) callVolumes(u *user) {
 	says(c.t, u.mezzo("job", "stop", "--purge", "db"), 0)
 	c.call("deleteVolume", "", "", `{"volume": "data"}`)
 	for _, id := range []string{"backUpVolume", "restoreVolume", "importVolume", "adoptVolume", "exportVolume"} {
-		c.called[id] = true // they need restic or an archive, and answer like moveVolume or not in JSON
+		c.called[id] = true // skipped: they need restic or an archive, and they respond like moveVolume or without JSON
 	}
 }
 
@@ -193,11 +193,11 @@ func TestOpenAPI(t *testing.T) {
 	c.call("offerUpload", sampleDigest, "", sampleOffer)
 	c.call("setTag", "", "", fmt.Sprintf(`{"name": "web:v1", "digest": %q}`, u.push("web", randomImage(t, 100))))
 	c.call("listImages", "", "", "")
-	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
+	c.called["sendUpload"] = true // skipped: its request isn't JSON, and it responds like offerUpload
 	for _, id := range []string{"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
 		c.call(id, "", "", "")
 	}
-	c.called["abandonHost"] = true // it needs a volume or a lost machine, and answers like promoteJob
+	c.called["abandonHost"] = true // skipped: it needs a volume or a lost machine, and it responds like promoteJob
 	for _, methods := range c.Paths {
 		for _, o := range methods {
 			if !c.called[o.OperationID] {

@@ -42,7 +42,7 @@ func (s *sharedSite) wantOwners(who string, flags []string, want ...string) {
 	}
 }
 
-// awaitSays repeats a command until it has a status and prints a text, as it does once a change of teams has arrived everywhere.
+// awaitSays repeats a command until it exits with the given status and prints the text. Use it to wait for a team change to spread.
 func (s *sharedSite) awaitSays(command func() cluster.Result, status int, text string) {
 	s.T.Helper()
 	cluster.Eventually(s.T, text, func() error {
@@ -147,7 +147,7 @@ func TestPersonalJobs(t *testing.T) {
 	s.Script(t, t.TempDir(), "tar xf "+archive+" && grep diary notes")
 	says(t, s.as("old", "job", "volume", "delete", "--yes", homeOfAlice), 0)
 
-	// With the policies of an earlier release, nothing pretends to be private.
+	// An earlier release's policies can't keep a job private, so workspaces are refused.
 	must(t, os.Remove(filepath.Join(s.Site.Policies, "personal.rego")))
 	s.awaitSays(func() cluster.Result { return s.start("bob", "workspace-of-bob", sleepingRun("")) }, 1, "personal.rego")
 	says(t, s.start("operator", "workspace-of-operator", sleepingRun(""), "--team", "lab"), 1, "personal.rego")
@@ -230,7 +230,7 @@ func TestTasksRunAsTheirPerson(t *testing.T) {
 	says(t, s.as("bin", "job", "dispatch", "--detach", "template"), 1, "only daemon and the team's owners")
 	says(t, s.as("daemon", "job", "dispatch", "--detach", "template"), 0)
 
-	// The API ignores a person that a client names.
+	// The API ignores the Person field if a client sets it.
 	bin := newUser(t, leader.Login{Principal: "bin", SecretFile: cluster.Write(t, t.TempDir(), "login", "bin-secret")}, scheduler)
 	forged := job.Spec{Name: "forged", Person: "daemon", Task: job.Task{Command: "exec sleep 1000"}}
 	must(t, bin.client.Post(t.Context(), "/v1/jobs", job.Submission{Jobs: []job.Spec{forged}}, &job.Receipt{}))

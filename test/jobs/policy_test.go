@@ -65,7 +65,7 @@ func (s governedSite) expect(who, request, body string, status int, text string)
 	return r.Body
 }
 
-// await waits until a request has a status, as it does once changed policies are in force.
+// await repeats a request until it gets the given status. Use it to wait for a policy change to take effect.
 func (s governedSite) await(who, request, body string, status int) {
 	s.T.Helper()
 	cluster.Eventually(s.T, fmt.Sprintf("%s gets status %d for %s", who, status, request), func() error {
@@ -246,7 +246,7 @@ func TestSiteRulesForJobs(t *testing.T) {
 		}`)
 	s.await("auditor", "GET /v1/jobs", "", http.StatusOK)
 
-	// The auditor is in no team, and needn't name the only one that the rule shows.
+	// The auditor isn't in any team. The rule makes only one team visible, so the auditor doesn't have to name that team.
 	says(t, s.as("auditor", "job", "scale", "other", "2"), 0)
 	says(t, s.as("auditor", "job", "scale", "other", "4"), 1, "at most 3")
 	says(t, s.as("auditor", "job", "status", "--team", "ml"), 1, "isn't a member")
@@ -291,7 +291,8 @@ func runCrasher(s governedSite) (crash func()) {
 	}
 }
 
-// Policies from before the actions for jobs allow none of them, or all. Then members keep their rights, and nobody gains any.
+// Policies that predate the job actions allow either none of those actions or all of them. With such policies, members
+// keep their rights, and nobody gains any.
 func withoutTheMarker(s governedSite) {
 	must(s.T, os.Remove(filepath.Join(s.Site.Policies, "jobs.rego")))
 	s.addRules(`

@@ -54,7 +54,7 @@ func TestDeployerRemovesOnlyItsPreviews(t *testing.T) {
 	says(t, s.as("ci", "job", "run", file, "-p", "pr-early", "--preview"), 1, "can't become a preview")
 	says(t, s.as("ci", "job", "run", file, "-p", "pr-lasting", "--preview=false"), 0)
 	says(t, s.as("ci", "job", "run", project("other"), "-p", "pr-other"), 0)
-	for who, name := range map[string]string{"ci": "pr-1", "alice": "pr-2"} { // ci may not view the original
+	for who, name := range map[string]string{"ci": "pr-1", "alice": "pr-2"} { // ci isn't allowed to view the original project
 		if r := s.as(who, "job", "run", file, "-p", name); !strings.Contains(r.Stderr, name+" is a preview") {
 			t.Errorf("got %s", r)
 		}

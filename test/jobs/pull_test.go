@@ -123,7 +123,7 @@ func TestImagesArePulledAhead(t *testing.T) {
 	says(t, c.Mezzo("ps", "--all"), 0, "Pull.db", "FINISHED")
 	says(t, u.mezzo("job", "stop", "db"), 0)
 
-	// Only one of the gang's agents has the image, and the gang needs all that they have.
+	// Only one of the gang's agents has the image, and the gang needs all of both agents' resources.
 	gang := fmt.Sprintf(`type = "batch";  gang = true;  count = 2
 		task {;  image = "%s/app:2";  command = "true";  cpus = 4;  mem = 1024;  }`, r.host)
 	r.hold(t, func() { says(t, u.run("train", gang, "--detach"), 0) }, func() {

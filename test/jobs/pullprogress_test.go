@@ -50,7 +50,7 @@ func heldImage(t *testing.T, proceed <-chan struct{}) string {
 func TestJobRunShowsPull(t *testing.T) {
 	t.Parallel()
 	_, u := logSite(t, cluster.Site{})
-	for range 2 { // the second time, a task of its own pulls the image before the update
+	for range 2 { // the second run is an update, so a separate task pulls the image first
 		proceed := make(chan struct{})
 		image := heldImage(t, proceed)
 		text := fmt.Sprintf(`job "web" {

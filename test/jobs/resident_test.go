@@ -38,7 +38,7 @@ type residentTask struct {
 	LocalVolumes    []struct{ PersistenceID string }
 }
 
-// settled waits for the end of all deployments, and returns the tasks of an app, which has some running ones.
+// settled waits until all deployments have ended and the app has the given number of running tasks. It returns the app's tasks.
 func (d deployer) settled(app string, running int, header ...string) []residentTask {
 	d.t.Helper()
 	d.poll("/v2/deployments", `^\[\]`, header...)
@@ -48,7 +48,7 @@ func (d deployer) settled(app string, running int, header ...string) []residentT
 	return answer.Tasks
 }
 
-// volumesHave waits until the files "log" in all persistent volumes have some contents, in any order.
+// volumesHave waits until the "log" files in the persistent volumes have the wanted contents, in any order.
 func volumesHave(t *testing.T, c *cluster.Cluster, want ...string) {
 	t.Helper()
 	cluster.Within(t, 2*cluster.Timeout, "the volumes' contents", func() error {

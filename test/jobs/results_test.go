@@ -51,7 +51,7 @@ func TestCopyAllResultsOfASweep(t *testing.T) {
 	run("a", 64, 0)
 	copies("0a1 1a1 2a1 3a2 4a1 5a1 6a1 7a1 8a1 9a1 10a1 11a1 12a1", 0)
 
-	// Other code runs all indexes again, and an earlier success doesn't stand in for a failure.
+	// Changing the code reruns all indexes. If an index fails now, its earlier result isn't used instead.
 	must(t, os.Remove(repaired))
 	run("b", 64, 1)
 	run("c", 64, 1)

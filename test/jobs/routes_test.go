@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 )
 
-// unguardedRoutes says why some routes ask no policy.
+// unguardedRoutes maps each route that doesn't check the policies to the reason.
 var unguardedRoutes = map[string]string{
 	"GET /health":              "load balancers check it without credentials, and it says only whether the scheduler works",
 	"GET /{$}":                 "the page has no data",
@@ -186,7 +186,7 @@ func TestEveryRouteAsksThePolicies(t *testing.T) {
 	s.await("operator", "GET /v1/members", "", http.StatusForbidden)
 	s.await("operator", "GET /v1/jobs/private/job", "", http.StatusNotFound)
 	for _, x := range reads {
-		if x.request == "GET /v2/events" { // it has no end; TestViewersAndDeployers reads it
+		if x.request == "GET /v2/events" { // this stream never ends; TestViewersAndDeployers covers it
 			continue
 		}
 		r := s.ask("operator", x.request, "")
@@ -201,7 +201,7 @@ func TestEveryRouteAsksThePolicies(t *testing.T) {
 	defer s.stopAuthorizer()()
 	s.await("bob", "GET /v1/secrets", "", http.StatusServiceUnavailable)
 	for _, x := range slices.Concat(reads, changes) {
-		if !strings.HasPrefix(x.request, "GET /v1/endpoints/") && x.request != "GET /v1/members" { // these go on during an outage
+		if !strings.HasPrefix(x.request, "GET /v1/endpoints/") && x.request != "GET /v1/members" { // these work without an authorizer
 			s.expect("alice", x.request, x.body, http.StatusServiceUnavailable, "")
 		}
 	}
@@ -212,7 +212,7 @@ func (s governedSite) launched(name string) api.Status {
 	return s.userOf("alice").await(name, "an instance", func(s api.Status) bool { return len(s.Instances) > 0 })
 }
 
-// sampleArchive only begins like one.
+// sampleArchive is just the magic number of a gzip file.
 const sampleArchive = "\x1f\x8b"
 
 var (

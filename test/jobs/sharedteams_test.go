@@ -35,7 +35,7 @@ type sharedSite struct {
 
 func startSharedSite(t *testing.T) *sharedSite { return startSharedSiteWith(t, cluster.Site{}) }
 
-// startSharedSiteWith takes more settings.
+// startSharedSiteWith is like startSharedSite, but takes extra settings.
 func startSharedSiteWith(t *testing.T, site cluster.Site) *sharedSite {
 	s := &sharedSite{}
 	site.Master, site.SharedPolicies = s.writeLogins(t), true
@@ -135,7 +135,7 @@ func (s *sharedSite) writeList() {
 	}))
 }
 
-// schedulers signs in with nothing but the cluster's key.
+// schedulers returns a client for the scheduler group that signs in with only the cluster's key.
 func (s *sharedSite) schedulers() group.Client {
 	login, err := leader.New(leader.Config{Masters: []string{s.Address}, Principal: team.Scheduler, Secret: team.Secret([]byte(strings.Repeat("5a", 32)), team.Scheduler)})
 	must(s.T, err)
@@ -220,7 +220,8 @@ func TestSharedTeams(t *testing.T) {
 	says(t, s.as("operator", "wait"), 0)
 }
 
-// laterTeamGetsNothingUnasked removes the team shop as a restored backup would, while it has a job. In the end, the team has the job again.
+// laterTeamGetsNothingUnasked removes the shop team while it has a job, as restoring a backup could. A new team with
+// the same name gets that job only after it's given the old team's ID.
 func laterTeamGetsNothingUnasked(t *testing.T, s *sharedSite, block string) {
 	var id string
 	must(t, replica.Edit(t.Context(), s.documents, replica.Teams, document.Cluster, "", func(d *team.Document) error {

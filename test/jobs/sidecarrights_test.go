@@ -57,7 +57,7 @@ func companionsWithAllSettings(s templateSite, image string) {
 	i := s.serving("all", 1).Instances[0]
 	says(t, s.exec("all", "sh", "-c", "cat /app/code /data/seed; echo ${WORD:-none}"), 0, "uploaded\nsesame\nnone\n")
 	says(t, s.exec("all/reader", "sh", "-c", "id -u; cat /seen/seed /etc/word; echo >/seen/x"), 1, "4321\nsesame\nsesame", "Read-only")
-	// Root in an image must not leave a program that makes a task on the machine root.
+	// A task that is root in its image must not be able to leave a setuid program that gives another task root on the machine.
 	says(t, s.exec("all/plain", "sh", "-c", "[ ! -u shared/id ] || grep ' [^ ]*/shared [^ ]*nosuid' /proc/self/mountinfo"), 0)
 
 	s.backend(1, "two")
@@ -85,7 +85,7 @@ func missingSidecarStopsNothing(s templateSite, image string) {
 	says(s.t, s.mezzo("job", "stop", "db"), 0)
 }
 
-// companionsAreDenied checks that the policies refuse to a companion what they refuse to a main task.
+// companionsAreDenied checks that the policies deny init steps and sidecars whatever they deny a main task.
 func companionsAreDenied(s templateSite, image string) {
 	for setting, reason := range map[string]string{
 		`user = "root"`: "their own users",

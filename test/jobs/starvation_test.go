@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// keptFull returns a cluster of two agents with 4 CPUs each, and no quotas. Team a fills it with tasks of one CPU, and has thousands
-// more. They end one by one, and too slowly for anybody to collect room by holding offers.
+// keptFull returns a cluster of two agents with 4 CPUs each, and no quotas. Team a fills it with one-CPU tasks, and has
+// thousands more waiting. The tasks end one at a time, too slowly for a framework to collect free resources by holding offers.
 func keptFull(t *testing.T) (c *cluster.Cluster, teamB *user) {
 	t.Helper()
 	c = newCluster(t, cluster.Site{Agents: 2})

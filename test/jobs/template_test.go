@@ -76,8 +76,8 @@ func (s templateSite) backend(count int, text string) {
 	says(s.t, s.run("web", fmt.Sprintf(`count = %d;  constraint "rack" { is = "r0" };  `, count)+page("echo "+text, "")+quick), 0)
 }
 
-// frontend submits a job for the second agent. Its file configures busybox's httpd, which reads it at its start and on SIGHUP. Not every
-// httpd can be a proxy, so this one has web's address as its page's Content-Type.
+// frontend submits a job for the second agent. The job's template configures busybox's httpd, which reads the file at startup and
+// on SIGHUP. Not every build of httpd can act as a proxy, so this one reports web's address in its page's Content-Type instead.
 func (s templateSite) frontend(name, task, path, onChange string) {
 	s.t.Helper()
 	const template = `%{ for e in [endpoints("web")[0]] }.html:${e.address}:${e.ports.http}%{ endfor }` + "\n"
@@ -86,7 +86,7 @@ func (s templateSite) frontend(name, task, path, onChange string) {
 		task {;  %s;  files = { "index.html" = "page" };  file %q {;  content = %q;  template = true;  on_change = %q;  };  }`, task, path, content, onChange), "--detach"), 0)
 }
 
-// forwards waits until all instances of a job lead to a text, and returns their IDs.
+// forwards waits until every instance of a frontend job points to a page with the wanted text. It returns the instances' IDs.
 func (s templateSite) forwards(name string, count int, want string) (ids []string) {
 	s.t.Helper()
 	s.await(name, name+" answers "+want, func(status api.Status) bool {
@@ -131,7 +131,8 @@ func (s templateSite) exec(id string, command ...string) cluster.Result {
 	return s.cluster.MezzoAs(cluster.Login{Principal: "web", Secret: "secret"}, append([]string{"exec", id, "--"}, command...)...)
 }
 
-// unsignaled starts a job whose file lists the ports of web. It returns a function that waits for a content, in the same instance.
+// unsignaled starts a job whose file lists the ports of web. It returns a function that waits until the same instance's
+// file has the wanted content.
 func (s templateSite) unsignaled() func(want any) {
 	const ports = `content = "%%{ for e in endpoints(\"web\") }$${e.port}%%{ endfor }";  template = true;  on_change = "none"`
 	says(s.t, s.run("none", `task {;  command = "exec sleep 10000";  file "ports" {;  `+ports+`;  };  };  `+quick), 0)
@@ -235,7 +236,8 @@ func TestTemplatesInOtherRuntimes(t *testing.T) {
 	reloaded("three")
 }
 
-// keepsLastGoodFile takes the endpoints away, so the template fails. The last good file is there for a new instance, after a restart.
+// keepsLastGoodFile removes the endpoints, so that the template fails. A new instance must still get the last good
+// file, even after the scheduler restarts.
 func keepsLastGoodFile(s templateSite, id string) {
 	t := s.t
 	last := says(t, s.exec(id, "cat", "proxy.conf"), 0, ".html:")

@@ -99,7 +99,7 @@ func TestUploads(t *testing.T) {
 	n := newUser(t, logins["operator"], all...).leader()
 	first, second, third := all[n], all[(n+1)%3], all[(n+2)%3]
 	ml, shop, p := newUser(t, logins["ml"], second, third), newUser(t, logins["shop"], second, third), newProject(t)
-	p.addNoise("code/weights", 6<<20) // more than any other request may have
+	p.addNoise("code/weights", 6<<20) // over the size limit for other requests
 
 	t.Log("a plan sends nothing, and an array downloads once")
 	array := p.job("array", "count = 4", `command = "./run.sh one";  upload "code" {}`)

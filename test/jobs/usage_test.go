@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// cpuSeconds returns what a job has used, and the time until which that is.
+// cpuSeconds returns the CPU-seconds that a job has used, and the end of the period that the report covers.
 func (u *user) cpuSeconds(name string) (used float64, until time.Time) {
 	u.t.Helper()
 	var report job.UsageReport

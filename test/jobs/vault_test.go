@@ -47,7 +47,8 @@ func (s *vaultSite) administer(script string) string {
 	return s.Script(s.T, s.T.TempDir(), script, s.vault.ClientEnv...)
 }
 
-// read runs a batch job that fails unless the field "password" of a secret has some length, which keeps the value out of the job.
+// read runs a batch job that fails unless a secret's "password" field has the given length. Comparing only the length
+// keeps the value out of the job file.
 func (s *vaultSite) read(who, job, secret string, length int) cluster.Result {
 	text := fmt.Sprintf(`job %q {
 		type = "batch"

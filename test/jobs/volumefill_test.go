@@ -44,7 +44,7 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 	}
 }
 
-// A batch job sends its upload with every run, but only with sync does that replace the files of an untouched volume.
+// A batch job sends its upload with every run. The upload replaces the files of an unmodified volume only if sync is set.
 func TestVolumeIsUpdatedOnlyWithSync(t *testing.T) {
 	t.Parallel()
 	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})
@@ -96,7 +96,8 @@ func TestVolumeFollowsItsUpload(t *testing.T) {
 	}
 }
 
-// A service writes into its folder, and fails because of its configuration. The command that `run` prints gets the correction there.
+// A service writes to its folder, and then fails because its configuration is wrong. `mezzo job run` prints a command
+// that delivers the corrected configuration to that folder.
 func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	t.Parallel()
 	s, image, folder := newTemplateSite(t), pushImage(t, v1.Config{}), t.TempDir()
@@ -134,7 +135,8 @@ func TestFilesGetTheirOwner(t *testing.T) {
 	says(t, s.exec(s.serving("root", 1).Instances[0].ID, "stat", "-c", "%u:%g", "/data", "/key"), 0, "4321:7\n4321:8\n")
 }
 
-// A Compose service's writable file stays where the deployed job has it. A team without local volumes gets a copy.
+// A Compose service's writable file is kept in a volume or as a copy, whichever the deployed job already uses. A team
+// without local volumes gets a copy.
 func TestWhereAComposeFileIsKept(t *testing.T) {
 	t.Parallel()
 	const inCopy, inVolume = "to write to it, mount a folder", "is kept in the volume"

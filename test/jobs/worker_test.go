@@ -32,7 +32,7 @@ job "pool/worker" {
 	}
 }`
 
-// awaitWorkers waits until the dispatches of pool/worker have some states.
+// awaitWorkers waits until the dispatches of pool/worker match want, a space-separated list of ID:STATE.
 func (u *user) awaitWorkers(want string) (all []job.DispatchStatus) {
 	u.t.Helper()
 	cluster.Eventually(u.t, "the workers are "+want, func() error {
@@ -76,7 +76,8 @@ func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
 	})
 	guest.prints("I am b\n", "logs", "pool/worker/dispatch-b")
 
-	// The workers are on both agents, so the allocator's choice isn't always on that of the idle one. The marks survive a failover.
+	// The workers are spread over both agents, so the allocator doesn't always pick the idle worker's agent. The idle
+	// marks survive a failover.
 	for _, idle := range []string{"a", "b", "c"} {
 		must(t, guest.client.Post(t.Context(), "/v1/idle/pool/worker", job.IdleDispatches{Idle: []string{idle}}, &job.IdleDispatches{}))
 		if idle == "a" {

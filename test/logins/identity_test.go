@@ -33,13 +33,13 @@ const (
 // web is the shipped policies' example of a team. It may get tokens for the audience vault.
 var web = cluster.Login{Principal: "web", Secret: "the web team's long secret"}
 
-// issuing is a cluster in which web runs a framework, and is the job scheduler's login for the team shop.
+// issuing is a cluster that issues tokens. The principal web runs a framework, and is also the job scheduler's login for the shop team.
 type issuing struct {
 	*cluster.Cluster
 
 	framework *cluster.Framework
 	agent     *posingAgent
-	// tokens are all that the agent has got.
+	// tokens holds every token that the agent has received.
 	tokens []string
 }
 
@@ -91,7 +91,7 @@ func (c *issuing) verifier() *oidc.IDTokenVerifier {
 	return provider.Verifier(&oidc.Config{ClientID: "vault"})
 }
 
-// mustVerify checks a token, and those of its claims that are given as names and values in turn. An empty value means that there is none.
+// mustVerify verifies a token and checks its claims. want holds pairs of name and value. An empty value means that the claim is absent.
 func mustVerify(t *testing.T, v *oidc.IDTokenVerifier, token string, want ...string) {
 	t.Helper()
 	verified, err := v.Verify(t.Context(), token)
@@ -221,7 +221,7 @@ func TestRefusedTokens(t *testing.T) {
 		t.Errorf("want an audit record for each refusal and no others, got %q", records)
 	}
 
-	// The next leader has only the agent's word, and the proofs.
+	// The next leader knows the tasks only from the agent's report, and from the proofs in that report.
 	service := c.verifier()
 	c.agent.invent("invented")
 	c.Master.Kill()
@@ -238,7 +238,7 @@ func TestEveryMasterPublishesKeys(t *testing.T) {
 	t.Parallel()
 	c, all := cluster.StartThreeMasters(t, cluster.Site{NoIsolator: true, Master: `identity_key_lifetime = "5s"`})
 	leader := c.Address
-	expect(t, c.Mezzo("user", "add", "alice"), 0, "") // a cluster with documents gets keys unasked
+	expect(t, c.Mezzo("user", "add", "alice"), 0, "") // once a cluster has documents, it creates keys by itself
 	var first map[string]string
 	cluster.Eventually(t, "there are keys", func() error {
 		if _, first = identityKeys(t, c, "keys"); len(first) == 0 {

@@ -24,7 +24,7 @@ type posingAgent struct {
 
 	mu       sync.Mutex
 	conn, id string
-	// report has what the agent returns with after it has lost a master.
+	// report is what the agent sends when it registers again after losing its master.
 	report *hosttest.Register
 }
 

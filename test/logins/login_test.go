@@ -83,7 +83,7 @@ func TestLogin(t *testing.T) {
 	expect(t, p.run("login", "use", "admin"), 1, "no saved login")
 	expect(t, p.run("login", "use", "prod"), 0, "")
 	expect(t, p.login(alice), 0, `use the login "prod"`)
-	expect(t, p.login(operator), 0, `use the login "127.0.0.1-`) // alice's secret stays
+	expect(t, p.login(operator), 0, `use the login "127.0.0.1-`) // this must not overwrite alice's saved login
 	expect(t, p.run("login", "use", "prod"), 0, "")
 	expect(t, p.run("whoami"), 0, "alice")
 }

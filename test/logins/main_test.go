@@ -19,7 +19,8 @@ func TestMain(m *testing.M) { cluster.Main(m) }
 // operator is the shipped policies' administrator.
 var operator = cluster.Login{Principal: "operator", Secret: "the operator's long secret"}
 
-// movingSite returns a site whose masters have the operator in a file, beside the shared logins. Its agent asks them.
+// movingSite returns a site whose masters accept both shared logins and the operator's login from a file. Its agent
+// asks the masters to check logins.
 func movingSite(t *testing.T) cluster.Site {
 	t.Helper()
 	file := cluster.Write(t, t.TempDir(), "credentials", fmt.Sprintf(`{"credentials": [{"principal": %q, "secret": %q}]}`, operator.Principal, operator.Secret))
@@ -75,7 +76,7 @@ func (p person) run(args ...string) cluster.Result {
 	return cluster.Result{Stdout: out.String(), Stderr: errs.String(), Status: cmd.ProcessState.ExitCode()}
 }
 
-// login runs `mezzo login` without a terminal. The secret's file is as Notepad saves it.
+// login runs `mezzo login` without a terminal. The secret file has a byte order mark and a CRLF, as if Notepad had saved it.
 func (p person) login(who cluster.Login, args ...string) cluster.Result {
 	file := cluster.Write(p.t, p.t.TempDir(), "secret", "\ufeff"+who.Secret+"\r\n")
 	return p.run(append([]string{"login", "--principal", who.Principal, "--secret-file", file}, args...)...)

@@ -113,7 +113,8 @@ func (a *arrays) finish(context.Context) error {
 // gangSize is the count in testdata/train.hcl.
 const gangSize = 2
 
-// gang is the lab's gang, which never ends. It fits only by borrowing from the shop, which takes its room back now and then.
+// gang is the lab team's gang job, which never ends. It fits only by borrowing from the shop team, which sometimes
+// takes its resources back.
 type gang struct{ *game }
 
 func (g *gang) start() {
@@ -144,7 +145,7 @@ func (g *gang) whole(ctx context.Context, _ time.Duration) error {
 	return g.succeeded(0, "gang starts")
 }
 
-// finish waits until the shop has had its room.
+// finish returns an error until the shop's latest job that takes its resources back has succeeded.
 func (g *gang) finish(ctx context.Context) error {
 	if g.succeeded(0, "reclaims") != nil {
 		return nil // the game was too short

@@ -34,7 +34,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// leastValue keeps the frameworks whose failover timeouts are registers from being removed.
+// leastValue is the lower bound for register values. Some registers are frameworks' failover timeouts, and a short
+// timeout would get the framework removed.
 const leastValue = 1_000_000
 
 // changes keeps changing a job, a secret, the users, the policies and two frameworks. Each is a register. Every request goes to a random
@@ -43,10 +44,10 @@ type changes struct {
 	*game
 
 	registers map[string]*register
-	// flawed has the registers whose breach was reported.
+	// flawed marks the registers for which a broken rule has already been reported.
 	flawed map[string]bool
 	values atomic.Int64
-	// revealed has the secret as each task got it, by the value that its job had.
+	// revealed maps the value in a job to the secret that the job's task received.
 	revealed sync.Map
 	// secretSet is true if the last change of the secret was acknowledged.
 	secretSet bool
@@ -88,7 +89,7 @@ func (c *changes) attempt(name string, a access, send func() error) error {
 	return err
 }
 
-// unanswered is the period of a request that begins now.
+// unanswered returns the period of a request that starts now and has no response yet.
 func (c *changes) unanswered() period { return period{c.now(), forever} }
 
 // writeFramework sets a failover timeout, with SUBSCRIBE.
@@ -144,8 +145,8 @@ func valueIn(text string) (value int64) {
 	return value
 }
 
-// swapJob changes a job, unless it has changed since it was read. A plain read wouldn't do, because a leader that has just been replaced
-// may answer one. That holds for the shared documents, too.
+// swapJob changes a job with compare-and-swap. A plain read isn't a valid check, because a leader that has just been
+// replaced may answer it with stale data. The same goes for shared documents.
 func (c *changes) swapJob(ctx context.Context) error {
 	var file api.JobFile
 	if err := c.members[lab].get(ctx, anyScheduler(), "/v1/file/note", &file); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
@@ -157,7 +158,7 @@ func (c *changes) swapJob(ctx context.Context) error {
 	})
 }
 
-// changeSecret first lets a task read what was set last, and then sets the secret again. So no write hides the loss of an earlier one.
+// changeSecret has a task read the secret before it sets a new value. That way, a later write can't hide a lost one.
 func (c *changes) changeSecret(ctx context.Context) error {
 	if c.secretSet {
 		if err := c.readSecret(ctx); err != nil {

@@ -23,9 +23,9 @@ type cron struct {
 	tasksMu sync.Mutex
 	// ran has the tasks that have run, in order.
 	ran []string
-	// instances has the scheduler's latest word about each task.
+	// instances holds the scheduler's latest report on each task.
 	instances map[string]*job.Instance
-	// runsBefore has the number of runs that came before a scheduled time, by that time in seconds.
+	// runsBefore maps a scheduled time, in seconds, to the number of runs before that time.
 	runsBefore map[int64]int
 }
 
@@ -92,7 +92,7 @@ func (c *cron) judge() {
 
 func (c *cron) whole(_ context.Context, since time.Duration) error { return c.succeeded(since, "cron") }
 
-// finish counts the tasks, so that those which the scheduler has never named count, too.
+// finish checks the total number of tasks that ran, so that it also catches tasks that the scheduler never reported.
 func (c *cron) finish(ctx context.Context) error {
 	if err := c.readStatus(ctx); err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 type daemons struct {
 	*game
 
-	// judged is when it last read their logs.
+	// judged is when judge last read the daemons' logs.
 	judged time.Duration
 }
 
@@ -92,7 +92,8 @@ var (
 	epochLine = regexp.MustCompile(`msg="this master is the leader".* epoch=(\d+)`)
 	// panicLine also matches a panic from which a daemon has recovered.
 	panicLine = regexp.MustCompile(`(panic: |fatal error: |internal error; please report it).*`)
-	// exitLine is what the command that runs the daemons says when one has ended by itself. A scheduler ends to hand over.
+	// exitLine matches what `mezzo cluster` logs when a master or an agent exits by itself. It ignores schedulers, because
+	// a scheduler exits on purpose to hand over leadership.
 	exitLine = regexp.MustCompile(`Restarting the (?:master|agent) \(exit status.*`)
 )
 

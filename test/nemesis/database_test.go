@@ -19,14 +19,14 @@ import (
 type database struct {
 	*game
 
-	// machine has the volume. It's 0 until the database has first run.
+	// machine is the number of the machine with the volume. It's 0 until the database first runs.
 	machine int
 	orders  atomic.Int64
 
 	rowsMu sync.Mutex
 	// committed has the rows that Redis has confirmed, by their position in the list, from 1.
 	committed map[int]string
-	// writers has the instances that have said that they run, in that order, without direct repetitions.
+	// writers lists the instances in the order in which they reported running, without consecutive duplicates.
 	writers []string
 }
 
@@ -37,7 +37,7 @@ func (d *database) start() {
 	d.members[shop].start("db")
 }
 
-// noteStart hears from an instance how large the log is, before Redis opens it.
+// noteStart handles an instance's report of the log's size, which the instance sends before Redis opens the log.
 func (d *database) noteStart(_ http.ResponseWriter, r *http.Request) {
 	d.note("database starts", d.now(), nil)
 	d.rowsMu.Lock()
@@ -54,7 +54,7 @@ func (d *database) noteWriter(_ http.ResponseWriter, r *http.Request) {
 	d.checkTurns(d.writers)
 }
 
-// checkTurns reports a writer that goes on after another has begun.
+// checkTurns reports a broken rule if an instance writes again after another instance has started writing.
 func (d *database) checkTurns(writers []string) {
 	for i, writer := range writers {
 		if slices.Contains(writers[:i], writer) {

@@ -19,7 +19,7 @@ const (
 	etcdPort    = 31379
 	etcdMembers = 3
 	etcdLane    = "keys in etcd"
-	// updatesLane has the times in which etcd was being updated.
+	// updatesLane is the timeline lane that records when etcd was being updated.
 	updatesLane = "updates of etcd"
 )
 
@@ -48,7 +48,7 @@ func (e *etcd) start() {
 func (e *etcd) call(ctx context.Context, path string, keys etcdRange) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	body, _ := json.Marshal(keys) // it has only bytes
+	body, _ := json.Marshal(keys) // marshaling byte slices can't fail
 	answers, failures := make(chan string, machines), make(chan error, machines)
 	for n := 1; n <= machines; n++ {
 		go func() {
@@ -83,7 +83,7 @@ func (e *etcd) addKey(ctx context.Context) error {
 	return nil
 }
 
-// keepUpdating starts a rolling update now and then, and notes until when it lasts.
+// keepUpdating starts a rolling update now and then, and records on the timeline how long each update lasts.
 func (e *etcd) keepUpdating(ctx context.Context) {
 	for version := int64(1); e.pause(time.Minute); version++ {
 		from := e.now()

@@ -32,7 +32,7 @@ type workload interface {
 	start()
 	// judge reports the rules that were broken so far. It's called every few seconds, and makes no requests.
 	judge()
-	// whole returns an error unless the workload is at full strength, and has worked since a time.
+	// whole returns an error unless the workload is at full strength, and has worked since the given time.
 	whole(ctx context.Context, since time.Duration) error
 	// finish returns an error while work is under way that must end before the game does.
 	finish(ctx context.Context) error
@@ -47,14 +47,14 @@ type game struct {
 	database  *database
 	// records is the server to which tasks say what they do.
 	records *http.ServeMux
-	// sicknesses are the times in which at most one machine was sick. In harms, a fault could end a machine's tasks, and in absences,
-	// a machine had left the cluster.
+	// sicknesses are the periods in which at most one machine was sick. harms are the periods in which a fault could end a
+	// machine's tasks. absences are the periods in which a machine had left the cluster.
 	sicknesses, harms, absences []sickness
 	// tunnelCuts has the times at which a machine lost only its tunnel.
 	tunnelCuts []time.Duration
 	// wanted is a rule whose breach ends the game early. It may be empty.
 	wanted rule
-	// stopping is closed when clients should begin no more work, and done when they must end.
+	// stopping is closed when clients should stop starting new work. done is closed when they must exit.
 	stopping, done chan struct{}
 	clients        sync.WaitGroup
 
@@ -71,7 +71,7 @@ type sickness struct {
 	machine int
 }
 
-// affects reports whether one of some sicknesses is about a machine, and overlaps a period.
+// affects reports whether any of the sicknesses is on the given machine and overlaps p.
 func affects(all []sickness, machine int, p period) bool {
 	return slices.ContainsFunc(all, func(s sickness) bool { return s.machine == machine && s.overlap(p) >= 0 })
 }

@@ -104,7 +104,7 @@ func (l *login) status(ctx context.Context, name string) (s api.Status, err erro
 	return s, err
 }
 
-// submit adds a job from testdata to a submission, and sends it. The job's variable gets a value that makes a new version.
+// submit adds a job from testdata to a submission, and sends it. It sets the job's variable to value, so a new value makes a new version.
 func (l *login) submit(ctx context.Context, name string, value int64, s job.Submission) error {
 	file, err := jobfile.Open(jobPath(name))
 	if err != nil {

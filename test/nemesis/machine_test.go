@@ -28,15 +28,15 @@ type machine struct {
 	number  int
 	name    string
 	network *network
-	// disk is the file with its file system, and trusted has the certificates that it trusts.
+	// disk is the file that holds the machine's file system. trusted is the path of the certificates that the machine trusts.
 	disk, trusted string
-	// logs is a folder outside its disk, so that no fault loses a log.
+	// logs is a folder outside the machine's disk, so that a fault can't lose a log.
 	logs string
-	// bin has the programs that are installed.
+	// bin is the folder with the installed programs.
 	bin string
-	// first is its first process, or nil while it's off.
+	// first is the machine's first process, or nil while the machine is off.
 	first *exec.Cmd
-	// member is set while it belongs to the cluster.
+	// member is set while the machine belongs to the cluster.
 	member bool
 }
 
@@ -105,7 +105,7 @@ func removeCgroups(path string) {
 // dropWrites makes the disk forget all that wasn't synced, and refuse further writes.
 func (m *machine) dropWrites() { m.onDisk("xfs_io -x -c shutdown /var/lib") }
 
-// onDisk is like do, for scripts that would harm any other disk than the machine's own.
+// onDisk is like do, but first checks that /var/lib is the machine's own disk. Use it for scripts that would damage any other disk.
 func (m *machine) onDisk(script string) {
 	m.do(`[ "$(losetup --noheadings --output BACK-FILE "$(findmnt -fno SOURCE --mountpoint /var/lib)")" -ef %q ]; %s`, m.disk, script)
 }
@@ -158,13 +158,13 @@ func (m *machine) launch(arguments string) {
 		echo $! >/run/command.pid`, m.logs, arguments, ip(m.number), machineResources)
 }
 
-// launched reports whether that command is still running.
+// launched reports whether the command that launch started is still running.
 func (m *machine) launched() bool {
 	pid := m.read("/run/command.pid")
 	return pid != "" && cluster.Exists(m.path("/proc/"+pid))
 }
 
-// awaitReport waits until that command says that the machine is ready.
+// awaitReport waits until the command that launch started reports that the machine is ready.
 func (m *machine) awaitReport() error {
 	for m.read("/run/report") == "" {
 		if !m.launched() {

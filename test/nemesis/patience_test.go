@@ -18,8 +18,8 @@ const clientPatience = 1500 * time.Millisecond
 
 var errTooSlow = errors.New("no answer in time")
 
-// withPatience returns a context that ends when a client gives up. All machines share the test's CPUs, so the time that they wait for
-// one doesn't count. On an idle host, it changes nothing.
+// withPatience returns a context that ends when a client would give up. All machines share the test's CPUs, so the
+// timeout is extended to make up for time spent waiting for a CPU. On an idle host, the timeout is just clientPatience.
 func withPatience(ctx context.Context) (context.Context, func()) {
 	const tick = 100 * time.Millisecond
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -32,7 +32,8 @@ func withPatience(ctx context.Context) (context.Context, func()) {
 	return ctx, func() { cancel(nil) }
 }
 
-// crowding returns how many times slower the host is now, up to 10. Clients hardly notice a dozen threads in the queue of each CPU.
+// crowding estimates how many times slower than usual the host is, up to 10. A dozen runnable threads per CPU counts as
+// normal speed, because clients hardly notice that load.
 func crowding() int {
 	text, _ := os.ReadFile("/proc/loadavg")
 	var average float64

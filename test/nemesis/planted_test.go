@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// planted is a bug that the game must find: with its edits in the code, its rounds must break a rule.
+// planted is a deliberate bug that the game must find. Once the edits are applied to the code, playing the rounds must break the rule.
 type planted struct {
 	name   string
 	edits  []edit
@@ -21,7 +21,7 @@ type planted struct {
 	breaks rule
 }
 
-// edit replaces a text that a file has exactly once. program is the folder of the program that has the file.
+// edit replaces a string that must appear exactly once in a file. program is the folder of the program that includes the file.
 type edit struct{ program, file, old, wrong string }
 
 const jobScheduler = "frameworks/jobs/cmd/mezzo-jobs"
@@ -61,7 +61,7 @@ func plantedBugs() []planted {
 		name: "a dead machine's instances stay in the routes",
 		edits: []edit{
 			{jobScheduler, "frameworks/jobs/scheduler/prober.go", `case b.err == nil:`, `case b.err == nil || b.condition == job.Reachable:`},
-			// Either its checks or its retries would let a front door hide the bug.
+			// Turn off the front door's health checks and retries, because either would hide the bug.
 			{jobScheduler, "frameworks/jobs/frontdoor/backend.go", `"default-server check"`, `"default-server no-check\nretries 0"`},
 		},
 		rounds: []round{{{fault: powerLoss, target: webMachine, hold: time.Minute}}},

@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// probers are a container of each team on every machine. Each serves its team's name, and keeps trying to fetch that of the others.
-// An address may pass from one team to the other, so only the answer says whom a prober has reached.
+// probers runs one container for each team on every machine. Each prober serves its team's name, and keeps trying to fetch the other
+// probers' team names. An address can move from one team to the other, so only the response shows which team a prober reached.
 type probers struct {
 	*game
 
 	addressMu sync.Mutex
 	// addresses has the latest address of each prober, by its team and machine.
 	addresses map[prober]string
-	// refused counts the attempts on the other team that have failed.
+	// refused counts the failed attempts to reach the other team.
 	refused int
 }
 
@@ -38,7 +38,7 @@ func (p *probers) start() {
 	}
 }
 
-// next hears what a prober got from its last target, and gives it the next one, as an address and a team.
+// next handles a prober's report on its last target, and responds with the next target's address and team.
 func (p *probers) next(w http.ResponseWriter, r *http.Request) {
 	from := prober{r.FormValue("team"), r.FormValue("host")}
 	p.addressMu.Lock()

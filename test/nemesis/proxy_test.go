@@ -14,7 +14,7 @@ import (
 
 const proxyPort = 31080
 
-// afterUpgrade is a workload that the release can't run. If the game begins on the release, it starts after the upgrade.
+// afterUpgrade wraps a workload that the release can't run. If the game begins on the release, the workload starts after the upgrade.
 type afterUpgrade struct {
 	workload
 

@@ -18,13 +18,13 @@ const forever = time.Duration(math.MaxInt64)
 // round is one fault, or two that overlap. They end together.
 type round []blow
 
-// blow is a fault with its choices.
+// blow is a fault, together with its target and timing.
 type blow struct {
 	fault  fault
 	target target
 	// dice is a random number for the fault's other choices.
 	dice int
-	// hold is the time until the next fault begins, or all end.
+	// hold is how long to wait before the next fault begins or, for the last fault, before the round ends.
 	hold time.Duration
 }
 
@@ -71,7 +71,8 @@ func (g *game) strike(r round) {
 	}
 }
 
-// choose returns the machine that a blow is aimed at. If that one already has a fault, or doesn't suit, it returns the next.
+// choose returns the machine that a blow targets. If that machine already has a fault, or the fault needs a master and
+// the machine has none, choose returns the next suitable machine.
 func (g *game) choose(b blow, struck []int) *machine {
 	n := b.target.find(g, b.dice)
 	for slices.Contains(struck, n) || b.fault.needsMaster && n > masters {

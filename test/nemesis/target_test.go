@@ -47,7 +47,7 @@ func (g *game) leadingMaster(dice int) int {
 	return 1 + dice%masters
 }
 
-// leadingScheduler is like leadingMaster.
+// leadingScheduler is like leadingMaster, but for the job schedulers.
 func (g *game) leadingScheduler(dice int) int {
 	var members []group.Member
 	_ = g.admin.get(g.t.Context(), anyScheduler(), "/v1/members", &members)

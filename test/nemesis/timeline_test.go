@@ -33,7 +33,7 @@ type event struct {
 
 	// problem is empty for a request that has succeeded.
 	problem string
-	// labeled events show their problem in the picture. Others show it under the mouse.
+	// labeled is set if the picture always shows the event's problem. Otherwise, the problem appears only on hover.
 	labeled bool
 }
 

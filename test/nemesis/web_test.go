@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// outageLimit is how long clients may fail.
+	// outageLimit is how long clients' requests may keep failing.
 	outageLimit = 20 * time.Second
 	// servedAgain is how many requests in a row must succeed to end an outage. That is two for each instance.
 	servedAgain = 6
@@ -114,8 +114,9 @@ func (w *web) failing(now time.Duration) bool {
 	return false
 }
 
-// outages returns the periods in which requests kept failing, each from the start of the first failure to the start of the last. open
-// says whether the last one may go on. Failures before the first success don't count, because the service hadn't started.
+// outages returns the periods in which requests kept failing. Each runs from the start of the first failed request to
+// the start of the last. open reports whether the last outage may still be in progress. Failures before the first
+// success don't count, because the service hadn't started yet.
 func outages(requests []event) (all []period, open bool) {
 	started, successes := false, 0
 	for _, e := range requests {
@@ -142,7 +143,8 @@ func (w *web) judge() {
 	}
 }
 
-// judgeLane checks the outages of clients that need two machines, which may be the same.
+// judgeLane checks the outages of clients that depend on two machines: one for the front door, and one for the data.
+// They may be the same.
 func (w *web) judgeLane(lane string, door, data int) {
 	w.judgeOutages(lane, func(s sickness) bool { return s.machine == door || s.machine == data })
 	all, _ := outages(w.events(lane))
@@ -179,8 +181,8 @@ func (g *game) served(lane string, since time.Duration) error {
 	return g.succeeded(since, lane)
 }
 
-// failedAround reports whether requests of an outage failed just before a period, and again just after it. If not, they may have been
-// served meanwhile.
+// failedAround reports whether an outage has failed requests both just before p and just after it. If it doesn't, the
+// service may have been working during p.
 func failedAround(requests []event, p, outage period) bool {
 	const margin = 6 * time.Second // a client reaches each instance in this time
 	failedIn := func(from, to time.Duration) bool {

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Both machines give their first container on the bridge the same address. A network whose subnets differ keeps its names.
+// On one network, both machines give their first container the same address, so a job on the other machine doesn't
+// resolve. On a network with a different subnet on each machine, names work across machines.
 func TestNamesOnBridges(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

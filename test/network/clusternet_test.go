@@ -28,8 +28,8 @@ import (
 
 // The tests in this file aren't parallel, because they look at all interfaces of the machine.
 
-// withClusterNetwork starts a cluster whose agent has isolator-cluster after more isolators. hook has the settings of hook-cluster.
-// Without any, the masters lack that plugin.
+// withClusterNetwork starts a cluster whose agent loads the isolators from more, and then isolator-cluster. hook holds
+// the settings of hook-cluster. If hook is empty, the masters don't load that plugin.
 func withClusterNetwork(t *testing.T, hook string, more func(*cluster.Cluster) string) (*cluster.Cluster, *cluster.Agent) {
 	t.Helper()
 	c := newWithClusterNetwork(t, hook, more)
@@ -318,7 +318,8 @@ func TestClusterNetworkKilledHalfway(t *testing.T) { //nolint:paralleltest // se
 	awaitDisconnected(t, a)
 }
 
-// The plugin is killed before each kind of system call with which it connects and disconnects a container, and before the last of each kind.
+// The plugin makes several kinds of system calls to connect and disconnect a container. The test kills it before the
+// first call of each kind, and before the last.
 func TestClusterNetworkKilledAtEachStep(t *testing.T) { //nolint:paralleltest // see above
 	c := newWithClusterNetwork(t, `range = "10.248.0.0/16"`, nil)
 	a, watcher := c.Agents[0], fault.New(t, "isolator-cluster")
@@ -349,7 +350,7 @@ func TestClusterNetworkKilledAtEachStep(t *testing.T) { //nolint:paralleltest //
 			tasks++
 			run(strconv.Itoa(tasks), &fault.Fault{At: step, Pass: pass})
 			watcher.Plan(nil)
-			a.Kill() // the next agent doesn't wait longer and longer before it restarts the plugin
+			a.Kill() // restarting the agent resets its backoff for restarting the plugin
 			c.Restart(a)
 		}
 	}
@@ -358,7 +359,7 @@ func TestClusterNetworkKilledAtEachStep(t *testing.T) { //nolint:paralleltest //
 	}
 }
 
-// After a reboot, the kernel has nothing of what the records describe. The agent cleans up, and launches work again.
+// After a reboot, the plugin's records describe kernel objects that no longer exist. The agent cleans up, and launches work again.
 func TestClusterNetworkAfterReboot(t *testing.T) { //nolint:paralleltest // see above
 	c, a := withClusterNetwork(t, `range = "10.245.0.0/16"`, nil)
 	f, on := cluster.Subscribe(t, c, ofPrincipal("shop")), joining(clusternet.Name)

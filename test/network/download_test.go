@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// downloadPrelude sets up two machines. The team web serves "web-only" on each, at a forwarded port. A server outside says "outside".
-// m1's loopback has a server that is also the agents' proxy, and the stub resolver that knows the names below test.
+// downloadPrelude sets up two machines. On each, the web team serves "web-only" at a forwarded port. A server outside the cluster
+// serves "outside". m1's loopback has a server that doubles as the agents' proxy, and a stub resolver for the .test domain.
 const downloadPrelude = `
 cat >server.py <<-'END'
 import http.server, sys

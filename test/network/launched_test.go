@@ -68,8 +68,8 @@ server() { echo "job \"$1\" {
 }"; }
 `
 
-// A machine loses a team's addresses after that team's last task there, and gets them again with the next. Running tasks keep theirs through
-// a failover, also on a machine that the new leader hasn't heard from.
+// A machine gives up a team's addresses when the team's last task there ends, and gets them back with the team's next
+// task. Running tasks keep their addresses through a failover, even on a machine that the new leader hasn't heard from.
 func TestAddressesEndWithTheLastTask(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), leasePrelude+`
 		cluster 3

@@ -11,7 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The client's check needs the server on its own loopback address. The server's needs a port that has no host port.
+// The client's health check reaches the server over the pod's loopback address. The server's health check uses a port
+// that has no host port.
 const podInNetwork = `{"id": "pod", "networks": [{"mode": "container", "name": "marathon"}], "containers": [
 	{"name": "server", "endpoints": [{"name": "inner", "containerPort": 8080}], "healthCheck": {"tcp": {"endpoint": "inner"}, "intervalSeconds": 1},
 		"exec": {"command": {"shell": "touch index.html; exec busybox httpd -f -p $ENDPOINT_INNER"}}},

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// networkTraces defines traces, a command that prints what the network cluster has made on a machine.
+// networkTraces defines traces, a command that prints everything that the "cluster" network has set up on a machine.
 const networkTraces = `
 traces='ip -o link | grep -o " mz[^:@]*"; ip route | grep "proto 77"; nft list tables | grep mezzo; pgrep -l -r R,S,D ^wireguard
 	ip route show table local | grep 169.254; grep -v 0 /proc/sys/net/ipv4/conf/*/forwarding; true'
@@ -90,7 +90,7 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 		`^10\.48\.\d+\.\d+$`, `^member: .*mzw.*table`)
 }
 
-// status names each thing that is wrong with the network, and is content again once that is fixed.
+// `mezzo status` names each problem with the network, and stops reporting the problem once it's fixed.
 func TestStatusExplainsTheNetwork(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), `
 		# says PATTERN waits for a line of status.

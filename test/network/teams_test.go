@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// A new team's work runs on the network cluster in every form, and gets the machine's network only after an administrator's change.
-// The team default stays as it is.
+// All kinds of work from a new team run on the "cluster" network. The team can use the machine's network only after an
+// administrator allows it. The team named default keeps using the machine's network.
 func TestNewTeamStaysOffTheMachinesNetwork(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

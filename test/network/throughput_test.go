@@ -43,8 +43,8 @@ rate() { "${@:2}" iperf3 --client $1 --time 2 --json | jq .end.sum_received.bits
 for _ in $(seq $rounds); do echo "rates $(rate $server inside 1) $(rate 10.8.0.2 on 1)"; done
 `
 
-// BenchmarkThroughput compares one TCP connection between containers on two agents with one between the machines, over plain WireGuard.
-// Each iteration is one round of both, so use -benchtime 9x or so.
+// BenchmarkThroughput compares two TCP connections: one between containers on two agents, and one between the machines
+// over plain WireGuard. Each iteration measures both once, so use about -benchtime 9x.
 func BenchmarkThroughput(b *testing.B) {
 	rounds := 0
 	for b.Loop() {

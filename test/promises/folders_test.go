@@ -46,7 +46,7 @@ type site struct {
 func TestDataFolders(t *testing.T) {
 	t.Parallel()
 	if recorded.Recording() {
-		const bootID = "/proc/sys/kernel/random/boot_id" // with one that no machine has, every check is after a reboot
+		const bootID = "/proc/sys/kernel/random/boot_id" // record with a fake ID, so that every later check looks like a reboot
 		s := newSite(t)
 		recorded.Must(t, syscall.Mount(cluster.Write(t, t.TempDir(), "boot", "00000000-0000-0000-0000-000000000001\n"), bootID, "", syscall.MS_BIND, ""))
 		s.start()
@@ -73,7 +73,7 @@ func newSite(t *testing.T) *site {
 		Agent:     fmt.Sprintf("hostname = \"node\"\ngc_delay = \"876000h\"\nimages {\nregistry = %q\ndisk_headroom = 0\n}", siteDir+"/images"),
 		Isolators: func(c *cluster.Cluster) string { return c.Plugin("volume", "local", `config { size = "8MiB" }`) },
 	}}
-	// The agent's port is part of what it stores. All ports of this address are free.
+	// The agent stores its port, so the port must not change. Use a random loopback address, where that port is free.
 	a := &cluster.Agent{Dir: filepath.Join(dataDir, "agent"), Address: fmt.Sprintf("127.%d.%d.1:5051", 1+rand.N(254), rand.N(256))}
 	c.Master = cluster.NewDaemon(t, "master", t.TempDir(), "master", cluster.Write(t, siteDir, "master.hcl", c.MasterConfig()))
 	a.Daemon = cluster.NewDaemon(t, "agent", t.TempDir(), "agent", cluster.Write(t, siteDir, "agent.hcl", c.AgentConfig(a)))

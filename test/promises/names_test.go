@@ -82,7 +82,7 @@ func addCommand(t *testing.T, names recorded.Names, command ...string) {
 	}
 }
 
-// configBlocks are the blocks of a master's or an agent's configuration, each from the outside in.
+// configBlocks returns the blocks of a master's or an agent's configuration. Each is a path that starts with the outermost block.
 func configBlocks() [][]string {
 	const plugin = `plugin "isolator" "any"`
 	blocks := [][]string{{"log"}, {"tracing"}, {plugin}, {plugin, "cgroup"}, {"master", `rate_limit "any"`}, {"agent", "images"}}
@@ -95,7 +95,7 @@ func configBlocks() [][]string {
 	return blocks
 }
 
-// The loader doesn't list its settings, so the test offers it each word in its source, in each block.
+// The config loader can't list its settings, so the test tries each word in the loader's source as a setting in each block.
 func TestDaemonSettings(t *testing.T) {
 	t.Parallel()
 	names, dir := recorded.Names{}, t.TempDir()

@@ -15,7 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// These tests open the folders that testdata/writers has made. Beside each folder is what its writer's own commit found in it.
+// These tests open the folders that testdata/writers made. Next to each folder is a record of what the commit that
+// wrote the folder read back from it.
 
 func encoded(t *testing.T, value any) []byte {
 	t.Helper()
@@ -44,7 +45,7 @@ func TestRegistry(t *testing.T) {
 		want["members"] = encoded(t, members)
 		select {
 		case epoch := <-s.Epochs():
-			whole, err := s.State() // an epoch has no documents
+			whole, err := s.State() // the epoch's state doesn't include the documents
 			recorded.Must(t, err)
 			epoch.State.Documents = whole.Documents
 			recorded.Contains(t, epoch.State, encoded(t, want))
@@ -79,7 +80,8 @@ func TestAgentDB(t *testing.T) {
 	})
 }
 
-// firstRecords is what the records of format 1 have become. There, a task also described its executor and its container.
+// firstRecords is the expected result of converting records in format 1. In that format, a task's record also described
+// its executor and its container.
 const firstRecords = `{
 	"Frameworks": {"framework": {"Info": "aW5mbw=="}},
 	"Executors": {"framework/task": {"Container": "container"}},
@@ -122,7 +124,7 @@ func checkRecords(t *testing.T, values map[string][]byte, want []byte) {
 	}
 	got := struct {
 		hosttest.RecordContents
-		Executors map[string]hosttest.RecordExecutor // JSON needs texts as keys
+		Executors map[string]hosttest.RecordExecutor // JSON keys must be strings
 	}{contents, map[string]hosttest.RecordExecutor{}}
 	for id, e := range contents.Executors {
 		got.Executors[id.Framework+"/"+id.ID] = e

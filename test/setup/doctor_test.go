@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// A new cluster lacks nothing. With the agent's file of release 0.2.0, the command names each line that a new machine has beyond it.
+// `mezzo doctor --security` finds nothing missing in a new cluster. With an agent configuration from release 0.2.0, it
+// lists each line that a new machine has and the old configuration lacks.
 func TestDoctorListsWhatAClusterLacks(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Without systemd, a daemon that was stopped is reported, and starts again with init. Questions stay on the screen, and mistakes get advice.
+// Without systemd, a stopped daemon is reported, and running init again restarts it. Prompts stay on the screen, and
+// errors say what to do.
 func TestClusterInForeground(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2

@@ -38,7 +38,7 @@ END
 eventually '[[ $(endpoints 1) = "1 2 3" ]]'
 `
 
-// The machine that has both leaders dies. That costs what the loss of any other does.
+// The machine that runs both leaders dies. Recovery takes no longer than after losing any other machine.
 func TestLeadersMachineDies(t *testing.T) { //nolint:paralleltest // it measures time
 	out := lan.RunMachines(t, t.TempDir(), leadersPrelude+`
 		until dead=$(leading_master); old=$(leading_scheduler); [[ $old && $old = "$dead" ]]; do

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// restorePrelude adds to the prelude of lan.RunMachines a job with a secret and an upload, and a client that can turn to another master.
+// restorePrelude extends the prelude of lan.RunMachines. It adds a job with a secret and an upload, and a client that
+// can switch to another master.
 const restorePrelude = `
 leader=1
 as() { MEZZO_MASTER=10.7.0.$leader:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 mezzo "${@:2}"; }

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// trialPrelude is for lan.RunMachines. `block N RULE` drops input on a machine, and `clean N` needs all that a check has made to be gone.
+// trialPrelude is for lan.RunMachines. `block N RULE` drops matching incoming packets on machine N. `clean N` fails
+// unless everything that a trial created is gone.
 const trialPrelude = `
 doctor() { on $1 mezzo doctor $dir/agent.hcl "${@:2}"; }
 block() { on $1 nft "add table inet site; add chain inet site in { type filter hook input priority 0; }; add rule inet site in $2 drop"; }
@@ -22,7 +23,8 @@ clean() {
 }
 `
 
-// init and doctor run a container, and join tries the tunnel. Nothing stays, even after Ctrl-C or a kill, but other images do.
+// init and doctor run a trial container, and join tests the tunnel. They leave nothing behind, even after Ctrl-C or a
+// kill, and they don't remove other images.
 func TestTrialLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), trialPrelude+`
@@ -97,7 +99,7 @@ func TestTrialNamesWhatIsBlocked(t *testing.T) {
 		`^error +tunnel +it can't reach a container on m2`, `^ok +tunnel +it reaches a container on m2$`)
 }
 
-// What a machine lacks, and what keeps the check from running, is only a warning.
+// If a machine lacks something, or the check can't run, the result is only a warning.
 func TestTrialOnlyWarnsOfWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), trialPrelude+`

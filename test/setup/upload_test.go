@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// An agent on another machine gets uploads over TLS, also from a scheduler that listens on all addresses and advertises none.
-// The project would fail with the variable HOST or PORT, and publishes a port on which nothing listens.
+// An agent on another machine gets uploads over TLS, even from a scheduler that listens on all addresses and advertises none.
+// The project would fail if HOST or PORT were set in its environment. It also publishes a port that nothing listens on.
 func TestUploadsReachOtherMachines(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The benchmarks page gives today's figures from an idle machine, beside a peer, a paper or a limit.
+// The benchmarks page gives current figures from an idle machine. It compares them with a peer, a paper or a limit, not with old commits.
 func TestBenchmarksAreNoDiary(t *testing.T) {
 	t.Parallel()
 	rules := []struct {

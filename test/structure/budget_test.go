@@ -24,7 +24,7 @@ const (
 // source is a handwritten Go file that isn't a test.
 type source struct {
 	lines int
-	// receivers has the type of each method.
+	// receivers holds the receiver type of each method in the file.
 	receivers []string
 }
 

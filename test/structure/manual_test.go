@@ -152,7 +152,7 @@ func TestIndexHasShortcuts(t *testing.T) {
 	}
 }
 
-// The index is also the site's navigation; see tools/site/hooks.py. The architecture leads to the design pages.
+// The index is also the site's navigation; see tools/site/hooks.py. The design pages are linked from the architecture page.
 func TestNavigationHasEveryPage(t *testing.T) {
 	t.Parallel()
 	entries := map[string]int{manualIndex: 1}

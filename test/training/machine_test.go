@@ -61,7 +61,7 @@ plugin "isolator" "cni" {}
 // site is the cluster that the tutorial begins with.
 type site struct {
 	dir  string
-	pids map[string]int // of a process on each machine
+	pids map[string]int // the PID of one process on each machine, by machine name
 }
 
 func must(t *testing.T, err error) {

@@ -41,7 +41,7 @@ func TestTraining(t *testing.T) {
 	}
 }
 
-// tutorial's job has too many steps to end by itself.
+// tutorial follows the tutorial. Its job has too many steps to finish during the test.
 func (s *site) tutorial(t *testing.T) {
 	s.reset(t)
 	s.follow(t, "Start the training")
@@ -65,7 +65,7 @@ func (s *site) tutorial(t *testing.T) {
 		t.Errorf("the gang has used %d retries; want one for the kill, and none for the preemption", failures)
 	}
 
-	// One more step can't bring the loss down, so this shows that the checkpoint has the weights.
+	// A single step can't bring the loss down, so a low loss after one more step shows that the checkpoint holds the weights.
 	s.follow(t, "Clean up")
 	s.run(t, "master1", fmt.Sprintf("%s --set steps=%.0f", train, last(t, s.log(t, third[0]), `terminated after step (\d+)`)+1))
 	checkLossFell(t, s.log(t, first[0]), s.log(t, s.gang(t, s.status(t).Ended)[0]))
@@ -129,7 +129,7 @@ func (s *site) await(t *testing.T, machine, script, text string) {
 	})
 }
 
-// reset removes the job and its checkpoint when the test ends. If that has failed, it first prints what the workers said.
+// reset removes the job and its checkpoint when the test ends. If the test has failed, reset first logs the workers' output.
 func (s *site) reset(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() {

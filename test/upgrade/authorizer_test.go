@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// rulesOfASite have one deny rule about a person, and three that were meant for something else.
+// rulesOfASite has one deny rule about a person, and three deny rules that weren't written with job actions in mind.
 const rulesOfASite = `package mezzo.authz
 deny contains "read-only; ask for more" if { input.subject.principal == "carol"; input.access == "write" }
 deny contains "teams only launch" if { input.subject.principal == "web"; input.access == "write"; not input.action in {"run_task", "register_framework"} }

@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// jobFile has a service with an image, a local volume and secrets, and one without. Each version of db writes its own file.
+// jobFile has one service with an image, a local volume and secrets, and one service with none of these. Each version
+// of db writes its own file.
 const jobFile = `
 variable "image" {}
 variable "version" {}
@@ -48,12 +49,12 @@ job "yearly" {
 }
 `
 
-// jobs are those that somebody has given to the release's job scheduler.
+// jobs holds the jobs that one user submitted to the release's job scheduler.
 type jobs struct {
 	site        *site
 	owner       cluster.Login
 	image, file string
-	// ids are those of the services' instances, and views what these see.
+	// ids lists the IDs of the services' instances. views is what those instances see, as returned by look.
 	ids, views string
 }
 
@@ -82,7 +83,7 @@ func (j *jobs) status(name string) (s api.Status) {
 	return s
 }
 
-// running returns the IDs of a job's instances, once it has all and no others.
+// running waits until a job has exactly the wanted number of instances, all running, and returns their IDs.
 func (j *jobs) running(name string) (ids []string) {
 	cluster.Eventually(j.site.T, name+" has its instances", func() error {
 		s := j.status(name)
@@ -108,7 +109,7 @@ func (j *jobs) look(u user) string {
 		says(u.t, u.mezzo("exec", j.running("db")[0], "--", "sh", "-c", "id -u; id -g; cd $MESOS_SANDBOX; echo $TOKEN $(cat key) $(cat settings)"))
 }
 
-// check fails the test unless the jobs have their first instances.
+// check fails the test unless the jobs still have their original instances.
 func (j *jobs) check() {
 	if now := j.instanceIDs(); now != j.ids {
 		j.site.T.Errorf("the instances of %s were %s, and are %s", j.owner.Principal, j.ids, now)

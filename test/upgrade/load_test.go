@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// load runs short tasks all the time, with the release's command. One may fail only if a daemon restarts meanwhile, and none may hang.
+// load keeps running short tasks with the release's `mezzo`. A task may fail only if a daemon restarts while it runs,
+// and must never hang.
 type load struct {
 	site *site
 	stop func()

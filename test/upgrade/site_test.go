@@ -29,8 +29,8 @@ var (
 type site struct {
 	*cluster.Cluster
 
-	release string // the folder with its programs
-	configs string // the folder with its configurations
+	release string // the folder with the release's programs
+	configs string // the folder with the release's configurations
 	masters []*master
 	jobs    *cluster.Jobs
 }
@@ -124,7 +124,7 @@ func (s *site) addresses() (all []string) {
 
 func (s *site) masterList() string { return `["` + strings.Join(s.addresses(), `", "`) + `"]` }
 
-// installPlugins replaces the plugins' files as a package does: processes keep those that they run.
+// installPlugins replaces the plugins' files the way a package does, so running processes keep their old executables.
 func (s *site) installPlugins(from string) {
 	for _, name := range plugins {
 		recorded.Run(s.T, from, "install", name, s.Site.Plugins)

@@ -37,7 +37,7 @@ func counted(t *testing.T, what, text string) int {
 	return len(numbers)
 }
 
-// tasks are those that a framework of the team has started on the release.
+// tasks holds the tasks that the team's framework started before the upgrade.
 type tasks struct {
 	*cluster.Framework
 

@@ -68,7 +68,7 @@ func replace(d *cluster.Daemon, between func()) {
 	d.Start()
 }
 
-// stage upgrades one part under load. Then all that ran must still run, and new tasks must start.
+// stage upgrades one part of the cluster under load. Everything that was running must keep running, and new tasks must start.
 func (u *upgrade) stage(what string, change func()) {
 	t := u.T
 	t.Log("upgrading", what)
@@ -89,7 +89,8 @@ func (u *upgrade) stage(what string, change func()) {
 	}
 }
 
-// ask returns what the release's command says about things that an upgrade must not change. It runs new tasks and a new job for that.
+// ask returns the output of the release's `mezzo` for things that an upgrade must not change. It runs new tasks and a
+// new job to get that output.
 func (u *upgrade) ask() map[string]string {
 	t, admin, member := u.T, u.as(operator, u.release), u.as(team, u.release)
 	answers := map[string]string{"secrets": says(t, member.mezzo("job", "secret", "list"), "token")}
@@ -162,7 +163,7 @@ func (u *upgrade) upgradeAgent(a *cluster.Agent) {
 func (u *upgrade) replacePlugins() {
 	u.installPlugins(cluster.Suite.Bin)
 	sums := map[string]string{}
-	for _, name := range append([]string{"isolator-linux"}, plugins...) { // today's agents load that one by themselves
+	for _, name := range append([]string{"isolator-linux"}, plugins...) { // today's agents load isolator-linux by themselves
 		sums[name] = cluster.Checksum(u.T, filepath.Join(cluster.Suite.Bin, name))
 	}
 	reload := func(d *cluster.Daemon, address string) {

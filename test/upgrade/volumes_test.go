@@ -31,7 +31,8 @@ func withVolume(name, id string) cluster.Change {
 	}
 }
 
-// Today's agent checks that volumes exist for the plugin of 0.2.0. Today's plugin gives its volumes IDs while they're in use.
+// With the volume plugin from 0.2.0, today's agent does the check that a volume exists. Today's plugin assigns IDs to
+// the old volumes, even while they're in use.
 func TestVolumesGetIDs(t *testing.T) {
 	if *releaseCommit != "58a4a171" {
 		t.Skip("the test is about the plugins of 0.2.0")

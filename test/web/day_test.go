@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// prometheusJob stands in for the package monitoring, which needs images. It needs a folder with the program and its data.
+// prometheusJob stands in for the monitoring package, which needs images. Its format argument is a folder with Prometheus and its data.
 const prometheusJob = `job "monitoring" {
   update { healthy_for = "0s" }
   task {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// gatedJob needs the beginning of a path. An instance is ready once there is a file with that path and the name of its agent.
+// gatedJob takes a path prefix as its format argument. An instance is ready once the file PREFIX-HOST exists, where HOST is its agent.
 const gatedJob = `job "web" {
   task {
     command = "exec sleep 1000"

@@ -23,13 +23,13 @@ type jobScene struct {
 const (
 	// never is a task that no agent has room for.
 	never = `"task": {"command": "true", "cpus": 64, "mem": 2048}`
-	// shopWeb needs a count, a strategy and a color.
+	// shopWeb is a job whose format arguments are a count, an update strategy and a color.
 	shopWeb = `{"name": "shop/web", "count": %d, "update": {"strategy": %q, "healthy_for": "0s", "drain": "0s", "max_surge": 3}, "task": {
 		"command": "echo $COLOR is up; exec sleep 100000", "cpus": 0.1, "mem": 32, "env": {"COLOR": %q}, "secret": [{"name": "db", "env": "DB"}]}}`
 	secretValue, secretInBase64 = "hunter2-hunter2", "aHVudGVyMi1odW50ZXIy"
 )
 
-// post sends a request to a scheduler that takes changes.
+// post sends a request to a scheduler, and retries until the scheduler is ready to accept changes.
 func post(t *testing.T, s *cluster.Jobs, path, body string, header ...string) {
 	t.Helper()
 	cluster.Eventually(t, "the scheduler takes a change", func() error {

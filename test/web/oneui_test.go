@@ -32,7 +32,7 @@ team "shop" {
   viewers = ["vera"]
   hosts   = ["shop.example.com"]
 }`
-	// shopJob needs a name, a command and more settings.
+	// shopJob is a job whose format arguments are a name, a command and extra settings.
 	shopJob = `job %q {
   task {
     command = %q

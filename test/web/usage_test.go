@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// With priced, a CPU-second costs 1 USD.
+// priced is an allocator configuration in which a CPU-second costs 1 USD.
 const priced = `config {
   record_usage = true
   prices       = { cpus = 3600 }

@@ -22,12 +22,12 @@ import (
 // scenario is a way to run an image.
 type scenario struct {
 	name   string
-	config v1.Config // without Entrypoint and Cmd, the image runs the probe
+	config v1.Config // if Entrypoint and Cmd are empty, the image runs the probe
 	// user, volume and env are for flags that both `docker run` and `mezzo run` have.
 	user, volume, env string
-	// agentNetwork leaves out the container's own network.
+	// agentNetwork runs the container in the agent's network instead of its own.
 	agentNetwork bool
-	// args replace the image's Cmd, and command its Entrypoint, too.
+	// args replaces the image's Cmd. command replaces both its Entrypoint and its Cmd.
 	args, command []string
 }
 
@@ -105,7 +105,8 @@ func TestSameAsDocker(t *testing.T) {
 	}
 }
 
-// compare checks that an administrator and a team get what Docker gives, but for the intended differences. It adds those to seen.
+// compare checks that an administrator and a team get the same results as on Docker, except for the intended
+// differences. It adds the differences that it finds to seen.
 func (c *comparison) compare(t *testing.T, s scenario, seen map[string]bool) {
 	image := c.push(t, s.config)
 	reference := factsOf(t, c.docker.try(t, s.dockerRun(image)...))

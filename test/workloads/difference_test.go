@@ -25,7 +25,7 @@ type situation struct {
 type difference struct {
 	// name is the first column of its row in docs/docker.md.
 	name string
-	// apply changes want from what Docker gives to what Mezzo should. It takes from got only what can't be foreseen.
+	// apply changes want from Docker's results to the results expected from Mezzo. It copies from got only values that can't be predicted.
 	apply func(s situation, want, got facts)
 }
 
@@ -79,7 +79,7 @@ var differences = []difference{
 		want.drop(unix.CAP_MKNOD)
 		want.set("create a device", "no")
 		want.set("open a raw socket", "no")
-		if strings.HasPrefix(want["Uid"], "0 ") { // others keep NET_RAW in their bounding set, where it only lets such a ping start
+		if strings.HasPrefix(want["Uid"], "0 ") { // other users keep NET_RAW in the bounding set, only so that a setcap ping can start
 			want.drop(unix.CAP_NET_RAW)
 			want.set("ping with a file capability", "no")
 		}

@@ -28,7 +28,7 @@ const searchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin
 type entry struct {
 	name, content, link string
 	mode                int64
-	owner               int    // and group
+	owner               int    // the file's user ID and group ID
 	capabilities        string // the attribute security.capability
 }
 

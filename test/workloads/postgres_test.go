@@ -82,7 +82,7 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 		old := team.task(t, "db")
 		step()
 		log := team.log(t, old)
-		_, end, _ := strings.Cut(log, "listening on IPv4") // the entrypoint's own server doesn't
+		_, end, _ := strings.Cut(log, "listening on IPv4") // skip the entrypoint's temporary server, which doesn't listen on TCP
 		contains(t, "the old server's log", end, "received fast shutdown request", "database system is shut down")
 		contains(t, "the new server's log", team.log(t, team.task(t, "db")), "database system was shut down at")
 	}
@@ -142,7 +142,8 @@ type writer struct {
 	committed []string
 }
 
-// startWriter starts a client that connects again after a number of rows, or with 0, only after errors.
+// startWriter starts a client that reconnects each time it has written the given number of rows. If rows is 0, it only
+// reconnects after errors.
 func (d *database) startWriter(t *testing.T, name string, rows int) *writer {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &writer{name: name, cancel: cancel}

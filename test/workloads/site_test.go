@@ -21,7 +21,8 @@ import (
 // machineAddress is on an interface that the tests make.
 const machineAddress = "10.7.0.1"
 
-// The team web has the defaults. A login with a team's name may start frameworks, as `mezzo run` does, and those need the network host.
+// The web team has the defaults. A login named after a team may start frameworks, as `mezzo run` does. Those frameworks
+// need the "host" network, so the lab team has it.
 const teamsFile = `
 team "web" { members = ["alice"] }
 team "lab" { networks = ["cluster", "host"] }

@@ -36,7 +36,7 @@ func (m *machine) mountForWeb(name, size string) string {
 	return path
 }
 
-// fillUp writes to a volume until it refuses, and returns how many MiB it took.
+// fillUp writes to a volume until it's full, and returns how many MiB fit.
 func (m *machine) fillUp(folder string) (n int) {
 	m.t.Helper()
 	for ; ; n++ {

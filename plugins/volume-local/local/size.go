@@ -102,7 +102,7 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	}
 	if most := v.config.perUser(); most > 0 && own+to-from > most {
 		whose := "user " + user
-		if strings.HasPrefix(user, "-") { // see payer
+		if strings.HasPrefix(user, "-") { // Config.payer returns a negative number for a principal
 			whose = "the task's principal"
 		}
 		return fmt.Errorf(tooMuch, "the volumes of "+whose, (own+to-from)>>20, "max_size_per_user", most>>20, advice)

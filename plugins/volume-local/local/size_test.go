@@ -101,7 +101,7 @@ func TestVolumeHasATenthOfTheDiskAndTakesWhatItUses(t *testing.T) {
 		t.Errorf("an empty volume takes %d bytes", all-free)
 	}
 	m.expectRoom(path, 15*mib, 20*mib)
-	for _, name := range strings.Split("abcdefghijk", "") { // more than the disk together
+	for _, name := range strings.Split("abcdefghijk", "") { // together, these volumes are larger than the disk
 		m.mount(name, "")
 	}
 }
@@ -118,7 +118,8 @@ func TestVolumeGrowsAndNeverShrinks(t *testing.T) {
 	}
 }
 
-// Only a plugin with CAP_SYS_RESOURCE can grow a mounted volume. Others say so, and finish at the next mount.
+// Only a plugin with CAP_SYS_RESOURCE can grow a mounted volume. Without that capability, the plugin returns an error,
+// and finishes growing the volume at the next mount.
 func TestVolumeInUseGrows(t *testing.T) {
 	m := newMachine(t, Config{})
 	path := m.mount("data", "10MiB")
@@ -127,7 +128,7 @@ func TestVolumeInUseGrows(t *testing.T) {
 		if !strings.Contains(err.Error(), "Permission denied") || !strings.Contains(err.Error(), "next mounted") {
 			t.Fatal(err)
 		}
-		m.mount("data", "10MiB") // others can still use it
+		m.mount("data", "10MiB") // other tasks can still use the volume
 		m.unmount("data")
 		m.mount("data", "")
 	}

@@ -114,7 +114,7 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	// Otherwise, clone the first block to find out whether reflinks work.
 	reflinks := !v.config.Reserve && unix.IoctlFileCloneRange(target, &unix.FileCloneRange{Src_fd: int64(source), Src_length: 64 << 10}) == nil
 	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+overhead(file.Size)); err != nil {
-		return nil, err // or the copy would take space that the original needs
+		return nil, err // without this check, the copy could take space that the original needs
 	}
 	if err := v.claimRoom(from.Name(), to, file.Size); err != nil {
 		return nil, err
@@ -132,7 +132,7 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 func (v *Volumes) claimRoom(image string, draft *os.File, size int64) error {
 	v.creating.Lock()
 	defer v.creating.Unlock()
-	if err := draft.Truncate(0); err != nil { // it may have the trial block
+	if err := draft.Truncate(0); err != nil { // drop the block that prepareCopy may have cloned to test reflinks
 		return err
 	}
 	if err := v.checkRoom(attribute(image, maker), 0, size); err != nil {

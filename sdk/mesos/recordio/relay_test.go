@@ -26,7 +26,7 @@ func socketPair(t *testing.T) (near, far *net.TCPConn) {
 	return near, far
 }
 
-// relayed returns the ends of a connection that passes two relays, and the results of those.
+// relayed returns both ends of a connection that passes through two relays, and a channel for the relays' results.
 func relayed(ctx context.Context, t *testing.T) (ends []*net.TCPConn, results chan error) {
 	t.Helper()
 	results = make(chan error, 2)

@@ -12,7 +12,7 @@ import (
 func TestOnlyTheFirstAnswerMustComeSoon(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		pauses []time.Duration // before each answer
+		pauses []time.Duration // how long the server waits before each answer
 		want   error
 	}{
 		"silent":     {[]time.Duration{time.Minute}, os.ErrDeadlineExceeded},

@@ -41,7 +41,7 @@ type URL struct {
 	Servers []string
 	Path    string
 
-	credentials string // for the scheme digest
+	credentials string // USER:PASSWORD, for ZooKeeper's "digest" authentication scheme
 }
 
 // Parse parses a zk:// URL. As in Mesos, there's no percent-encoding. Errors never quote the URL, because it may contain a password.

@@ -77,7 +77,7 @@ func Checkout(t *testing.T, release string, paths ...string) string {
 // Data is what one commit has recorded under a name: a JSON document, a folder, or both.
 type Data struct {
 	Commit string
-	path   string // without the extension
+	path   string // the recording's path, without the file extension
 }
 
 // Each runs a subtest for each commit that has recorded this file. It fails if no commit has.

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// runtime waits until isolator-windows is ready, in another process than before.
+// runtime waits until isolator-windows is ready, and its PID differs from before.
 func (r rig) runtime(before int) (found *cluster.Process) {
 	r.T.Helper()
 	cluster.Eventually(r.T, "the runtime is ready", func() error {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// printLikeMSYS prints as the programs of Cygwin and MSYS do. They take a handle without FILE_WRITE_DATA for one that is only for reading.
+// printLikeMSYS prints the way Cygwin and MSYS programs do. They treat a handle without FILE_WRITE_DATA as read-only.
 func printLikeMSYS(text string) {
 	const fileAccessInformation = 8
 	for _, f := range []*os.File{os.Stdout, os.Stderr} {

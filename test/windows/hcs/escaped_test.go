@@ -20,7 +20,7 @@ type imageRig struct {
 	*cluster.Framework
 	t       *testing.T
 	c       *cluster.Cluster
-	volumes []*mesos.Volume // for each task
+	volumes []*mesos.Volume // the volumes that every task gets
 }
 
 func startAgent(t *testing.T) imageRig {
@@ -63,7 +63,8 @@ func TestShellForm(t *testing.T) {
 	expect(t, "a task's shell command", strings.TrimSpace(out), `"a b"`)
 }
 
-// BuildKit also sets ArgsEscaped for the exec form, where a program's path can have spaces. So can an entrypoint that a task names.
+// BuildKit also sets ArgsEscaped for the exec form, where a program's path can contain spaces. A task's own entrypoint
+// can contain spaces too.
 func TestProgramWithSpaces(t *testing.T) {
 	t.Parallel()
 	r, folder := startAgent(t), cluster.Folder(t)
