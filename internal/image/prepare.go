@@ -39,7 +39,7 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 		p.Mount, err = mount(r.Container, r.Destination, i, copyLayers)
 		return err
 	})
-	if err == nil && r.UserNamespace && s.mapped.missing() { // count the copy as disk usage, because the operator didn't choose copying
+	if err == nil && r.UserNamespace && s.mapped.missing() { // the operator didn't choose copying, so the copy counts toward disk limits
 		p.Copies = []string{p.Mount.Source}
 	}
 	if err != nil || want.Brief {

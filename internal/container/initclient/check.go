@@ -101,7 +101,7 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 	if err != nil {
 		return isolator.CheckResult{Failure: err.Error()}, nil
 	}
-	if !result.Exit.Known { // for example, a newer runtime process has removed the status file
+	if !result.Exit.Known { // for example, the runtime process that replaced this one has removed the status file
 		return result, errors.New("the check's exit status is unknown")
 	}
 	return result, nil

@@ -151,7 +151,7 @@ type guarded struct{ *wire }
 
 // RoundTrip implements http.RoundTripper.
 func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
-	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry})        // true for a redirect or a token server
+	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry})        // a redirect or a token server may use another host
 	if g.job.Sources.Isolated && endpoint.IsLoopback(r.URL) && r.URL.Host != g.registry { // a task can run a registry at a forwarded port
 		elsewhere = true
 	}

@@ -22,7 +22,7 @@ import (
 type User struct {
 	UID, GID int  // the user's IDs on the machine
 	IsRoot   bool // the user is root inside the container
-	Trusted  bool // the image is trusted, so copied files keep their owners
+	Trusted  bool // the image is trusted to choose owners: its files keep theirs, but a seed's files don't
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
@@ -36,7 +36,7 @@ const copied = draft + "/" + draft
 type filler struct {
 	uid, gid int  // the IDs of the command's user
 	isRoot   bool // the user is root inside the container
-	trusted  bool // the image is trusted, so copied files keep their owners
+	trusted  bool // the image is trusted to choose owners: its files keep theirs, but a seed's files don't
 	isSeed   bool // the files aren't the image's, so their owners mean nothing in the container
 	buffer   []byte
 	files    int

@@ -168,7 +168,7 @@ func openNamespace(c *initclient.Container, kind isolator.NamespaceType) (*os.Fi
 
 func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
 	f, err := proc.OpenUnpolled(folder+"/ns/"+cmp.Or(namespaceFiles[kind], string(kind)), os.O_RDONLY, 0)
-	if err == nil && !c.Heritage.Idle { // only a command could have created other namespaces, and an idle container has none
+	if err == nil && !c.Heritage.Idle { // an idle container has no command that could have created its own namespaces
 		err = checkOwner(f)
 	}
 	switch {

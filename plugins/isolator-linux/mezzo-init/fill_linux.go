@@ -56,7 +56,7 @@ func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	}
 	v.Source += seed.Source[slash:]
 	file, err := copyVolume(plan, v)
-	if errors.Is(err, unix.ENOENT) && !v.Fill { // the volume has no copy yet, and this container doesn't fill it
+	if errors.Is(err, unix.ENOENT) && !v.Fill { // this reader started before the container that fills the volume, so use the seed
 		file, err = copyVolume(plan, seed)
 	}
 	volumes[i].close()

@@ -36,7 +36,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, 
 		return volume
 	}
 	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
-	if !fills && !isFile(volume.Source) { // the volume has no copy yet, and this container doesn't fill it
+	if !fills && !isFile(volume.Source) { // this reader started before the container that fills the volume, so use the seed
 		return from
 	}
 	from.Source = filepath.Dir(from.Source)

@@ -30,7 +30,7 @@ func overhead(size int64) int64 { return size / 32 }
 
 // account is the disk usage of one payer's volumes. A payer is the user or principal that a volume counts against.
 type account struct {
-	taken     int64 // the bytes that count against this payer's share: data plus overhead
+	taken     int64 // the bytes that count against this payer's share: data plus overhead, or the space on disk if that's more
 	data      int64 // the bytes of actual data; only these reduce other payers' shares, so empty volumes can't use up those shares
 	unwritten int64 // the bytes in the volumes' files that aren't on the disk yet
 	mounts    []*claim

@@ -170,7 +170,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	var left []*Client
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
-			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // free these, since tasks can keep the client in memory
+			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // tasks can keep the client, and nobody pays for this memory
 			delete(st.DiskOnly, c)
 			delete(st.constrained, c)
 			unsubscribed(c)

@@ -79,7 +79,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		case v.capped:
 			v.Reason = reason
 		case forRole.Len() < free.Len() && cluster.Enough(o.cluster.Minimum(c), free):
-			v.Reason = allocator.ReasonReserved // the unreserved remainder, such as ports, is too little for an offer
+			v.Reason = allocator.ReasonReserved // what isn't reserved for other roles, such as ports, is too little for an offer
 		}
 		return v
 	}
