@@ -75,7 +75,7 @@ func receiveUpload(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		first := r.WithContext(r.Context())
 		first.Body = io.NopCloser(bytes.NewReader(line))
-		if _, err := rest.ReadBody(w, first); err != nil { // ReadBody enforces the size limits, and charges the request for decoding
+		if _, err := rest.ReadBody(w, first); err != nil { // ReadBody limits the number of values, and charges for decoding
 			return err
 		}
 		rest.OnOwnStack(func() { err = strictDecoder(bytes.NewReader(line)).Decode(&offer) })

@@ -139,7 +139,7 @@ func dialPrometheus(ctx context.Context, masters *leader.Client, i *job.Instance
 	go func() {
 		defer response.Body.Close()
 		defer far.Close()
-		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // when the relay stops, reads from near fail
+		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // the relay stops if ctx ends, and then reads from near fail
 	}()
 	return near, nil
 }

@@ -127,7 +127,7 @@ func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	results := make(chan error, len(others))
 	for _, peer := range others {
 		go func() {
-			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // share one copy between a client's retries
+			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // clients retry while a large layer is copied
 				return nil, g.askToCopy(context.WithoutCancel(ctx), peer, team, digest)
 			})
 			results <- err

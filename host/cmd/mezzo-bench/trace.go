@@ -125,7 +125,7 @@ func (p *replay) summarize(drawn []*traceJob) ([]figure, error) {
 	onePercent := float64(totalGPUs(p.machines)) / 100
 	curve := []byte("demand_percent,allocated_percent\n")
 	var demand, allocated float64
-	large := map[bool]int{} // counts 8-GPU tasks, keyed by whether they were placed
+	large := map[bool]int{} // counts the 8-GPU tasks that came before demand reached lightDemand, by whether they were placed
 	for _, j := range drawn {
 		if j.size.milliGPUs == 8*wholeGPU && demand < lightDemand {
 			large[j.placed]++

@@ -75,7 +75,7 @@ func forAgents(u document.Update) document.Update {
 		switch {
 		case d.Audience == document.Cluster:
 			visible.Put = append(visible.Put, d)
-		case !u.Complete: // agents may still have the document, if its audience has changed
+		case !u.Complete: // the plugin may still have the document, if its audience has changed
 			visible.Removed = append(visible.Removed, d.Key)
 		}
 	}

@@ -134,7 +134,7 @@ func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit)
 	case len(q.Pulls.Agents(e)) > 0: // the pulls have begun
 	case q.placers.Images.AllHave(agents, &v.Spec.Task):
 		return true
-	case q.Now.Before(q.collectUntil.Add(collectTime)): // the allocator wouldn't save resources beyond the fair share during a pull
+	case q.Now.Before(q.collectUntil.Add(collectTime)): // during a pull, the gang would lose resources beyond the fair share
 		return true
 	case slices.ContainsFunc(f.Sites, func(s *placement.Site) bool { return counts[s.Agent.ID] > 0 && s.OnlyLends() }):
 		return true

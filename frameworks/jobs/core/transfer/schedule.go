@@ -46,7 +46,7 @@ func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 			s.Name = j.Name + "/" + ts.fleet.Locate(r.At).Host
 		case n >= 0:
 			s.Name = j.Name + "/" + strconv.Itoa(users[n].Index)
-		case len(users) > 0: // a volume with no users was restored or imported before the job first ran with it
+		case len(users) > 0: // only other jobs use the volume; one with no users was restored or imported, and hasn't been used yet
 			continue
 		}
 		s.Name = cmp.Or(r.Backups.Series, s.Name)

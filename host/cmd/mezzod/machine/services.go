@@ -93,7 +93,7 @@ func (systemd) dismissAgent(ctx context.Context) {
 }
 
 func (systemd) whyEnded(ctx context.Context, d daemon) string {
-	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // errors don't matter
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint is enough
 	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
 }
 

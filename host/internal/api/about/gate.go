@@ -13,7 +13,7 @@ import (
 // own, or if the caller may see one of that principal's frameworks. A caller who may see all frameworks gets all names.
 func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) measure.Gate {
 	all, known := false, map[string]bool{who.Name: true}
-	if view, err := d.Control.View(ctx, who, authorizer.ViewFramework); err == nil { // don't fail: an outage is when metrics are needed
+	if view, err := d.Control.View(ctx, who, authorizer.ViewFramework); err == nil { // metrics must survive an authorizer outage
 		if all = view.All(); !all && d.Principals != nil {
 			for name := range d.Principals(ctx, view) {
 				known[name] = true

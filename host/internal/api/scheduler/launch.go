@@ -100,7 +100,7 @@ func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Ca
 		if allowed != 0 {
 			continue
 		}
-		if p.op == explained { // keep one reason per group: the group fails as a whole, and a copy for each task would waste memory
+		if p.op == explained { // a group fails as a whole, so keep one reason; each copy could quote the executor and waste memory
 			reason = ""
 		} else if p.group != nil {
 			explained = p.op
