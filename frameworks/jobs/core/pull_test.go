@@ -61,7 +61,7 @@ func (w *world) pulling() (n int) {
 
 const withVolume = `job "db" { task { image = %q; volume "/data" { name = "data" } } }`
 
-// stoppingFirst has jobs whose old instance must stop before the new one starts.
+// stoppingFirst maps case names to job files. In each job, the old instance must stop before the new one starts.
 var stoppingFirst = map[string]string{
 	"volume":      withVolume,
 	"at_most_one": `job "db" { at_most_one = true; task { image = %q } }`,

@@ -74,7 +74,7 @@ func TestSimulatedBackfill(t *testing.T) {
 			m.pass(1)
 		}
 		for name, latest := range booked {
-			if late := team.started[name].Sub(latest); late > 10*time.Second { // the gang may be pausing before it holds offers again
+			if late := team.started[name].Sub(latest); late > 10*time.Second { // allow some delay: the gang may be in a pause between holding offers
 				t.Errorf("seed %d: %s started %v late", seed, name, late)
 			}
 			for other, started := range team.started {
@@ -301,13 +301,13 @@ func TestGangRestartsTogether(t *testing.T) {
 	end(mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED)
 	m.expect(team.state.Job("train").LastRun().Phase, "running")
 	end(mesos.TaskState_TASK_FAILED)
-	m.pass(15) // the other instances could still report a lost GPU
+	m.pass(15) // the failure isn't final right away, because the other instances could still report a lost GPU
 	m.expect(team.state.Job("train").LastRun().Phase, "failed")
 }
 
 // gpuQueue runs a fixed queue on 32 agents with 8 GPUs each. Every eighth job is a gang of 2 to 16 agents, and the others take 1 to 4 GPUs.
-// They run for 1 to 10 minutes, and their timeouts are up to twice that. It returns the share of GPUs in use until the last job starts, and
-// the longest time for which a gang was the head.
+// The jobs run for 1 to 10 minutes, and their timeouts are up to twice that. gpuQueue returns the share of GPUs in use until the last job
+// starts, and the longest time that a gang waited at the head of the queue.
 func gpuQueue(t testing.TB) (used float64, longest time.Duration) {
 	t.Helper()
 	const agents = 32

@@ -76,7 +76,7 @@ func TestJobThatIsRunAgainHoldsItsRoutesFromThen(t *testing.T) {
 // installDoor deploys a front door. It returns the lowest and highest number of instances that were serving during the deployment.
 func (w *world) installDoor(command, update string) (least, most int) {
 	s := w.parse(`job "door" { type = "system"; task { command = "` + command + `"; front_door {} health { command = "true" } } ` + update + ` }`)
-	s.Jobs[0].Task.Ready = nil // these agents report only health
+	s.Jobs[0].Task.Ready = nil // the fake agents report only health checks, not ready checks
 	w.done(w.Submit(s))
 	least = len(w.machines)
 	for range 60 {

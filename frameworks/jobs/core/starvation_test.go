@@ -80,8 +80,8 @@ func TestNoRoomIsKeptIfItWouldNotHelp(t *testing.T) {
 	}
 }
 
-// A head job keeps its workers while it waits for more. If the queue withheld resources from new workers
-// to save them for a large job, the head job would never end, and the large job would never start.
+// A job that dispatches workers keeps them while it waits for more. If the queue withheld resources from new workers
+// to save them for a large job, the dispatching job would never end, and the large job would never start.
 func TestAHeadGetsMoreWorkersWhileALargeJobWaits(t *testing.T) {
 	t.Parallel()
 	dispatches := func(s *job.Spec) { s.Task.Dispatches, s.Task.CPUs = []string{"worker"}, 1 }

@@ -37,13 +37,13 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	i, phase := c.cache.Instances[s.GetTaskId().GetValue()], phaseOf(s)
 	if i == nil {
 		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
-		if phase == job.Starting || phase == job.Running || phase == job.Killing { // an unknown task keeps its rights until it's killed
+		if phase == job.Starting || phase == job.Running || phase == job.Killing { // kill an unknown task, or it would keep its permissions
 			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: s.GetAgentId().GetValue()})
 		}
 		return
 	}
 	if phase == job.Starting && !job.OutOfTouch(i) {
-		return // not worth storing
+		return // the change to Starting isn't worth a write to the store
 	}
 	c.cache.Edit(i)
 	c.noteImageVolumes(i, s)

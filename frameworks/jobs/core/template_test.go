@@ -85,7 +85,7 @@ func TestVersionWithoutGoodFileLeavesTheOldOneAlone(t *testing.T) {
 	w.equal(w.state.Job("web").Deployment.Phase, "pending")
 }
 
-// The changes come faster than an instance becomes healthy.
+// The file changes every second, which is faster than a new instance can become healthy.
 func TestChangesReplaceInstancesInRounds(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
@@ -141,7 +141,7 @@ func TestOnlyInstancesThatCannotGetTheirFilesAreReplaced(t *testing.T) {
 	w.equal(w.templateNotes("web"), "[running instances can't get new files, so they are replaced: not allowed]")
 }
 
-// follow runs for the given number of seconds. Meanwhile, each job's file lists the instances of the job that reads maps it to.
+// follow runs for the given number of seconds. Every second, it renders each job's file as the list of serving instances of reads[job].
 // If deny is true, every delivery fails.
 func (w *world) follow(seconds int, reads map[string]string, deny bool) {
 	for range seconds {

@@ -317,7 +317,7 @@ func TestRestoredStoreFindsANewVolume(t *testing.T) {
 	w.equal(w.state.Notes[job.RestoredNote], "")
 }
 
-// The machine with the replaced copy was off until the restore, so that copy is still in place.
+// An import replaces a volume while its machine is off. The store is restored as soon as that machine returns, so both copies still exist.
 func TestRestoredStoreUsesNoReplacedCopyUnasked(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]map[string][]string{

@@ -37,7 +37,7 @@ func (c *Core) renumberOld(e *cache.Entry) {
 			continue
 		}
 		if at := slices.Index(e.Ended, i); at >= 0 {
-			i = new(*i) // the store shares the instance
+			i = new(*i) // copy the instance before changing it, because it's shared with the store
 			e.Ended[at] = i
 		} else {
 			c.cache.Edit(i)

@@ -58,7 +58,7 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	switch {
 	case s.Type != job.Batch:
 		return nil
-	case q.Delivering(): // the job could use up the quota that the gang's remaining launches need
+	case q.Delivering(): // a gang is partly launched, and this job could use up the quota that the rest of the gang needs
 		return &placement.Allowance{}
 	case !q.behind(e):
 		return nil
@@ -167,9 +167,9 @@ func (q *Queue) planQueue() {
 	switch b := q.booking; {
 	case b == nil && before == nil:
 	case b == nil || before == nil || b.head != before.head:
-		q.Out.Revive = true // the offers that were kept for the old head have been declined
+		q.Out.Revive = true // offers that were declined to save room for the old head may be usable now
 		q.cache.TouchAll((*cache.Entry).Wanting)
-	case was != overtaken && before.start.After(q.Now): // otherwise, a series of slow starts could delay the head forever
+	case was != overtaken && before.start.After(q.Now): // never postpone the start, or slow launches could delay the head forever
 		b.start = step.Earlier(b.start, before.start)
 	}
 	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Admissibility != placement.LacksOffers })
@@ -189,7 +189,7 @@ type unit struct {
 	ends time.Time
 	// ending is set if the unit is already ending. victim is set if it can be preempted.
 	ending, victim bool
-	// count is how many instances the unit stands for. It's only used in a forecast.
+	// count is how many instances the unit represents in a forecast. It's unused elsewhere.
 	count int
 }
 
@@ -259,7 +259,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 		return q.placers.Try(d, indexes, sites, quota)
 	}
 	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })
-	if !d.Version.Spec.Gang { // book the instances that fit soon, or else just one
+	if !d.Version.Spec.Gang { // book only the instances that will fit soon; if none will, book one instance
 		indexes = indexes[:min(q.Limiter.admits(e, d), maxBooked)]
 		d.Present, _ = job.Split(e.Instances, job.Live)
 		missing := after(soon).Missing

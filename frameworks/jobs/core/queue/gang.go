@@ -134,7 +134,7 @@ func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit)
 	case len(q.Pulls.Agents(e)) > 0: // the pulls have begun
 	case q.placers.Images.AllHave(agents, &v.Spec.Task):
 		return true
-	case q.Now.Before(q.collectUntil.Add(collectTime)): // during a pull, the gang would lose resources beyond the fair share
+	case q.Now.Before(q.collectUntil.Add(collectTime)): // the gang collects offers beyond its fair share, and would lose them during a pull
 		return true
 	case slices.ContainsFunc(f.Sites, func(s *placement.Site) bool { return counts[s.Agent.ID] > 0 && s.OnlyLends() }):
 		return true
@@ -142,7 +142,7 @@ func (q *Queue) pullGangsImages(e *cache.Entry, v *job.Version, f placement.Fit)
 	return q.Pulls.Ensure(e, v, v.Spec.Task.WithImages(), agents...)
 }
 
-// maxExpired is how many times the backoff can double after a gang's deliveries fail.
+// maxExpired limits how many times the backoff doubles when placed gangs keep failing to get their agents' offers in time.
 const maxExpired = 5
 
 // gangState is the admission state of the next gang. A team admits one gang at a time.
@@ -175,10 +175,10 @@ type admission struct {
 	hold gang.Hold
 	// offers lists the held offers. Unless the state is holding, the queue takes them back on its next pass.
 	offers []*placement.Site
-	// launches has the launches that wait for each agent's offer in the delivering state. They're abandoned at the deadline.
+	// launches maps each agent to the launches that wait for its offer in the delivering state. They're abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
-	// expired counts consecutive abandoned deliveries.
+	// expired counts how many times in a row a gang's waiting launches were abandoned.
 	expired int
 }
 
@@ -202,7 +202,7 @@ func (q *Queue) Delivering() bool { return q.admission.state == delivering }
 func (q *Queue) watchHold() (again bool) {
 	g := &q.admission
 	q.watchDelivery()
-	if g.next != nil && q.Pulls.Running(g.next) { // the gang must not lose its offers while it waits for its images
+	if g.next != nil && q.Pulls.Running(g.next) { // reset the hold timer, so that the gang keeps its offers while its images are pulled
 		g.hold = gang.Hold{}
 	}
 	chance := func() float64 { return float64(crc32.ChecksumIEEE([]byte(q.Seed+q.Now.String()))) / math.MaxUint32 }

@@ -13,7 +13,7 @@ const guaranteedToOthers = "the free room is held back for other teams' guarante
 // heldBackFrom returns the amount of free resources that a job can't get because they're guaranteed to other teams.
 func (s RequestStatus) heldBackFrom(spec *job.Spec) fleet.Amounts {
 	switch {
-	case !spec.CanQueue(): // such a job may use reserved resources, which guarantees don't affect
+	case !spec.CanQueue(): // a job that can't queue may use reserved resources, which guarantees don't affect
 		return fleet.Amounts{}
 	case spec.Preemptible:
 		return s.HeldBack

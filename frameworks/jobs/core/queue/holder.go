@@ -32,7 +32,7 @@ func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
 	}
 }
 
-// NoteHolderFreed is like Queue.NoteFreed, for the holder of a shared GPU.
+// NoteHolderFreed remembers that a shared GPU's holder has ended, because the next agent list may still count it.
 func NoteHolderFreed(q *Queue, h *fleet.Holder) {
 	q.freed[h.Agent] = q.freed[h.Agent].Plus(fleet.HolderAmounts())
 }

@@ -43,8 +43,8 @@ func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. If a job has init steps, the master decides whether it borrows by looking only
-// at the first step, which requests the GPUs. So such a job can use a loan only if the ordinary offer has too few GPUs or no CPUs.
+// loansFor returns the sites whose borrowed offers a job may use. For a job with init steps, the master decides whether the job borrows
+// based only on the first step, which requests the GPUs. So such a job can borrow only if the ordinary offer has too few GPUs or no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

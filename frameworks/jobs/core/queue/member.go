@@ -30,6 +30,6 @@ func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.P
 		}
 	}
 	if d.PerMachine != e.PerMachine {
-		e.PerMachine, e.Revived = d.PerMachine, false // the job needs the skipped offers again
+		e.PerMachine, e.Revived = d.PerMachine, false // trigger a revive, since offers that the job skipped may be acceptable now
 	}
 }

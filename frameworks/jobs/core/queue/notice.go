@@ -71,7 +71,7 @@ func (q *Queue) AnswerNotices() {
 	if _, ending := q.borrowers(ns.isIdleElsewhere); ending != (fleet.Amounts{}) {
 		ns.settled = q.Now.Add(settleTime)
 	}
-	// Until ns.settled, the notices may still ask for resources that idle instances have just freed.
+	// Notices may be outdated until ns.settled, so don't stop more idle instances before then unless a new notice has arrived.
 	if ns.fresh || !q.Now.Before(ns.settled) {
 		ns.fresh = false
 		q.stopIdle()

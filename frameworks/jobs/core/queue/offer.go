@@ -64,7 +64,7 @@ func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 // useOffers lets each job choose from the offers, which can take several steps. It answers the offers only at the end.
 // An offer can be accepted only once, so answering after each step would mean waiting for new offers each time.
 func (q *Queue) useOffers() {
-	// In a large cluster, reviewing all jobs takes many steps. Launches must continue meanwhile, so replan after a second at most.
+	// Replan once all jobs are reviewed, but wait a second at most: in a large cluster, reviews take many steps, and launches can't wait.
 	replanned := q.validity != fresh && (q.cache.Backlog() == 0 || q.Now.Sub(q.planned) >= time.Second)
 	if replanned {
 		q.planQueue()
@@ -153,7 +153,7 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 			continue
 		}
 		if q.unsent+q.launched >= maxLaunched {
-			e.Revived = false // the job needs the declined offers again
+			e.Revived = false // trigger a revive, because the job will need the offers that are about to be declined
 			q.cache.Touch(e)
 			break
 		}

@@ -44,6 +44,6 @@ func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement
 		d.Awaited, agent = best, best.Agent
 	}
 	if agent != e.Packing.Agent {
-		e.Packing.Agent, e.Revived = agent, false // the job needs the skipped offers again
+		e.Packing.Agent, e.Revived = agent, false // trigger a revive, since offers that the job skipped may be acceptable now
 	}
 }

@@ -36,7 +36,7 @@ type Queue struct {
 	answers []placement.Answer
 	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
 	turns *job.FairQueue
-	// launched is the size in bytes of the launches on the current offers. For unsent, see SetUnsent.
+	// launched is the size in bytes of the launches on the current offers. unsent is the size of earlier launches that await sending.
 	launched, unsent int
 
 	// limit is the team's quota. others maps each agent to what other frameworks use there. freed maps each agent to

@@ -83,7 +83,7 @@ func (q *Queue) Pieces() []Piece {
 	}
 	if !slices.Equal(next.jobs, r.jobs) {
 		q.cache.TouchAll(func(e *cache.Entry) bool { return q.status.explanation() != "" && e.Wanting() })
-		q.status.BeyondShare, q.status.Offered, q.status.Refused = false, false, false // these flags were about other jobs
+		q.status.BeyondShare, q.status.Offered, q.status.Refused = false, false, false // these flags described the previous request's jobs
 	}
 	if len(next.pieces) == 0 {
 		next.most, q.status = 0, RequestStatus{}
@@ -131,7 +131,7 @@ func (q *Queue) undelivered() (r request) {
 		l := launches[0]
 		r.pieces = append(r.pieces, Piece{l.Instance.Agent, fleet.NeedOf(&l.Version.Spec.Task).Amounts, len(launches)})
 	}
-	r.due = q.Now // each offer can shrink the request
+	r.due = q.Now // rebuild right away, because each arriving offer can shrink the request
 	return r
 }
 
@@ -144,7 +144,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 	// GPU fractions can occupy more whole GPUs than they add up to, so cap the simulation at the unmet guarantee, too.
 	room.quota.Total = room.quota.Total.Minus(room.quota.Total.Minus(unmet))
 	limiter := q.Limiter
-	limiter.used = maps.Clone(limiter.used) // the copy also counts the requested instances
+	limiter.used = maps.Clone(limiter.used) // clone the map, because the loop below adds the requested instances to it
 	for _, e := range waiting {
 		d := firstDemand(e)
 		need, gang := amountsOf(&d.Version.Spec.Task), d.Version.Spec.Gang

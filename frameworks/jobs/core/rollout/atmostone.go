@@ -39,7 +39,7 @@ func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
 		}
 		return i != nil
 	})
-	room := max(0, g.count-len(holders)) // an instance with a higher index counts until it has ended
+	room := max(0, g.count-len(holders)) // instances left over from a scale-down count toward the total until they end
 	if len(indexes) > room && len(holders) > 0 {
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(holders[slices.Max(slices.Collect(maps.Keys(holders)))].ID))
 	}

@@ -62,7 +62,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 
 	missing, peers := g.count-len(staying)-len(finished), staying
 	if g.version.Spec.Type == job.System {
-		peers = group // count all instances, since an agent's offer can arrive before the agent list shows the agent as usable again
+		peers = group // include instances on unusable agents: an agent's offer can arrive before the agent list shows that it's usable again
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
 	} else {
@@ -166,7 +166,7 @@ func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[i
 	})
 }
 
-// rebalance moves the worst placed instance of a healthy service. Each move lowers the total cost, so the moves eventually stop.
+// rebalance moves a healthy service's worst-placed instance. Each move improves the overall placement, so the moves eventually stop.
 func (ro *Rollouts) rebalance(e *cache.Entry) {
 	if !e.Spec().Rebalance || len(e.Instances) != e.Wanted || e.Spec().Task.HasVolume(job.Volume.Local) {
 		return

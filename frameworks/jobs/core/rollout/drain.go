@@ -92,7 +92,7 @@ func (ro *Rollouts) WatchDrains() {
 	}
 	for id, d := range ro.drains {
 		if ro.fleet.Connected.After(d.connected) {
-			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // a repeated inverse offer cancels this end
+			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // after a reconnect, end the drain unless the master repeats it
 		}
 		a := cmp.Or(ro.fleet.Agents[id], &fleet.Agent{})
 		over := !d.end.IsZero() && (a.Draining || !ro.Now.Before(d.end))

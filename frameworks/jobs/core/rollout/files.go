@@ -45,7 +45,7 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })
 		})
 		if len(e.Renderings) == 0 {
-			e.Renderings = nil // the store decodes an empty value as nil
+			e.Renderings = nil // match the store, which decodes an empty list as nil
 		}
 	}
 	for _, v := range needed {

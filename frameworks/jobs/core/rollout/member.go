@@ -52,9 +52,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even
-// past the deadline, which makes the drain fail. If the peer's data is on the same agent, the peer can't start, so the member
-// normally leaves. The exception is a job with member_env or peers: such a job certainly needs a quorum, so the operator must decide.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even past the
+// deadline, which fails the drain. A peer whose data is on the drained agent can't start, so the member doesn't wait for that peer, unless
+// the job has member_env or peers. Such a job certainly needs a quorum, so the member stays and the operator must decide what to do.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

@@ -199,7 +199,7 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 		return
 	}
 	back := *u.AutoRollback && e.CanGoBack()
-	if back && !ro.cache.HasRoomFor(e.Version(e.Stable)) { // a rollback adds a copy of that version
+	if back && !ro.cache.HasRoomFor(e.Version(e.Stable)) { // a rollback stores another copy of the stable version
 		back, why = false, fmt.Sprintf("%s; there is no room to roll back, because a team can have %d MiB of versions", why, cache.MaxHistory>>20)
 	}
 	ro.SetPhase(e, job.Failed, why)

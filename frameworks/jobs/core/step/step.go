@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// ItemSize estimates how many bytes of memory a list or map item takes. It applies even to items that take only three bytes in JSON.
+	// ItemSize estimates the bytes of memory that a list or map item takes, even if the item is as short as three bytes in JSON.
 	ItemSize = 64
 	// MapSize is the approximate memory use of a map itself in bytes. Even the smallest map has room for eight items.
 	MapSize = 256
@@ -37,7 +37,7 @@ type State struct {
 // Effects holds a step's decisions, other than its answers to offers.
 type Effects struct {
 	Change job.Change
-	// Added is about how many bytes of memory Change takes.
+	// Added is the approximate memory use of the Change field, in bytes.
 	Added  int
 	Events []job.Event
 	Kill   []Task

@@ -14,7 +14,7 @@ import (
 // Find returns the record of the volume that a request names.
 func (ts *Transfers) Find(request job.VolumeRequest) (*job.LocalVolume, error) {
 	return ts.find(request, func(r *job.LocalVolume) bool {
-		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected volume belongs to no job yet
+		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected copy has no job yet, so the request must name its machine
 	})
 }
 

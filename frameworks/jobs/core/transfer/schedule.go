@@ -46,7 +46,7 @@ func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 			s.Name = j.Name + "/" + ts.fleet.Locate(r.At).Host
 		case n >= 0:
 			s.Name = j.Name + "/" + strconv.Itoa(users[n].Index)
-		case len(users) > 0: // only other jobs use the volume; one with no users was restored or imported, and hasn't been used yet
+		case len(users) > 0: // skip j if only other jobs use the volume; a volume with no users (just restored or imported) gets index 0
 			continue
 		}
 		s.Name = cmp.Or(r.Backups.Series, s.Name)

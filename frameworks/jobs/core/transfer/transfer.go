@@ -225,7 +225,7 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 			r.State, r.Staged, r.ID, r.At, r.Written = job.VolumeArriving, cmp.Or(c.Scratch, r.Name), ids[n], c.At, true
 		})
 		for _, other := range ts.records.Named(old.Name) {
-			if other.Unexpected && run.Kind != job.MoveVolume { // the user has chosen the right copy
+			if other.Unexpected && run.Kind != job.MoveVolume { // this operation settles which copy is the right one
 				ts.records.Edit(other, func(r *job.LocalVolume) { r.Unexpected = false })
 			}
 		}
@@ -310,7 +310,7 @@ func (ts *Transfers) Finish(id string, result Result) job.Operation {
 func (ts *Transfers) end(r *job.LocalVolume, phase job.Phase, message string) *job.LocalVolume {
 	o := *r.Operation
 	o.Phase, o.Step, o.Message, o.Ended = phase, "", message, ts.Now
-	if r.State == job.VolumeNew { // there is no data for a job to find
+	if r.State == job.VolumeNew { // the volume was never created, so don't send future jobs to its machine
 		ts.volumes.RemoveUnused(r)
 	}
 	return ts.records.Edit(r, func(r *job.LocalVolume) {

@@ -27,7 +27,7 @@ type Claim struct {
 	// hindrances says why each unusable copy of the volume can't be used. unchecked has the copies that can't be used
 	// until their agent has listed its volumes, also with a reason.
 	hindrances, unchecked map[place]string
-	// survey says why a launch must wait for the volume lists of all agents.
+	// survey, if not empty, says why launches must wait until all agents have listed their volumes.
 	survey string
 	// homes maps each index to its machine. owners is the reverse map.
 	homes  map[int]fleet.Machine

@@ -89,7 +89,7 @@ func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	switch len(found) {
 	case 0:
 		claims[first].suitable = vs.suitableFor(cohort)
-	case 1: // with more than one machine, the cohort evidently doesn't have to stay together
+	case 1: // join the cohort's only machine; a cohort that already spans several machines doesn't have to stay together
 		claims[first].Found = found
 	}
 }
