@@ -47,7 +47,7 @@ type opener func() (io.ReadCloser, error)
 
 func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffer, open opener, progress func(int64)) (sent bool, _ error) {
 	for attempt := 1; ; attempt++ {
-		// Besides checking whether the upload is stored, c.offer finds a working scheduler, which sendUpload can't do by itself.
+		// c.offer checks whether the upload is already stored. It also selects a working scheduler for sendUpload, which tries only one.
 		if stored, err := c.offer(ctx, digest, offer); err != nil || stored {
 			return attempt > 1, err
 		}

@@ -71,7 +71,7 @@ func (c *Client) Import(ctx context.Context, r job.VolumeRequest, archive io.Rea
 
 // stream sends a request without retries and without a timeout.
 func (c *Client) stream(ctx context.Context, r leader.Request) (*http.Response, error) {
-	if _, err := c.Volumes(ctx); err != nil { // this finds a scheduler that works
+	if _, err := c.Volumes(ctx); err != nil { // this call retries until c.turn selects a working scheduler
 		return nil, err
 	}
 	schedulers, err := c.schedulers(ctx)

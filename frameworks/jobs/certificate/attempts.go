@@ -13,7 +13,7 @@ import (
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
-	// shortPause is the backoff cap, instead of longestPause, if the server was unreachable or the job changed after the last attempt.
+	// shortPause replaces longestPause as the backoff cap if the server was unreachable, or if the job changed after the last attempt.
 	shortPause = 15 * time.Minute
 )
 
@@ -23,7 +23,7 @@ type attempts struct {
 	Last  time.Time `json:"last"`
 	// Settings identifies the ACME settings that the attempts were made with.
 	Settings string `json:"settings"`
-	// Problem is why the last finished attempt failed. Refused is set if the server rejected the order, but not if it was unreachable.
+	// Problem is why the last finished attempt failed. Refused is true if the server was reached and rejected the order.
 	Problem string `json:"problem,omitempty"`
 	Refused bool   `json:"refused,omitempty"`
 	// RetryAfter is when a rate-limiting server allows the next attempt.

@@ -51,7 +51,7 @@ type parsedSecret struct {
 	err       error
 }
 
-// Run works until ctx ends or a commit fails.
+// Run keeps the stored certificates up to date until ctx ends or a commit fails.
 func (k *Keeper) Run(ctx context.Context) error {
 	var ordering sync.WaitGroup
 	defer ordering.Wait()

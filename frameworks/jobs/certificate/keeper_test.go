@@ -140,7 +140,7 @@ func TestFirstTeamOfHostChooses(t *testing.T) {
 	w.setSecret("first", ofFirst)
 	w.setSecret("second", ofSecond)
 	w.after(0)
-	w.demand.Claims = []Claim{second, first} // this is the order after the first team replaces its job
+	w.demand.Claims = []Claim{second, first} // replacing its job makes the first team's claim the newer one
 	w.after(time.Second)
 	w.expect(first, ofFirst, "")
 	w.expect(second, ofFirst, "another team had this host first")

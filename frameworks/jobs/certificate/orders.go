@@ -142,7 +142,7 @@ func (o *orderScheduler) start(ctx context.Context, name string) func() {
 		if r.err == nil {
 			r.bundle, r.err = from.order(ctx, name)
 		}
-		if ctx.Err() == nil { // otherwise, the next leader tries again
+		if ctx.Err() == nil { // a canceled order reports no result; the next leader retries it
 			done <- r
 		}
 	}

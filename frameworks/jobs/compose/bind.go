@@ -43,7 +43,7 @@ func (s *service) storageFor(target string) Storage {
 	return InVolume
 }
 
-// isUsers reports whether a path belongs to the user's machine, such as ./data. A path such as /var/log is valid on any machine.
+// isUsers reports whether a path refers to the user's own files, like ./data, rather than to a path on the agent, like /var/log.
 func (t *translator) isUsers(source, written string) bool {
 	return !filepath.IsAbs(written) && !path.IsAbs(written) || within(t.model.WorkingDir, source)
 }
@@ -67,7 +67,7 @@ func (s *service) bind(v *types.ServiceVolumeConfig, written string, k key) {
 	name := s.shortName(v.Source, written)
 	info, err := os.Stat(v.Source)
 	switch copied := slices.Contains(s.copied, v.Target); {
-	case copied && !v.ReadOnly: // a write must fail, because it would be lost with the instance
+	case copied && !v.ReadOnly: // make the copy read-only, because writes to it would be lost when the instance ends
 		s.upload(v.Source, v.Target, true)
 		s.inform(k, "each instance gets a read-only copy of the file %s; to write to it, mount a folder instead", name)
 	case !copied && err == nil && info.Mode().IsRegular() && len(s.writers[v.Source]) > 0 && !s.hasVolumeFor(name):
@@ -121,7 +121,7 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 		s.inform(k, "%s doesn't exist, so it becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case err != nil:
 		s.refuse(k, "%v; the folder's files go into a volume, so you must be able to read them", err)
-	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // several writers need an upload to set the owner
+	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // with several writers, even an empty folder is uploaded, to set its owner
 		s.inform(k, "the empty folder %s becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case v.ReadOnly:
 		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)

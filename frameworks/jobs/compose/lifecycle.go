@@ -94,7 +94,6 @@ func (s *service) count() int {
 	return *cmp.Or(s.spec.Count, new(1))
 }
 
-// maxRetries is the highest retry limit that a job can have.
 const maxRetries = 100
 
 // restartPolicy reads deploy.restart_policy, or `restart` if there is no such policy. The last result is the key that it read.
@@ -222,7 +221,7 @@ func (s *service) update() {
 	s.spec.Update = cmp.Or(s.spec.Update, &job.Update{})
 	u := s.spec.Update
 	atOnce := int(min(*cmp.Or(take(&c.Parallelism), new(uint64(1))), job.MaxCount))
-	atOnce = cmp.Or(atOnce, job.MaxCount) // 0 means all
+	atOnce = cmp.Or(atOnce, job.MaxCount) // in Compose, a parallelism of 0 means all instances at once
 	if c.Order == "start-first" && s.task.KeepsPorts() {
 		s.inform(s.key("deploy", "update_config", "order"), "an old instance stops first, because its replacement needs its published port")
 		c.Order = ""

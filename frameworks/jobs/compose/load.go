@@ -141,7 +141,7 @@ func (h warningHook) Fire(e *logrus.Entry) error {
 	case found != nil:
 		const format = "the variable %s isn't set, so it's empty; set it in the environment or in .env"
 		h.addAt(h.findVariable(found[1]), Note{Kind: Warning, Text: fmt.Sprintf(format, found[1]), topic: format, subject: found[1]})
-	case strings.Contains(e.Message, "`version` is obsolete"): // see checkTopLevel
+	case strings.Contains(e.Message, "`version` is obsolete"): // skip it, because checkTopLevel adds its own warning
 	default:
 		h.add(Warning, h.find(slices.DeleteFunc(strings.Split(keyInError.FindString(e.Message), "."), isEmpty)), e.Message)
 	}

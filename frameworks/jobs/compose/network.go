@@ -79,7 +79,7 @@ func (s *service) ports() {
 			p.HostIP = ""
 		}
 		s.publish(&p, k)
-		p.Mode = "" // a port is always published on the instance's agent
+		p.Mode = "" // don't warn about the mode: a port is always published on the instance's agent
 		s.warnOfLeftovers(k, p)
 	}
 }
@@ -138,7 +138,7 @@ func (t *translator) checkNetworks() {
 	for _, name := range sortedKeys(t.model.Networks) {
 		n, k := t.model.Networks[name], key{"networks", name}
 		if !t.has(k.with("name")) {
-			n.Name = "" // compose-go's default
+			n.Name = "" // compose-go filled in this name, so don't warn about it
 		}
 		if n.Driver == "bridge" || n.Driver == "overlay" {
 			n.Driver = ""

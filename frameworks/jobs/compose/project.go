@@ -123,17 +123,17 @@ func (t *translator) checkTopLevel() {
 	t.checkNetworks()
 	for _, name := range sortedKeys(t.model.Volumes) {
 		v := t.model.Volumes[name]
-		v.Name, v.External, v.Driver, v.DriverOpts = "", false, "", nil // see namedVolume
+		v.Name, v.External, v.Driver, v.DriverOpts = "", false, "", nil // namedVolume handles these
 		t.checkDefinition(key{"volumes", name}, v)
 	}
 	for _, name := range sortedKeys(t.model.Secrets) {
 		s := t.model.Secrets[name]
-		s.Name, s.External, s.File, s.Environment, s.Content = "", false, "", "", "" // see storeSecret
+		s.Name, s.External, s.File, s.Environment, s.Content = "", false, "", "", "" // storeSecret handles these
 		t.checkDefinition(key{"secrets", name}, s)
 	}
 	for _, name := range sortedKeys(t.model.Configs) {
 		c := t.model.Configs[name]
-		c.Name, c.External, c.File, c.Environment, c.Content = "", false, "", "", "" // see configs
+		c.Name, c.External, c.File, c.Environment, c.Content = "", false, "", "", "" // service.configs handles these
 		t.checkDefinition(key{"configs", name}, c)
 	}
 	rest := *t.model.Project

@@ -63,7 +63,7 @@ func (s *service) finish() {
 		s.noEffect(k)
 	}
 	if s.refused() {
-		return // the job is incomplete
+		return // a refused setting leaves the job incomplete, so don't validate it
 	}
 	trial := s.spec
 	if err := trial.Normalize(); err != nil {
@@ -117,13 +117,13 @@ func (s *service) process() {
 		t.KillTimeout = duration(grace)
 	}
 	s.parameter("stop_signal", "stop-signal", take(&c.StopSignal))
-	c.Init = nil // every container has an init process
+	c.Init = nil // `init` needs no translation, because every container has an init process
 }
 
 func (s *service) environment() {
 	env := map[string]string{}
 	for name, value := range take(&s.config.Environment) {
-		if value != nil { // a variable without a value is optional
+		if value != nil { // skip a variable that has no value, instead of setting it to ""
 			env[name] = *value
 		}
 	}
@@ -153,7 +153,7 @@ func (s *service) rights() {
 			s.warn(s.key("security_opt", option), "security_opt %s has no effect: %s", option, agentsKernel)
 		}
 	}
-	if c.Runtime != "" && c.Runtime != "nvidia" { // see gpus
+	if c.Runtime != "" && c.Runtime != "nvidia" { // s.gpus handles the nvidia runtime
 		s.inform(s.key("runtime"), "it can only run on an agent that has the runtime %s", c.Runtime)
 		s.parameter("runtime", "runtime", take(&c.Runtime))
 	}

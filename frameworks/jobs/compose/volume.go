@@ -136,7 +136,7 @@ func (s *service) volumesFrom(from string) {
 	}
 	for _, u := range other.task.Uploads {
 		info, err := os.Stat(u.Source)
-		isFile := err == nil && !info.IsDir() // see fileVolume
+		isFile := err == nil && !info.IsDir() // a file needs its upload even if it's mounted read-only; see fileVolume
 		if (u.ReadOnly || mode != "ro" || isFile) && !mounts(&own, u.Path) {
 			u.ReadOnly = u.ReadOnly || mode == "ro"
 			s.task.Uploads = append(s.task.Uploads, u)

@@ -15,7 +15,7 @@ func TestInstancesFollowTheirAgentsAddress(t *testing.T) {
 		return []any{w.state.Instances("web")[0].Address, w.launches}
 	}
 	w.equal(stored(), "[10.0.0.1 1]")
-	agent.Address, agent.Closed = agent.Host, true // this is how the agent is listed after a failover
+	agent.Address, agent.Closed = agent.Host, true // after a failover, the new master knows only the agent's host name
 	w.equal(stored(), "[10.0.0.1 1]")
 	agent.Address, agent.Closed = "10.0.0.2", false
 	w.equal(stored(), "[10.0.0.2 1]")

@@ -114,7 +114,7 @@ func TestAtMostOneStopsFirstInADrain(t *testing.T) {
 	w.equal(w.layout()[n], "0")
 }
 
-// Whatever happens, no index has two tasks, and the service ends up complete.
+// Whatever happens, no index has two tasks, and the service ends up with all of its instances.
 func TestAtMostOneUnderRandomChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		count := rapid.IntRange(1, 4).Draw(t, "count")

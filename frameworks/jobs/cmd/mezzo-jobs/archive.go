@@ -98,7 +98,7 @@ func writeArchive(file string, write func(io.Writer) error) error {
 	case info.IsDir():
 		return fmt.Errorf("%s is a folder; name the archive, as in %s", file, filepath.Join(file, "volume.tar"))
 	}
-	stream, err := os.OpenFile(file, os.O_WRONLY, 0) // a pipe or a device must not be replaced
+	stream, err := os.OpenFile(file, os.O_WRONLY, 0) // this is a pipe or a device, so write to it instead of replacing it
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 		t.FileBlocks[n].OnChange, t.FileBlocks[n].Signal = "", ""
 	}
 	group, name := path.Split(v.Spec.Name)
-	if len(job.WorkspaceKeys(name)) > 0 { // with a suffix, the name would be reserved for another person
+	if len(job.WorkspaceKeys(name)) > 0 { // a workspace's name plus a suffix would be reserved for another person
 		name = "workspace"
 	}
 	return job.Spec{

@@ -67,7 +67,8 @@ func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) 
 	}
 }
 
-// compareFilling compares one upload with the deployed one. If the job is idle, its volume may be gone, so the upload is always sent.
+// compareFilling compares an upload with its deployed version. An idle job (see deployedTask) may no longer have its
+// volume, so its upload is always sent.
 func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, volume string, idle bool) {
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
@@ -82,13 +83,13 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 		up.Owner = earlier.Owner // keep the deployed owner, because the same files have a different owner on a colleague's machine
 	}
 	switch {
-	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // sendUploads reports the error
+	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // no warning here; sendUploads reports an idle job's error
 	case err != nil:
 		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume, up.Source, err)
 	case blank && up.Sync:
 		warn("warning: %s: %s is empty or has only dotfiles, so the volume %s keeps its files. To send it anyway, run: %s",
 			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
-	case up.Sync && idle: // there is no instance to copy into
+	case up.Sync && idle: // don't suggest a copy command, because there's no instance to copy into
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it. "+
 			"To DELETE the volume and fill it again, first run: mezzo job stop --purge %[1]s && mezzo job volume delete %[3]s",
 			s.Name, up.Source, volume)

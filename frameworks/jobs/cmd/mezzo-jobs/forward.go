@@ -64,7 +64,7 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 	if err := json.NewDecoder(out).Decode(&opened); err != nil {
 		return "", fmt.Errorf("run mezzo forward: %w: %s", child.Wait(), bytes.TrimSpace(complaint.Bytes()))
 	}
-	go func() { _ = child.Wait() }() // the balancer notices that the port has closed
+	go func() { _ = child.Wait() }() // ignore the error: if the child exits, the balancer notices that its port has closed
 	return opened.Address, nil
 }
 

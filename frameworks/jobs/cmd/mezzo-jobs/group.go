@@ -181,7 +181,7 @@ func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) 
 
 // reportOrphans warns about jobs whose services have been removed from a Compose project.
 func (a *app) reportOrphans(ctx context.Context, l *loaded) {
-	names, _ := a.orphans(ctx, l) // users who may not list jobs can still run them
+	names, _ := a.orphans(ctx, l) // ignore errors, because a user may be allowed to run jobs but not to list them
 	if len(names) > 0 {
 		warn("warning: the project has no service for these jobs of its group: %s; to stop them, pass --remove-orphans", strings.Join(names, ", "))
 	}

@@ -71,7 +71,7 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 	}
 	for _, s := range othersRuns(ctx, a, names) {
 		switch {
-		case s.Person != "": // the scheduler refuses, even with --force
+		case s.Person != "": // this is a personal job, so the scheduler does its own access check, which --force can't override
 		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || isDeployer(ctx, a, s.Name):
 			warnOfRun(s)
 		case isUnchanged(ctx, a, submission, s.Name): // an unchanged job's run continues
@@ -86,7 +86,7 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 
 func isUnchanged(ctx context.Context, a *app, submission job.Submission, name string) bool {
 	var plans []job.Plan
-	_ = a.client.Post(ctx, "/v1/plan", submission, &plans) // without a plan, the job counts as changed
+	_ = a.client.Post(ctx, "/v1/plan", submission, &plans) // if the request fails, the job counts as changed
 	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 

@@ -20,7 +20,7 @@ func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 			continue
 		}
 		s, err := a.statusOf(ctx, spec.Name)
-		if err != nil { // the job is running anyway
+		if err != nil { // only warn, because the job was submitted successfully
 			warn("%s: find its ports: %v", spec.Name, err)
 			continue
 		}

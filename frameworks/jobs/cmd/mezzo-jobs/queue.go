@@ -53,7 +53,7 @@ func (a *app) newQueue() *cobra.Command {
 		}
 		if cmd.Flags().Changed("team") { // only the flag filters the list, not MEZZO_TEAM
 			report.Jobs = slices.DeleteFunc(report.Jobs, func(j api.QueuedJob) bool { return j.Team != a.team })
-			if len(report.Jobs) == 0 { // check that the team exists
+			if len(report.Jobs) == 0 { // the team's name may be mistyped, so check that the team exists
 				if err := a.client.Get(ctx, "/v1/jobs", &[]struct{}{}); err != nil {
 					return err
 				}

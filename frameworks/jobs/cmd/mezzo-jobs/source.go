@@ -47,7 +47,7 @@ type source struct {
 }
 
 type loaded struct {
-	// Jobs are normalized.
+	// Jobs holds the job specs, which have already been normalized.
 	Jobs []job.Spec
 	// Dir is the base folder for relative upload sources.
 	Dir string
@@ -162,7 +162,7 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 	options.Name = ""
 	original, err := compose.Load(ctx, options)
 	if err != nil || original.Name == renamed.Name {
-		return false, nil //nolint:nilerr // a project that needs --project-name has no original
+		return false, nil //nolint:nilerr // a project that loads only with --project-name isn't a copy of another project
 	}
 	err = a.client.Get(ctx, "/v1/preview/"+url.PathEscape(renamed.Jobs[0].Name)+"?of="+url.QueryEscape(original.Name), &preview)
 	if leader.IsStatus(err, http.StatusNotFound) { // 0.2.0 schedulers don't support previews

@@ -56,7 +56,7 @@ func sshHost(a *app) (host string, proxy []string) {
 		}
 		proxy = append(proxy, flag+"="+value)
 	}
-	saved, found, _ := a.logins.Saved() // connect has reported any error
+	saved, found, _ := a.logins.Saved() // ignore the error: connect would already have reported it
 	if found {
 		add("--login", saved.Name)
 	} else {

@@ -18,7 +18,7 @@ func (a *app) printDispatches(ctx context.Context, s api.Status) {
 	var all []job.DispatchStatus
 	for _, name := range sources {
 		var some []job.DispatchStatus
-		_ = a.client.Get(ctx, "/v1/dispatches/"+url.PathEscape(name), &some) // the job may be hidden, or the scheduler may be too old
+		_ = a.client.Get(ctx, "/v1/dispatches/"+url.PathEscape(name), &some) // can fail for a hidden job or an old scheduler
 		all = append(all, some...)
 	}
 	all = slices.DeleteFunc(all, func(d job.DispatchStatus) bool { return d.State == job.DispatchEnded && a.output != "wide" })

@@ -123,7 +123,7 @@ func newWorkspaceList(a *app) *cobra.Command {
 			return err
 		}
 		all = slices.DeleteFunc(all, func(s api.Status) bool { return s.Name != job.WorkspaceName(s.Person) })
-		for n := range all { // the job list doesn't include instances
+		for n := range all { // fetch each job's full status, because the job list doesn't include instances
 			if all[n], err = a.statusOf(ctx, all[n].Name); err != nil {
 				return err
 			}

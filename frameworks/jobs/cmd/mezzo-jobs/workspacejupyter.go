@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// jupyterPort is the name of the workspace's port for JupyterLab.
 const jupyterPort = "jupyter"
 
 // jupyterScript starts JupyterLab unless it's already running, and prints its token. A new token comes from stdin, because an
@@ -70,7 +69,7 @@ func (w workspace) watch(ctx context.Context, s api.Status) error {
 		switch {
 		case leader.IsStatus(err, http.StatusUnauthorized), leader.IsStatus(err, http.StatusForbidden), leader.IsStatus(err, http.StatusNotFound):
 			return err
-		case err != nil: // keep watching: the link doesn't need the scheduler, and it recovers from a lost connection
+		case err != nil: // keep watching: the forwarded port works without the scheduler, and recovers from a lost connection
 			continue
 		case !slices.ContainsFunc(s.Instances, func(i *job.Instance) bool { return i.ID == id && !i.Dismissed }):
 			return fmt.Errorf("JupyterLab has ended, and your workspace is %s\nTo continue: mezzo workspace start --jupyter", workspaceState(s))

@@ -131,7 +131,7 @@ func (w workspace) awaitRunning(ctx context.Context) (api.Status, error) {
 func (w workspace) openShell(s api.Status) error {
 	flags := []string{"-i"}
 	if term.IsTerminal(os.Stdin.Fd()) {
-		flags = []string{"-it", "--detach-keys="} // shells and editors need Ctrl-P
+		flags = []string{"-it", "--detach-keys="} // turn off the detach keys, because shells and editors need Ctrl-P
 	}
 	shell := w.exec(s, flags, "/bin/sh", "-c", shellScript)
 	shell.Stdin, shell.Stdout, shell.Stderr = os.Stdin, os.Stdout, os.Stderr

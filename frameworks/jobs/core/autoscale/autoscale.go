@@ -89,7 +89,7 @@ func ruling(j *job.Job) *job.Spec {
 // Applies reports whether a job is currently autoscaling. If so, pass the usage of its instances to Scalers.Measured.
 func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
 
-// KeepCount stores an autoscaling job's instance count. A new min or max takes effect only once its update has succeeded.
+// KeepCount stores an autoscaling job's instance count. An update's new min or max applies only after the update succeeds.
 func (ss *Scalers) KeepCount(e *cache.Entry) {
 	switch s, deployed := e.Spec(), e.Stable == e.Current().Number; {
 	case e.Stopped, s.Autoscale == nil && deployed:
