@@ -89,5 +89,5 @@ func (g Gauge) send(ch chan<- prometheus.Metric, value float64, labels ...string
 	if strings.HasSuffix(g.Name, "_total") {
 		kind = prometheus.CounterValue
 	}
-	ch <- prometheus.MustNewConstMetric(g.desc, kind, value, labels...) // the names of teams and jobs are ASCII
+	ch <- prometheus.MustNewConstMetric(g.desc, kind, value, labels...) // can't panic on invalid UTF-8: team and job names are ASCII
 }

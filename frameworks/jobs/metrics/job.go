@@ -84,9 +84,9 @@ func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 
 // overdueTime returns how long a cron job's run has been overdue. It can't use NextRun, which advances when a run is skipped.
 func overdueTime(j *job.Job, now time.Time) time.Duration {
-	since := j.Current().Time // before that, the job may have been stopped, or had another schedule
+	since := j.Current().Time // before its current version, the job may have been stopped or had another schedule
 	for _, run := range j.Runs {
-		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped run may have waited for other jobs until it was replaced
+		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped run may never have started: it can be replaced while pending
 			since = later(since, run.Started)
 		}
 	}

@@ -93,7 +93,7 @@ func TestServicesAndTheQueue(t *testing.T) {
 	}
 }
 
-// The schedule has asked for runs 30, 90 and 150 minutes ago.
+// In every case, runs were due 30, 90 and 150 minutes ago.
 func TestCron(t *testing.T) {
 	t.Parallel()
 	run := func(phase job.Phase, started int) job.Run {

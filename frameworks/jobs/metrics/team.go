@@ -59,7 +59,7 @@ func collectTeam(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	}
 }
 
-// emptySince returns when a job that has no instances began to wait for one.
+// emptySince returns when a job that has no instances began waiting for an instance to launch.
 func emptySince(j *job.Job) time.Time {
 	since := j.Current().Time
 	if j.Spec().Type == job.Batch {

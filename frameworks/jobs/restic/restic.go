@@ -47,11 +47,11 @@ func Job(team string, run transfer.Run, repository job.Repository, taken time.Ti
 			"MEZZO_SNAPSHOT": cmp.Or(run.Request.Snapshot, "latest"), "MEZZO_TAKEN": taken.UTC().Format(time.DateTime), "TZ": "UTC",
 		},
 	}}
-	s.Person = series.Owner.Person     // the task can read the volume
+	s.Person = series.Owner.Person     // the task can read the volume, so a personal job's backup must be personal too
 	if c.Volume.Backups.Series == "" { // first backup: any existing snapshots are from an earlier volume, as in a new cluster
 		s.Task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
 	}
-	if folder := repository.Folder(); folder != "" { // otherwise, the backup would vanish with the container
+	if folder := repository.Folder(); folder != "" { // mount a local repository, or the backup would vanish with the container
 		s.Task.Volumes = append(s.Task.Volumes, job.Volume{Path: folder, HostPath: folder})
 	}
 	if n := slices.IndexFunc(owner.Secrets, func(secret job.Secret) bool { return secret.Pull }); n >= 0 && series.Image != "" {

@@ -35,7 +35,7 @@ func checkNames(a *fleet.Agent) {
 
 func validHost(text string) string {
 	ip, err := netip.ParseAddr(text)
-	if hostName.MatchString(text) || err == nil && (ip.Zone() == "" || hostName.MatchString(ip.Zone())) { // a zone can be any text
+	if hostName.MatchString(text) || err == nil && (ip.Zone() == "" || hostName.MatchString(ip.Zone())) { // IPv6 zones can be any text
 		return text
 	}
 	return ""

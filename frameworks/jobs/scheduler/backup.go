@@ -118,7 +118,7 @@ func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 func (o *operation) measure(ctx context.Context, framework string, i *job.Instance) {
 	agent := o.agent(i.Agent)
 	if o.Kind == job.RestoreVolume {
-		volumes, _ := agent.list(ctx) // the size is only for the progress bar
+		volumes, _ := agent.list(ctx) // an error only affects the progress bar
 		o.done.Store(volumes[o.Copies[0].Scratch].Used)
 	} else if p := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout")).Progress; p.Total > 0 {
 		o.done.Store(p.Done)

@@ -70,14 +70,14 @@ func (t *Team) askChoice(ctx context.Context) (job.Choice, error) {
 	allowed, err := t.Masters.Choices(ctx, leader.Intent{Framework: t.FrameworkInfo()})
 	if refusal, refused := errors.AsType[*leader.StatusError](err); refused && refusal.Status < http.StatusInternalServerError &&
 		refusal.Status != http.StatusUnauthorized && refusal.Status != http.StatusTooManyRequests {
-		return next, nil // subscribing may still work
+		return next, nil // the master rejected the query, but subscribing with the current choice may still work
 	} else if err != nil {
 		return next, fmt.Errorf("not connected to a master: %w", err)
 	}
 	switch {
 	case len(allowed.Roles) == 0 || slices.Contains(allowed.Roles, t.FrameworkRole()):
 	case t.Role != "":
-		return next, nil // the master refuses the subscription, and says why
+		return next, nil // keep the configured role; the master will refuse the subscription and say why
 	case len(allowed.Roles) > 1:
 		return next, fmt.Errorf("the principal %s has the roles %.500q; set role in the block of team %q", t.Principal, allowed.Roles, t.Name)
 	default:

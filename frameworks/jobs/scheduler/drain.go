@@ -68,11 +68,11 @@ func (s *session) sendLabels(borrowing, pulling bool) {
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
 	if begins && !s.suppressed {
-		s.framework.Revive() // a borrowed offer may be useless without the ordinary offer that was declined
+		s.framework.Revive() // get declined offers back, because a task may need ordinary resources along with borrowed ones
 	}
 }
 
-// offersForPulls returns a filter that also accepts disk-only offers, because a team at its quota limit can't get anything else.
+// offersForPulls returns a filter that also accepts disk-only offers, because a team at its quota limit gets no other offers.
 func offersForPulls() *mesos.OfferFilters {
 	least := &mesos.OfferFilters_MinAllocatableResources{}
 	for name, amount := range map[string]float64{"cpus": job.MinExecutorCPUs, "mem": job.MinExecutorMem, "disk": job.PullDisk} {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// exposingTeam knows the team billing, whose principal has another name.
+// exposingTeam returns a team that can look up one other team, "billing", whose principal is "svc,billing".
 func exposingTeam() *Team {
 	return &Team{Name: "shop", Role: "shop", User: "nobody", PrincipalOf: func(team string) (string, bool) {
 		principal, found := map[string]string{"billing": "svc,billing"}[team]

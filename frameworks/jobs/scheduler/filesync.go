@@ -51,7 +51,7 @@ type delivery struct {
 	generation int
 	files      []job.RenderedFile
 	signals    []string
-	// failures and refusals count attempts since the last success. The time fields say when the failures began and when to retry.
+	// failures and refusals count attempts since the last success. failing is when the failures began, and next is when to retry.
 	failures, refusals int
 	failing, next      time.Time
 }

@@ -34,7 +34,7 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		if named >= 0 {
 			port = cmp.Or(t.Ports[named].To, peer.Ports[named].Number)
 		}
-		if len(t.Networks) > 0 { // the peer's container address isn't known until it runs
+		if len(t.Networks) > 0 { // use a DNS name, because a container's address isn't known until it runs
 			host = job.InstanceDNSName(peer) + "." + domain
 		}
 		workers[n] = net.JoinHostPort(host, strconv.Itoa(port))
@@ -59,7 +59,7 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		env["LOCAL_WORLD_SIZE"] = "1"
 	}
 	if t.GPUs > 0 {
-		// NCCL assumes that processes on one host share GPUs and /dev/shm. Instances don't, so give each its own host ID.
+		// NCCL assumes that processes on one host share GPUs and /dev/shm. Instances don't, so give each instance its own host ID.
 		env["NCCL_HOSTID"] = l.Instance.ID
 	}
 	if t.GPUs > 0 && len(t.Networks) == 0 {

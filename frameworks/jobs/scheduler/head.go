@@ -58,7 +58,7 @@ func checkReach(s *job.Spec, api string) error {
 	u, err := url.Parse(api)
 	_, ownWay := s.Task.Env["MEZZO_SCHEDULER"]
 	if err != nil || !s.IsHead() || ownWay || len(s.Task.Networks) == 0 || !remoteauth.IsLoopback(u.Host) {
-		return nil //nolint:nilerr // only a known address can be out of reach
+		return nil //nolint:nilerr // if the URL doesn't parse, there is no address to check
 	}
 	return fmt.Errorf("%w %q: a task with dispatches calls the scheduler, but that listens only on %s, as in `mezzo local`, "+
 		`and the network %q can't reach it there; set networks = ["host"] in this job and its workers, `+

@@ -42,7 +42,6 @@ func (c *holdCache) current(s *store.Store) []fleet.Hold {
 	return c.all
 }
 
-// portRights returns the current restrictions on which ports a team's jobs may use.
 func portRights(t *Team) fleet.PortRights {
 	lowPorts := SettingsOf(t).LowPorts
 	r := fleet.PortRights{Team: t.Name, Unprivileged: lowPorts != nil && !*lowPorts}

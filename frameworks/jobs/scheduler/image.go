@@ -54,7 +54,7 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	checked := t.State().UsedImages()
 	for _, name := range names {
 		if image, _ := job.ParseClusterImage(*name); !checked[image.Digest] { // checkImageNames has validated the name
-			admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
+			admit.From(ctx).Pause() // let other requests run during the slow copy to other schedulers
 			if err := t.Uploads.SpreadImage(ctx, image); err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	return nil
 }
 
-// checkRollbackImages refuses a rollback to a version whose image has been deleted, so that no instance is stopped in vain.
+// checkRollbackImages refuses a rollback to a version whose image has been deleted, before the rollback can stop any instances.
 func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
 	j := t.State().Job(name)
 	if j == nil || r.Target(j) == nil {
@@ -80,7 +80,7 @@ func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollba
 // SetTag points an image's tag at the image's digest. If the digest is empty, it removes the tag.
 func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	if image.Digest != "" {
-		admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
+		admit.From(ctx).Pause() // let other requests run during the slow copy to other schedulers
 		if err := t.Uploads.SpreadImage(ctx, image); err != nil {
 			return err
 		}

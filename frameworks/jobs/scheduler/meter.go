@@ -14,7 +14,7 @@ const meterInterval = time.Hour
 // startMeter starts metering the team's usage, unless an earlier leader already has.
 func (t *Team) startMeter(commit store.Commit) {
 	if t.State().Metered().IsZero() {
-		_ = commit(t.Name, job.Change{Metered: time.Now().UTC()}) // if this fails, so does the session
+		_ = commit(t.Name, job.Change{Metered: time.Now().UTC()}) // session.run detects lost leadership
 	}
 }
 

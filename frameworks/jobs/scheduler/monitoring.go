@@ -87,7 +87,7 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 		day, err = queryDay(ctx, own.Masters, instances[at], teamName, jobName)
 		return err
 	})
-	if err != nil { // the error can name the instance and its machine, which the caller may not see
+	if err != nil { // only log the error: it can name an instance and a machine that the caller isn't allowed to see
 		own.Log.Debug("cannot ask Prometheus", "error", err)
 		return job.Day{Monitored: true, Problem: "Prometheus doesn't answer"}, nil
 	}
@@ -139,7 +139,7 @@ func dialPrometheus(ctx context.Context, masters *leader.Client, i *job.Instance
 	go func() {
 		defer response.Body.Close()
 		defer far.Close()
-		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // the relay stops if ctx ends, and then reads from near fail
+		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // if the relay fails or ctx ends, the caller sees a closed connection
 	}()
 	return near, nil
 }

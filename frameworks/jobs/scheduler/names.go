@@ -25,7 +25,7 @@ type Names struct {
 // makeDNSKey generates and stores the key that the team's tasks use for DNS queries, unless the key exists.
 func (t *Team) makeDNSKey(commit store.Commit) {
 	if t.Names.Servers != nil && t.State().DNSKey() == "" {
-		_ = commit(t.Name, job.Change{Notes: map[string]string{job.DNSKeyNote: rand.Text()}}) // if this fails, so does the session
+		_ = commit(t.Name, job.Change{Notes: map[string]string{job.DNSKeyNote: rand.Text()}}) // session.run detects lost leadership
 	}
 }
 

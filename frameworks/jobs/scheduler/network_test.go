@@ -48,7 +48,7 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	must(t, p.try(t.Context(), b))
 }
 
-// Marathon apps expect the PORT variables to hold the agent's port. So `to` leaves the variables alone, and only `listen` changes them.
+// Marathon apps expect the PORT variables to hold the agent's port. So only a port's `listen` setting changes them, not `to`.
 func TestListenSetsThePortsVariables(t *testing.T) {
 	t.Parallel()
 	env := task{

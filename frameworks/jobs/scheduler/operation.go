@@ -122,7 +122,7 @@ func (o *operation) export(ctx context.Context, to io.Writer) error {
 
 func (o *operation) load(ctx context.Context, archive io.Reader) error {
 	c := o.Copies[0]
-	o.total.Store(0) // only the client knows the archive's size
+	o.total.Store(0) // the total is unknown, because only the client knows the archive's size
 	made, err := o.agent(c.At.Agent).create(ctx, c.Scratch, c.Size, io.TeeReader(archive, o))
 	if err != nil {
 		return fmt.Errorf("unpack the archive on %s: %w", c.At.Host, err)

@@ -34,7 +34,7 @@ func reservationOf(x resource.Resource) string {
 func usable(all []*mesos.Resource) resource.Resources {
 	for _, m := range all {
 		if len(m.GetReservations()) > 0 { // the agent list has reservations in two formats, and FromMesos rejects that mix
-			m.Role, m.Reservation = nil, nil //nolint:staticcheck // see above
+			m.Role, m.Reservation = nil, nil //nolint:staticcheck // clears the deprecated format
 		}
 	}
 	r, _ := wire.FromMesos(all) // the master has validated the resources
@@ -93,7 +93,7 @@ func (t *Team) take(offered resource.Resources, l placement.Launch) (used resour
 	pool, _ = pool.Add(own) // can't fail: both are parts of one offer
 	picked := pick(pool, l, space)
 	fresh := picked.Unreserved().Filter(func(x resource.Resource) bool { return x.Kind == resource.KindScalar })
-	reserved, _ := fresh.PushReservation(resource.Reservation{ // the role is valid
+	reserved, _ := fresh.PushReservation(resource.Reservation{ // can't fail: the role is valid
 		Type: resource.Dynamic, Role: spec.ReserveIn, Principal: t.Principal, HasPrincipal: t.Principal != "",
 		Labels: []resource.Label{{Key: reservationLabel, Value: id, HasValue: true}},
 	})
@@ -120,7 +120,7 @@ func (t *Team) carve(reserved resource.Resources, wanted []job.Persistent, id st
 	rest = reserved
 	for x := range reserved.Filter(func(x resource.Resource) bool { return x.Name == "disk" }).All() {
 		for _, v := range wanted {
-			x.Scalar, _ = resource.ParseScalar(float64(v.Size)) // the job is valid
+			x.Scalar, _ = resource.ParseScalar(float64(v.Size)) // can't fail: the job's volume sizes have been validated
 			x.Disk = nil
 			space, _ := resource.New(x)
 			x.Disk = &resource.Disk{

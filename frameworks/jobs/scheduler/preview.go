@@ -26,7 +26,7 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 	}
 	l.Version.Secrets = map[string][]byte{}
 	for _, s := range task.AllSecrets() {
-		l.Version.Secrets[s.Name] = []byte("{}") // a task isn't valid without a value, and a secret for an image must be JSON
+		l.Version.Secrets[s.Name] = []byte("{}") // every secret needs a value, and an image pull secret must be JSON
 	}
 	for n, p := range task.Ports {
 		l.Instance.Ports = append(l.Instance.Ports, job.BoundPort{Name: p.Name, Number: cmp.Or(p.Static, firstPreviewPort+n), Protocol: p.Protocol})
@@ -45,7 +45,7 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 // ample returns an offer that has room for any instance of a task.
 func (t *Team) ample(task *job.Task) resource.Resources {
 	role := t.FrameworkRole()
-	amount, _ := resource.ParseScalar(1e11) // the value is in range
+	amount, _ := resource.ParseScalar(1e11) // can't fail: the value is in range
 	parts := []resource.Resource{{Name: "ports", Kind: resource.KindRanges, Ranges: resource.Ranges{{Begin: 1, End: math.MaxUint16}}, Role: role}}
 	for _, name := range slices.AppendSeq([]string{"cpus", "mem", "disk", "gpus"}, maps.Keys(task.Request().Custom)) {
 		revocable := slices.Contains(task.Revocable, name)

@@ -9,8 +9,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Agents of release 0.2.0 find a pull secret only in a container of type MESOS. So any task with a pull secret that
-// they could run must keep that type.
+// Agents of release 0.2.0 find a pull secret only in a container of type MESOS. So a task with a pull secret must
+// keep that type if those agents could run the task.
 func TestPullSecret(t *testing.T) {
 	t.Parallel()
 	type form struct {

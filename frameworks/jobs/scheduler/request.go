@@ -104,7 +104,6 @@ func unmetGuarantee(roles []roleQuota) map[string]float64 {
 	return unmet
 }
 
-// requestStatus fetches the allocator's status for the team's request.
 func (t *Team) requestStatus(ctx context.Context) (s queue.RequestStatus, _ error) {
 	var shares struct {
 		Roles []allocator.Share `json:"roles"`

@@ -33,7 +33,7 @@ func TestSearchesForTasksOfReturningAgents(t *testing.T) {
 	}
 }
 
-// The core hears that a volume's writer is gone only after the master has been asked for all tasks.
+// The scheduler must reconcile all tasks before it tells the core that an instance that writes to a volume is gone.
 func TestSearchesBeforeReplacingAWriter(t *testing.T) {
 	t.Parallel()
 	with := func(name string, volumes ...job.Volume) *job.Job {

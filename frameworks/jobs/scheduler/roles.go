@@ -63,7 +63,7 @@ func (t *Team) otherRoles(more []job.Spec) []string {
 // obstacle says why the master wouldn't let the team use a role, or returns "". If reserve is true, it checks reservations too.
 func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
 	if err := resource.ValidateRole(role); err != nil {
-		return err.Error(), nil //nolint:nilerr // that is the answer
+		return err.Error(), nil //nolint:nilerr // an invalid role is an obstacle to report, not a failed check
 	}
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
@@ -151,7 +151,7 @@ func (s *session) setRoles(roles []string) {
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.FrameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	s.labels = frameworkLabels{user: s.labels.user} // the update clears the labels
+	s.labels = frameworkLabels{user: s.labels.user} // this update clears the master's copy, so sendLabels must resend them
 	if s.suppressed {
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}

@@ -21,7 +21,7 @@ import (
 // makeUploadKey generates and stores the key that signs the team's upload tokens, unless the key exists.
 func (t *Team) makeUploadKey(commit store.Commit) {
 	if t.Uploads != nil && t.State().UploadKey() == "" {
-		_ = commit(t.Name, job.Change{Notes: map[string]string{job.UploadKeyNote: rand.Text()}}) // if this fails, so does the session
+		_ = commit(t.Name, job.Change{Notes: map[string]string{job.UploadKeyNote: rand.Text()}}) // session.run detects lost leadership
 	}
 }
 
@@ -38,7 +38,7 @@ func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 			}
 			err := uploaduri.ErrMissing
 			if u.Digest != "" && t.Uploads != nil {
-				admit.From(ctx).Pause() // copying is slow, and must not hold up other requests
+				admit.From(ctx).Pause() // let other requests run during the slow copy to other schedulers
 				err = t.Uploads.Spread(ctx, t.Name, u.Digest)
 			}
 			if errors.Is(err, uploaduri.ErrMissing) {

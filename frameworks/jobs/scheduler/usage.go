@@ -87,7 +87,7 @@ func (t *Team) measure(ctx context.Context, framework string, agents map[string]
 			return nil
 		})
 	}
-	_ = asking.Wait() // the errors are in failures
+	_ = asking.Wait() // always nil: the goroutines record their errors in the failures map
 	return usage, failures
 }
 
@@ -129,7 +129,7 @@ func usageOf(s *mesos.ResourceStatistics) autoscale.Usage {
 	if s.CpusUserTimeSecs != nil {
 		u.CPU = new(s.GetCpusUserTimeSecs() + s.GetCpusSystemTimeSecs())
 	}
-	if bytes := cmp.Or(s.MemRssBytes, s.MemTotalBytes); bytes != nil { // prefer RSS: the total includes the page cache, which fills any limit
+	if bytes := cmp.Or(s.MemRssBytes, s.MemTotalBytes); bytes != nil { // prefer RSS: the total includes page cache, which grows to the limit
 		u.Mem = new(float64(*bytes) / (1 << 20))
 	}
 	return u

@@ -26,7 +26,7 @@ func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 			continue
 		}
 		if o, running := vs.team.operations.Load(v.Operation.ID); running {
-			all[n].Progress = o.(*operation).progress() //nolint:forcetypeassert // it has nothing else
+			all[n].Progress = o.(*operation).progress() //nolint:forcetypeassert // the map holds only *operation values
 		}
 	}
 	return all, err
@@ -104,12 +104,12 @@ func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 			job.BackUpVolume: (*operation).backUp, job.RestoreVolume: (*operation).restore, job.MoveVolume: (*operation).move,
 			job.AdoptVolume: (*operation).adopt,
 		}[run.Kind]
-		if work == nil { // the HTTP handler runs an export or import
+		if work == nil { // exports and imports run in the HTTP handler instead
 			continue
 		}
 		s.background.Go(func() {
 			defer s.catchPanic(new(error))
-			_, _ = s.carry(ctx, run, func(ctx context.Context, o *operation) error { return work(o, ctx) }) // the volume's record has the result
+			_, _ = s.carry(ctx, run, func(ctx context.Context, o *operation) error { return work(o, ctx) }) // carry stores the result
 		})
 	}
 }

@@ -102,7 +102,7 @@ func (a volumeAgent) visit(ctx context.Context, chores []volume.Chore) volume.Fi
 		if _, failed := f.Undone[c.Key]; failed {
 			continue
 		}
-		if err := a.do(ctx, c); err != nil && !isMissing(err) { // the volume list below reveals a missing volume
+		if err := a.do(ctx, c); err != nil && !isMissing(err) { // a missing volume is detected from the list below
 			f.Undone[c.Key] = failureOf(err)
 		}
 	}
@@ -122,8 +122,9 @@ func (a volumeAgent) do(ctx context.Context, c volume.Chore) error {
 	return a.call(ctx, http.MethodPost, a.path("rename", c.Name, "id", c.ID, "to", c.To), nil)
 }
 
+// failureOf marks an error as final if access was denied or a component is too old. An old authorizer says "unknown action".
 func failureOf(err error) volume.Failure {
-	old := leader.IsStatus(err, http.StatusNotImplemented) || err.Error() == tooOld || strings.Contains(err.Error(), "unknown action") // from an authorizer
+	old := leader.IsStatus(err, http.StatusNotImplemented) || err.Error() == tooOld || strings.Contains(err.Error(), "unknown action")
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
@@ -173,7 +174,7 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 			return c, fmt.Errorf("read the volume's size: %w", err)
 		}
 	}
-	if err := a.checkCopies(ctx, name); err != nil { // this also finds the leader; a redirect would fail, as the archive is a stream
+	if err := a.checkCopies(ctx, name); err != nil { // this also finds the leader, since a stream can't be resent after a redirect
 		return c, err
 	}
 	request := leader.Request{Method: http.MethodPut, Path: a.path("import", name, "size", fmt.Sprint(int64(bytes))), Stream: archive}

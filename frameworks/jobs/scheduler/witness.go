@@ -41,7 +41,7 @@ type witness struct {
 	asking    atomic.Int32
 	// settled is the deadline for missing agents to reconnect to the master. It's nil until the first agent list arrives.
 	settled atomic.Pointer[time.Time]
-	// mostMissing needs no lock, because only noteAgents uses it.
+	// mostMissing is true if most agents in the last list were disconnected. Only noteAgents uses it, so it needs no lock.
 	mostMissing bool
 }
 
@@ -82,7 +82,7 @@ func (w *witness) ask(ctx context.Context, masters *leader.Client, agent string)
 // masterAnswers reports whether the leading master answers in time. If it doesn't, an agent's silence means nothing.
 func masterAnswers(ctx context.Context, masters *leader.Client) bool {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, 5*witnessTimeout) // long enough to get past a dead master
+	ctx, cancel := context.WithTimeout(ctx, 5*witnessTimeout) // long enough for the client to give up on a dead master and try the next
 	defer cancel()
 	_, err := masters.Operator(ctx, &master.Call{Type: master.Call_GET_VERSION.Enum()})
 	return err == nil && time.Since(began) < witnessTimeout

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// relayingMaster starts a master whose agents behave as their IDs say.
+// relayingMaster starts a fake master. The agent ID in a request determines how the master responds.
 func relayingMaster(t *testing.T) (*leader.Client, *httptest.Server) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/agents/"), "/version") {

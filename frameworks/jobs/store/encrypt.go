@@ -119,7 +119,7 @@ func (f *folder) copyLog(to *folder) error {
 		entry := &raft.Log{}
 		if err := f.db.GetLog(index, entry); err == nil {
 			batch = append(batch, entry)
-		} else if !errors.Is(err, raft.ErrLogNotFound) { // a snapshot can cover a gap
+		} else if !errors.Is(err, raft.ErrLogNotFound) { // skip missing entries: the log can have a gap that a snapshot covers
 			return err
 		}
 		if len(batch) == batchSize || index == last {

@@ -119,7 +119,7 @@ func TestKeysChange(t *testing.T) {
 	checkEncrypted(t, o, notes, old)
 }
 
-// A scheduler that forgot its vote could vote twice.
+// Encrypting the store must preserve Raft's last vote. Otherwise, a scheduler could vote twice in one term.
 func TestEncryptionKeepsVotes(t *testing.T) {
 	t.Parallel()
 	o, _ := filled(t)

@@ -113,7 +113,7 @@ func TestOldListRemovesNobody(t *testing.T) {
 	g.expect(0, 1)
 	for _, list := range []List{{Peers: g.addresses([]int{0})}, {Current: true}, {Peers: []string{"127.0.59.9:1"}, Current: true}} {
 		g.list.Store(&list)
-		time.Sleep(time.Second) // several rounds
+		time.Sleep(time.Second) // long enough for followList to check the list several times
 		if got := membersOf(g.stores[0]); len(got) != 2 {
 			t.Fatalf("with the list %+v, the members are %v", list, got)
 		}
@@ -127,7 +127,7 @@ func TestEmptyDiskFoundsNoGroup(t *testing.T) {
 	g.stops[0]()
 	g.options[0].Dir = t.TempDir()
 	g.run(0)
-	time.Sleep(2 * time.Second) // several rounds
+	time.Sleep(2 * time.Second) // long enough for followList to check the list several times
 	if got := membersOf(g.stores[0]); len(got) > 0 {
 		t.Errorf("it has founded the group %v", got)
 	}

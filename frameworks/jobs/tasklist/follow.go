@@ -72,7 +72,8 @@ func (l *lister) next(s *api.Status) []*job.Instance {
 	if at := slices.IndexFunc(unseen, func(i *job.Instance) bool { return i.Index == l.last.Index }); at >= 0 {
 		return unseen[at : at+1]
 	}
-	if other := current(unseen); s.Type != job.Batch && l.last.Index >= s.Wanted+len(s.Outcomes) && other.Phase == job.Running { // the count has shrunk
+	// If a scale-down removed the index that was being followed, switch to another running instance.
+	if other := current(unseen); s.Type != job.Batch && l.last.Index >= s.Wanted+len(s.Outcomes) && other.Phase == job.Running {
 		return []*job.Instance{other}
 	}
 	return nil

@@ -147,7 +147,7 @@ func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err 
 		tasks = append(tasks, t)
 	}
 	switch {
-	case len(tasks) > 0 || q.group() != "": // the other jobs of a group may have the task
+	case len(tasks) > 0 || q.group() != "": // in a group, no match isn't an error: another job may have the task
 		return tasks, nil
 	case len(names) == 0:
 		return nil, fmt.Errorf("instance %s has only one task; leave out --task", i.ID)

@@ -73,7 +73,7 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 				continue
 			}
 			if err == nil {
-				err = g.reencrypt(team, digest) // re-encryption may have failed at startup
+				err = g.reencrypt(team, digest) // retry, in case re-encryption failed at startup
 			}
 			if err != nil {
 				return nil, fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)

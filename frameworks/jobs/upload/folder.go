@@ -69,7 +69,7 @@ type account struct {
 
 func (f *Folder) lock(team string) *account {
 	found, _ := f.accounts.LoadOrStore(team, &account{})
-	a := found.(*account) //nolint:forcetypeassert // the map has nothing else
+	a := found.(*account) //nolint:forcetypeassert // the map holds only *account values
 	a.Lock()
 	return a
 }
