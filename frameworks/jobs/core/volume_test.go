@@ -29,7 +29,7 @@ func (w *world) db(n int, command, volume, more string) {
 	w.pass(40)
 }
 
-// checkWriters looks at the tasks that are really running. Several tasks may write to one volume only if they all declare it shared.
+// checkWriters fails the test if several running tasks write to one volume, unless they all declare the volume shared.
 func (w *world) checkWriters() {
 	writers := map[string][]job.Volume{}
 	for _, p := range w.tasks {

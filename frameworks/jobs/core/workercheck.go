@@ -31,8 +31,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf rejects a worker that somebody else's head would dispatch, unless that head is submitted, too. The policies
-// check only the sender of a request, so the head could otherwise gain a worker that its author isn't allowed to dispatch.
+// checkHeadsOf rejects a worker job if another user's head job dispatches it, unless the request also submits or stops that head.
+// The policies check only the request's sender. Without this check, a head could dispatch a job that the head's author has no right to.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

@@ -28,7 +28,7 @@ func TestIdleWorkspaceStopsOnlyAfterItsNotice(t *testing.T) {
 	expectAfter(0, timeout, false)
 	expectAfter(time.Hour, 0, false)
 	expectAfter(time.Hour, timeout, true) // the team has just lowered the timeout
-	expectAfter(time.Hour, timeout, true) // 20 of the notice's 30 seconds have passed
+	expectAfter(time.Hour, timeout, true) // the stop was announced 30 seconds ahead, and only 20 have passed
 	w.Runs.NoteIdle(id, time.Hour, timeout)
 	w.pass(20)
 	if j := w.state.Job("a"); !j.Stopped || j.LastRun().Message != "it was idle for 2m0s" || len(w.state.Instances("a")) > 0 {

@@ -27,7 +27,7 @@ const (
 	maxProblem = 500
 )
 
-// contact tracks whether a scheduler can reach the masters. The zero value is ready, and it's safe for concurrent use.
+// contact tracks whether a scheduler can reach the masters. The zero value is ready to use, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
 	// failure is the latest call's error. since is when the calls began to fail or to succeed, or zero before the first call.

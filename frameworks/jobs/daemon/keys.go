@@ -35,7 +35,7 @@ func isInside(path, dir string) bool {
 	if err != nil {
 		return false
 	}
-	path, _ = filepath.Abs(path) // the file has just been read
+	path, _ = filepath.Abs(path) // errors are unlikely here, because the caller has just read the file
 	path, _ = filepath.EvalSymlinks(path)
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if info, err := os.Stat(filepath.Dir(path)); err == nil && os.SameFile(info, folder) {

@@ -13,7 +13,7 @@ func (c *Config) pagesOf(team string) string {
 		u.Scheme = "https"
 	}
 	if host, port, _ := net.SplitHostPort(c.Advertise); host == "" || net.ParseIP(host).IsUnspecified() {
-		name, _ := os.Hostname() // without a host name, the master shows no link
+		name, _ := os.Hostname() // if this fails, the URL has no host, and the master just shows no link
 		u.Host = net.JoinHostPort(name, port)
 	}
 	return u.String()

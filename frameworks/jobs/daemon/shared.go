@@ -78,9 +78,8 @@ func (d *documents) signIn(login leader.Config, principal string) leader.Config 
 	return login
 }
 
-// list returns the Raft addresses of the listed schedulers.
 func (d *documents) list() store.List {
-	current := d.listCurrent.Load() // load the flag before the list, or the flag could describe a newer list
+	current := d.listCurrent.Load() // read the flag first, or an outdated list could be reported as current
 	listed, err := d.schedulers.Get()
 	var peers []string
 	for _, s := range listed.Schedulers {

@@ -209,7 +209,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	}
 	if w.id != "" {
 		s.Shared = func() team.Team {
-			shared, _ := t.documents.teams.Get() // the document was readable, or this team wouldn't have been opened
+			shared, _ := t.documents.teams.Get() // ignore the error: this team was opened only because the document is readable
 			return shared.Teams[w.Name]
 		}
 	}

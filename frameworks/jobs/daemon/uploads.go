@@ -14,7 +14,8 @@ import (
 
 const (
 	defaultMaxUploadMiB = 100
-	// defaultUploadsPerTeam is larger than the number of versions that a job keeps, so that one job can't use up the team's upload quota.
+	// defaultUploadsPerTeam is how many maximum-size uploads fit in a team's default quota. It's more than the number of
+	// versions that a job keeps, so that one job can't use up the quota.
 	defaultUploadsPerTeam = 40
 	defaultTeamImagesMiB  = 20 << 10
 )

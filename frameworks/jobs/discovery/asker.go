@@ -52,7 +52,7 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	state, _ := d.Store.State(d.Team)
 	if i := state.InstanceOfTask(id); i != nil {
 		a.job, a.machine, a.view = i.Job, i.Address, ViewOf(state.Job(i.Job).TaskOf(i))
-	} else if j := state.Job(job.NameOfInstance(id)); j != nil { // a follower's store can be behind
+	} else if j := state.Job(job.NameOfInstance(id)); j != nil { // a follower's store may not have the instance yet
 		a.job, a.view = j.Name, ViewOf(&j.Spec().Task)
 	}
 	return a

@@ -172,7 +172,7 @@ func findComposeName(state *job.State, name string) (_ *job.Job, index int) {
 	return nil, 0
 }
 
-// findExposing returns the job that has the given DNS name, or nil. The asker is from another team. The name can also
+// findExposing looks up a job by DNS name for an asker from another team. It returns nil if there's no such job. The name can also
 // be INDEX.JOB, because clustered software redirects clients to individual members.
 func (a asker) findExposing(state *job.State, dnsName string) *job.Job {
 	j := a.find(state, dnsName)

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// member returns the change that adds a job on the network cluster, with one ready instance.
+// member returns the change that adds a job on the "cluster" network, with one ready instance.
 func member(name, ip string, aliases ...string) job.Change {
 	spec := job.Spec{Name: name, Aliases: aliases, Task: job.Task{Networks: []string{"cluster"}, ClusterNetwork: true}}
 	return job.Change{

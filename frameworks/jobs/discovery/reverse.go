@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// reverseDomain is the suffix of IPv4 reverse lookups. Resolvers treat such a name as a short name, and append the team's domain.
+// reverseDomain is the suffix of IPv4 reverse lookups. Tasks' resolvers append the team's domain to it, as they do to short names.
 const reverseDomain = ".in-addr.arpa"
 
 // reverse answers a PTR query for the address of a team's container on the "cluster" network. It returns the response code.

@@ -80,7 +80,7 @@ func (a asker) scopeOf(state *job.State, dnsName string) taskdns.Scope {
 func memberOf(j *job.Job, i *job.Instance) (taskdns.Member, bool) {
 	address, _ := netip.ParseAddr(i.IP)
 	checksum := crc32.ChecksumIEEE([]byte(i.ID))
-	member := taskdns.Member{Address: address, Instance: checksum, Index: uint32(i.Index)} //nolint:gosec // it's small
+	member := taskdns.Member{Address: address, Instance: checksum, Index: uint32(i.Index)} //nolint:gosec // an index fits in 32 bits
 	return member, address.Is4() && j.TaskOf(i).OnCluster()
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// resolverOf queries a TaskDNS with the key of the team "team". The team "other" has the same jobs, but only its own tasks can see them.
+// resolverOf queries a TaskDNS with the key of the team "team". A second team, "other", has the same jobs but isn't public.
 type resolverOf struct {
 	*testing.T
 

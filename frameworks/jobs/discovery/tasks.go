@@ -134,10 +134,10 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	} else {
 		m = view.untruncated(query, from)
 	}
-	if from.view == Inside { // on the "cluster" network, a stale address can't lead to another team's container
+	if from.view == Inside { // allow stale answers: on the "cluster" network, an old address can't reach another team's container
 		taskdns.Lasting.Add(m, "")
 	}
-	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // the response's signature has the same length
+	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // leave room for our signature, which is as long as the query's
 	m.Compress = true
 	taskdns.Sign(m, signature.Hdr.Name)
 	return m
@@ -167,7 +167,7 @@ func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
 // source returns this machine's source address for packets to the given address, or the zero Addr if there's no route. It sends nothing.
 func (d *TaskDNS) source(to netip.Addr) (from netip.Addr) {
 	if known, found := d.sources.Load(to); found {
-		return known.(netip.Addr) //nolint:forcetypeassert // see below
+		return known.(netip.Addr) //nolint:forcetypeassert // d.sources holds only netip.Addr values
 	}
 	if !to.IsValid() {
 		return from

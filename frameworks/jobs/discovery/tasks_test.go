@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// boundTo is a socket that only has an address.
+// boundTo is a fake socket that implements only LocalAddr.
 type boundTo struct {
 	net.PacketConn
 

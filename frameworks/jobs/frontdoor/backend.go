@@ -53,7 +53,7 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 	share := maxServers / (len(backends) + len(tcpRoutes))
 	for n, servers := range backends {
 		servers = sample(servers, share)
-		// Use a new connection per request. If an instance closed an idle connection just as a request arrived, it would look like a crash.
+		// Don't reuse connections. If an instance closed an idle one just as a request arrived, the instance would seem to have crashed.
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), "option http-server-close", servers)
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), "timeout server 1h\ndefault-server proto h2", servers)
 	}

@@ -33,8 +33,8 @@ func doorsOf(states map[string]*job.State) (running []door, installed bool) {
 	return running, installed
 }
 
-// Targets returns the addresses that the running front doors send requests to. Only the latest files are stored, so the
-// addresses aren't known while any front door still has older files.
+// Targets returns the addresses that the running front doors send requests to. It reads them from the front doors' files.
+// Only the latest files are stored, so known is false while any front door still has older ones.
 func Targets(states map[string]*job.State) (addresses map[string]bool, known bool) {
 	addresses, read := map[string]bool{}, map[*job.Rendering]bool{}
 	doors, _ := doorsOf(states)

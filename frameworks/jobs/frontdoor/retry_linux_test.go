@@ -32,7 +32,7 @@ func startShop(t *testing.T, instance http.HandlerFunc) *proxy {
 	return p
 }
 
-// The client must get an error page. If its connection or stream just ended, it would repeat the request itself.
+// The proxy must send an error page. If it just closed the connection or stream, the client would retry and crash another instance.
 func TestRequestThatCrashesAnInstanceReachesNoOther(t *testing.T) {
 	t.Parallel()
 	var crashes atomic.Int32
@@ -49,7 +49,7 @@ func TestRequestThatCrashesAnInstanceReachesNoOther(t *testing.T) {
 				for range earlier {
 					fetch(t.Context(), client, http.MethodGet, site)
 				}
-				client.Timeout = 5 * time.Second // Go repeats a refused stream for a minute
+				client.Timeout = 5 * time.Second // without a timeout, Go's client retries a refused HTTP/2 stream for a minute
 				got := fetch(t.Context(), client, method, site+"/crash")
 				if reached := crashes.Swap(0); reached != 1 || !strings.HasPrefix(got, "502") {
 					t.Errorf("%s %s after %d requests: it reached %d instances, and got %.60q", method, site, earlier, reached, got)
@@ -64,7 +64,7 @@ func TestInstancesThatCloseIdleConnectionsLoseNoRequest(t *testing.T) {
 	t.Parallel()
 	var used sync.Map
 	p := startShop(t, func(w http.ResponseWriter, r *http.Request) {
-		connection := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // each connection has its own pointer
+		connection := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // this pointer identifies the connection
 		if _, isReused := used.LoadOrStore(connection, true); isReused {
 			hangUp()
 		}
@@ -93,7 +93,7 @@ func reservePort(t *testing.T) int {
 	return address.(*syscall.SockaddrInet4).Port
 }
 
-// Each attempt to connect to an instance behind a broken path would cost a client over a second.
+// The front door must avoid an instance that it can't reach. If the network is broken, each attempt delays a client by over a second.
 func TestDoorAvoidsInstanceUntilItConnectsAgain(t *testing.T) {
 	t.Parallel()
 	port := reservePort(t)

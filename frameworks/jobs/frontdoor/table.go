@@ -117,7 +117,7 @@ func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
 
 // certificateEntries returns an entry for each certificate in use. The entry's size counts against the first team that uses it.
 func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
-	byFile, files := map[string]*entry{}, map[*byte]string{} // hosts that share a certificate share its memory, so it's hashed once
+	byFile, files := map[string]*entry{}, map[*byte]string{} // files is keyed by pointer, so a shared certificate is hashed once
 	for _, r := range t.routes {
 		pem := certificates[r.Host]
 		if len(pem) == 0 || t.certified[r.Host] {

@@ -112,7 +112,7 @@ func TestStreamsSurviveReloads(t *testing.T) {
 	mux.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
 		if socket, err := websocket.Accept(w, r, nil); err == nil {
 			conn := websocket.NetConn(r.Context(), socket, websocket.MessageText)
-			_, _ = io.Copy(conn, conn) // the client notices a failure
+			_, _ = io.Copy(conn, conn) // if the echo fails, the client fails the test
 			conn.Close()
 		}
 	})
@@ -138,7 +138,7 @@ func TestStreamsSurviveReloads(t *testing.T) {
 // openWebSocket opens a WebSocket. The returned function sends a message on it, and checks that the message is echoed.
 func (p *proxy) openWebSocket(url string) func() {
 	ctx := p.t.Context()
-	socket, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: p.client()}) //nolint:bodyclose // the socket has it
+	socket, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: p.client()}) //nolint:bodyclose // the socket owns it
 	must(p.t, err)
 	return func() {
 		must(p.t, socket.Write(ctx, websocket.MessageText, []byte("ping")))
@@ -245,7 +245,7 @@ func TestUpdatesLoseNoRequest(t *testing.T) {
 	}
 }
 
-// Whatever text gets into the store, HAProxy must load the files, and must serve only routes that Normalize accepts.
+// Even if the store contains malicious text, HAProxy must load the files, and must serve only routes that Normalize accepts.
 func TestHostileTextsStayText(t *testing.T) {
 	t.Parallel()
 	pieces := []string{

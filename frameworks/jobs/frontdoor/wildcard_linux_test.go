@@ -48,7 +48,7 @@ func TestWildcardsLeaveExactHostsAlone(t *testing.T) {
 	p.expect("https://bank.shop.test/", "404 ")
 }
 
-// However many exact hosts a wildcard has, HAProxy loads the files.
+// HAProxy must load the files no matter how many hosts under a wildcard have their own routes.
 func TestWildcardWithManyExceptions(t *testing.T) {
 	t.Parallel()
 	s, roots := site{}, x509.NewCertPool()

@@ -10,7 +10,7 @@ import (
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
-// emailAddress only catches typos. The certificate authority decides what it accepts.
+// emailAddress is a loose pattern that only catches typos. The certificate authority decides which addresses are valid.
 var emailAddress = regexp.MustCompile(`^[^@\s<>,]+@[^@\s<>,]+$`)
 
 // ACME makes the scheduler get and renew certificates for the routes of all teams. Setting `email` or `directory` turns

@@ -51,7 +51,7 @@ func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 		}
 	}
 	for _, j := range c.Jobs {
-		if j.Versions == nil { // the job keeps its stored versions
+		if j.Versions == nil { // nil means that the versions are unchanged, so the aliases are, too
 			continue
 		}
 		forget(j.Name)

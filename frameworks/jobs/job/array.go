@@ -11,7 +11,7 @@ import (
 const (
 	// MaxArray is the most indexes that an array can have. At most MaxCount indexes run at once.
 	MaxArray = 1_000_000
-	// defaultFailed and mostFailed are the default and limit of Restart.MaxFailed. Each commit stores all failed indexes, so both are low.
+	// These are the default and the maximum for Restart.MaxFailed. They're low because every commit stores the full list of failed indexes.
 	defaultFailed, mostFailed = 100, 1000
 )
 

@@ -28,10 +28,10 @@ type Scaling struct {
 	// Decision says how and why Count last changed. Decided is the time of that change.
 	Decision string    `json:"decision,omitempty"`
 	Decided  time.Time `json:"decided,omitzero"`
-	// CPU and Mem are the latest average usage, in percent of the task's request. Each is nil if it has no data or no target.
+	// CPU and Mem are the latest average usage, in percent of the task's request. Each is nil if that resource has no data or no target.
 	CPU *int `json:"cpu,omitempty"`
 	Mem *int `json:"mem,omitempty"`
-	// Note is set when Count isn't following the usage, and explains why.
+	// Note says why the autoscaler isn't adjusting Count to match the usage. It's empty otherwise.
 	Note string `json:"note,omitempty"`
 }
 

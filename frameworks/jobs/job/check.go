@@ -15,7 +15,7 @@ func ChecksAtAddress(j *Job, next *Spec) bool {
 			}
 		}
 	}
-	// Marathon's apps and pods specify a target for each check.
+	// Leave Marathon's apps and pods out, because each of their checks specifies its own target.
 	return next.Meta[AppKey] == "" && !next.Task.IsPod()
 }
 

@@ -12,11 +12,11 @@ import (
 // DoorClaim is the claim of a front door. It can't collide with a route's claim, because host names have no underscores.
 const DoorClaim = "front_door"
 
-// Claims records which of a job's claims the policies deny to the job's team. A Claims value is never modified.
+// Claims records the claims of a job that the policies don't allow the job's team to make. A Claims value is never modified.
 type Claims struct {
 	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`
-	// Lost has the claims that were revoked. Routes for a lost host aren't served, and a lost front door is stopped.
+	// Lost has the claims that were revoked. Their routes aren't served, and a front door that loses its claim is stopped.
 	Lost []string `json:"lost,omitempty"`
 	// Reason is the policies' reason for revoking the first claim in Lost.
 	Reason string `json:"reason,omitempty"`

@@ -101,7 +101,7 @@ func (s *State) UsedImages() map[string]bool {
 func (s *State) neededVersions(j *Job) []*Version {
 	numbers := []int{j.Current().Number, j.Current().Number - 1, j.Current().Previous, j.Stable, j.LastRun().Version}
 	if stable := j.Version(j.Stable); stable != nil {
-		numbers = append(numbers, stable.Previous) // if the update fails and is rolled back, this is the previous version again
+		numbers = append(numbers, stable.Previous) // if the update is rolled back to stable, the next rollback goes to this version
 	}
 	running := map[int]bool{}
 	for i := range s.InstancesFrom(j.Name, 0) {

@@ -131,7 +131,7 @@ func (c *Container) normalizeCompanion(p *problems, main *Task) {
 		p.require(len(t.Health) == 0 && !choose(t.ImageHealthCheck, false), "an init step can't have a health check")
 		t.ImageHealthCheck = nil
 	}
-	t.Ports = slices.Clone(main.Ports) // temporarily, for validation
+	t.Ports = slices.Clone(main.Ports) // borrow the main task's ports while t is validated
 	t.normalize(p)
 	t.Ports = nil
 }
@@ -154,7 +154,7 @@ func (t *Task) settingOfInstance() string {
 	return ""
 }
 
-// checkSharing rejects a member that leaves the instance's network or mounts a volume over the shared folder.
+// checkSharing rejects a container that sets its own network or host name, or mounts a volume over the shared folder.
 func (c *Container) checkSharing(p *problems, main *Task) {
 	for _, parameter := range c.Task.DockerParameters {
 		key, _, _ := strings.Cut(parameter, "=")

@@ -30,7 +30,7 @@ type Volumes struct {
 	users map[string]map[string]*job.Job
 	// planned has the Stem of each volume whose only homes come from a plan; see AssumeHomes.
 	planned map[string]bool
-	// strangers maps a job to its unknown tasks. These tasks are being killed, but they may still write to the job's volumes.
+	// strangers maps a job name to tasks that aren't among its instances. They're being killed, but may still write to the job's volumes.
 	strangers map[string][]string
 	// releasable is the set of released reservations that can be destroyed. missing records when each released
 	// reservation was first found missing from its agent.
@@ -106,7 +106,7 @@ func (vs *Volumes) setHome(name, volume string, index int, h job.Home) {
 		return
 	}
 	if _, copied := vs.Out.Change.Homes[key]; !copied {
-		homes = slices.Clone(homes) // the store shares the list
+		homes = slices.Clone(homes) // the store uses the same slice, so don't modify it in place
 		vs.Out.Added += len(homes) * HomeSize
 	}
 	homes = append(homes, make([]job.Home, max(0, index+1-len(homes)))...)
@@ -124,7 +124,7 @@ func (vs *Volumes) homeOf(i *job.Instance, v job.Volume) job.Home {
 // HomesOf returns the homes of a job's local volume, by index. The caller must not modify them.
 func (vs *Volumes) HomesOf(volume, name string) []job.Home { return vs.homes[volume][name] }
 
-// Settle records an instance's agent as the home of its index. System jobs need no homes, because they never move.
+// Settle records an instance's agent as its index's home, the machine that has its data. System jobs never move, so they need no homes.
 func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching bool) {
 	for _, volume := range v.Spec.Task.Volumes {
 		if volume.Local() && v.Spec.Type != job.System {

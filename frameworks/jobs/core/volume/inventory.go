@@ -65,7 +65,7 @@ type Findings struct {
 type presence int
 
 const (
-	unknown presence = iota // there is no list, or the list may omit the volume
+	unknown presence = iota // there is no list, or the volume could exist without being listed
 	found
 	missing
 	replaced // the list has a volume with the same name, but a different ID
@@ -222,7 +222,6 @@ func (rs *Records) Visits() (visits []Visit) {
 	return visits
 }
 
-// noteDrain keeps job.LocalVolume.Drained up to date, and returns the record.
 func (rs *Records) noteDrain(r *job.LocalVolume) *job.LocalVolume {
 	a := rs.Reachable(r.At)
 	if _, index := job.SplitVolumeName(r.Name); a == nil || index < 0 || r.Drained == (a.Deactivated || a.Draining) {
@@ -290,7 +289,7 @@ func (vs *Volumes) Visited(v Visit, f Findings) {
 		before := rs.sightings[r.Key]
 		s := sight(r, v.Agent, f, rs.Now)
 		if s.presence == unknown && before.agent == s.agent && before.presence >= missing && r.State == job.VolumePresent {
-			s.presence = before.presence // a failed visit doesn't bring the volume back
+			s.presence = before.presence // this visit learned nothing, so the volume still counts as missing or replaced
 		}
 		if s.failure == "" && slices.ContainsFunc(v.Chores, func(c Chore) bool { return c.Key == r.Key }) {
 			s.failure = "the agent hasn't done it yet" // recording a failure delays the next attempt

@@ -14,7 +14,7 @@ func (vs *Volumes) AssumeUser(stored *job.Job, v *job.Version) {
 	vs.AddUser(&job.Job{Name: v.Spec.Name, Versions: []*job.Version{v}})
 }
 
-// PlannedClaimsOf is ClaimsOf for a plan. It acts as if peers were the job's only instances. It also steers the first
+// PlannedClaimsOf is ClaimsOf for a plan. It treats the instances in peers as the job's only ones. It also steers the first
 // instance to a machine that suits all jobs that share the instance's volumes.
 func (vs *Volumes) PlannedClaimsOf(v *job.Version, peers []*job.Instance) []*Claim {
 	claims := vs.ClaimsOf(v, peers, true)

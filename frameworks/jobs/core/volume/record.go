@@ -121,14 +121,14 @@ func (rs *Records) store(key string, r *job.LocalVolume) {
 	rs.changed = true
 }
 
-// Retire takes a volume out of service, and keeps its data. A running operation on the volume fails.
+// Retire takes a volume out of service, and keeps its data. If an operation on the volume is running, Retire makes it fail.
 func (rs *Records) Retire(r *job.LocalVolume) {
 	switch {
 	case r.State == job.VolumeArriving:
 		rs.Drop(r)
 		rs.Put(job.LocalVolume{Name: r.Staged, ID: r.ID, At: r.At, State: job.VolumeRetiring, Size: r.Size})
 	case r.State == job.VolumePresent && r.Written:
-		// Retire whatever data now has this name, so that a job doesn't get that data instead of an empty volume.
+		// The agent may now have a different volume under this name. If so, retire that one, so that the next job gets an empty volume.
 		id := cmp.Or(rs.sightingOf(r).ID, r.ID)
 		rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: id, At: r.At, State: job.VolumeRetiring, Size: r.Size})
 	case r.InService(): // there is no data, or the team doesn't own the data
@@ -136,7 +136,7 @@ func (rs *Records) Retire(r *job.LocalVolume) {
 	}
 }
 
-// Delete schedules the deletion of a volume's data. A running operation on the volume fails.
+// Delete schedules the deletion of a volume's data. If an operation on the volume is running, Delete makes it fail.
 func (rs *Records) Delete(r *job.LocalVolume) {
 	rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: r.ID, At: r.At, State: job.VolumeDeleting, Size: r.Size})
 }

@@ -37,7 +37,7 @@ type survey struct {
 // Resume continues any unfinished survey from a restore. The note argument is the value of the team's job.RestoredNote.
 func (rs *Records) Resume(note string, prefixes []string) {
 	rs.survey = survey{pending: note == job.JustRestored, prefixes: prefixes, surveyed: map[string]bool{}, tried: map[string]time.Time{}}
-	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // any other note means no survey
+	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // a note that isn't a time leaves surveyUntil zero
 }
 
 func (rs *Records) surveying() bool { return rs.pending || !rs.surveyUntil.IsZero() }

@@ -180,7 +180,7 @@ func (vs *Volumes) Forget(j *job.Job) {
 	}
 }
 
-// DeletedWith returns a purged job's anonymous and preview volumes that Forget will delete once all purged jobs have ended.
+// DeletedWith lists the anonymous and preview volumes of the purged job j that Forget will delete after every purged job has ended.
 func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {
@@ -258,6 +258,6 @@ func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolum
 		}
 	}
 	return slices.DeleteFunc(lost, func(r *job.LocalVolume) bool {
-		return kept[vs.fleet.Locate(r.At)] || vs.Records.pending || vs.Records.doubt(r) != "" // a restored store may have missed a move
+		return kept[vs.fleet.Locate(r.At)] || vs.Records.pending || vs.Records.doubt(r) != "" // after a restore, the data may be elsewhere
 	})
 }

@@ -41,7 +41,8 @@ func (vs *Volumes) RemoveWriter(i *job.Instance, t *job.Task) {
 	}
 }
 
-// admits reports whether w and next may write to a volume at the same time. Set peer if w is live, and next isn't its replacement.
+// admits reports whether w and next may write to a volume at the same time. Pass true for peer if w's instance is live
+// and next isn't replacing that instance.
 func (w writer) admits(next writer, sameJob, peer bool) bool {
 	if !sameJob {
 		return w.shared && next.shared || w.Jobs && next.Jobs && peer
