@@ -28,7 +28,7 @@ func (c *copyCommand) downloadAll(ctx context.Context, job, from, to string) err
 	var copied atomic.Int64
 	var away sync.Map
 	copies.SetLimit(parallelCopies)
-	flags := append(c.jobs.choices(), "--all=false", "--results") // the scheduler's --all would also list sidecars
+	flags := append(c.jobs.choices(), "--all=false", "--results") // don't pass on cp's --all: in mezzo-jobs, it also lists sidecars
 	listErr := c.jobs.each(ctx, job, flags, func(t jobtask.Task) error {
 		copies.Go(func() error {
 			err := c.downloadIndex(ctx, t, from, filepath.Join(to, t.Label), &away)

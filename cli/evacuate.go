@@ -135,13 +135,13 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 		e.say("nothing moves first: %v", err)
 		return nil
 	}
-	if err != nil || s.planned || len(e.waitingFor(s, 0)) == 0 { // with planned maintenance, the master refuses the drain, and says why
+	if err != nil || s.planned || len(e.waitingFor(s, 0)) == 0 { // if s.planned, the master will reject the drain with its own error
 		return err
 	}
 	e.deadline = time.Now().Add(timeout)
 	defer e.removeWindow(ctx)
 	if err := e.announce(ctx, s); refused(err) {
-		if s.needsWindow() { // otherwise, the drain itself will fail with the same error
+		if s.needsWindow() { // without a window, say nothing: DRAIN_AGENT will fail with the same error
 			e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
 		}
 		return nil
@@ -275,7 +275,7 @@ func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent)
 		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
 			return err
 		}
-		if !e.removeWindow(ctx) && tries > 1 { // a concurrent drain may have just removed the window
+		if !e.removeWindow(ctx) && tries > 1 { // retry once even without a window: another drain may have just removed it
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ func (r fileReader) follow(ctx context.Context, ended <-chan struct{}, away func
 	if r.lines < 0 {
 		return r.sandbox.Follow(ctx, r.to, r.file, ended, away)
 	}
-	offset, _ := r.sandbox.LastLines(ctx, r.file, r.lines) // on error, FollowFrom waits for the file or agent, or reports the error
+	offset, _ := r.sandbox.LastLines(ctx, r.file, r.lines) // ignore errors: FollowFrom either waits for the file or agent, or fails too
 	return r.sandbox.FollowFrom(ctx, r.to, r.file, offset, ended, away)
 }
 

@@ -54,7 +54,7 @@ func (p *forwardedPort) listen(ctx context.Context) error {
 		}
 		context.AfterFunc(ctx, func() { _ = l.Close() })
 		p.listeners = append(p.listeners, l)
-		_, port, _ = net.SplitHostPort(l.Addr().String()) // port 0 has become a real port
+		_, port, _ = net.SplitHostPort(l.Addr().String()) // if port was 0, bind the next address to the port that the OS chose
 	}
 	return nil
 }

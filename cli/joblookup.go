@@ -187,9 +187,9 @@ func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (foun
 }
 
 // schedulerKnowsBetter reports whether the master may have returned the wrong task for ref, or missed it. The master doesn't know which
-// task of an instance is the main one. And once it has forgotten a job, the job's name can match a prefix of another job's task IDs.
+// task of an instance is the main one. And once the master has forgotten a job, ref can match the start of another job's task IDs.
 func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
-	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
+	if errors.As(err, new(client.AmbiguousError)) { // if ref matches a task exactly, keep the error rather than guess which team is meant
 		tasks, err := c.Tasks(ctx)
 		return err == nil && !slices.ContainsFunc(tasks.All(), func(t *mesos.Task) bool {
 			return t.GetName() == client.TaskName(ref) || t.GetTaskId().GetValue() == ref

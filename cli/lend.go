@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// lendFlags are the flags of `mezzo quota set` that change a role's terms of lending.
+// lendFlags are the flags of `mezzo quota set` that change a role's lending terms.
 type lendFlags struct {
 	set    *pflag.FlagSet
 	lend   quotaFlag
@@ -145,7 +145,6 @@ func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
 	return all
 }
 
-// lendingNotes says what the roles lend and borrow at the moment.
 func lendingNotes(shares []allocator.Share) (notes []string) {
 	for _, s := range shares {
 		var parts []string

@@ -113,7 +113,7 @@ func (l *logs) run(ctx context.Context, ref string) error {
 	if job, team := jobOf(found.task); namesJob(ref, job) && !l.client.ByID {
 		l.jobs.team = team
 		err := l.followJob(ctx, job, []string{"--from=" + found.task.GetTaskId().GetValue(), "--from-framework=" + refOf(found.task).framework})
-		if !errors.As(err, new(notFollowedError)) { // without the scheduler, fall back to following the task
+		if !errors.As(err, new(notFollowedError)) { // if the scheduler returned no task, follow only the task found above
 			return err
 		}
 	}

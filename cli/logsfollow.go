@@ -31,7 +31,7 @@ func (l *logs) followJob(ctx context.Context, ref string, flags []string) error 
 	f := &jobFollower{logs: l, open: map[string]openTask{}}
 	ctx = f.copying.begin(ctx, l.cmd)
 	err := l.jobs.each(ctx, ref, append(flags, "--follow"), func(t jobtask.Task) error {
-		if !f.began && l.isHidden(ctx, t) { // otherwise, we'd wait for the file until the task ends
+		if !f.began && l.isHidden(ctx, t) { // fail now, or we'd wait for an unreadable file until the task ends
 			return errOnlyJob
 		}
 		f.handle(ctx, t)

@@ -32,7 +32,7 @@ func (f *runFlags) runsAsJob(ctx context.Context, r *taskRun) bool {
 		return f.needsJob()
 	}
 	err := f.jobs.each(ctx, "run", nil, func(jobtask.Task) error { return nil })
-	hasTeam := err == nil || strings.HasPrefix(err.Error(), "job ") // such as: job "run": not found
+	hasTeam := err == nil || strings.HasPrefix(err.Error(), "job ") // `job "run": not found` means that the user has a team
 	if !hasTeam {
 		r.complain("can't run the task as a job: %v", err)
 	}

@@ -41,7 +41,7 @@ func (f *runFlags) jobTask(t *mesos.TaskInfo) object {
 	for _, l := range t.GetLabels().GetLabels() {
 		labels[l.GetKey()] = l.GetValue()
 	}
-	delete(labels, imageUserLabel) // jobs handle the image's user this way even without the label
+	delete(labels, imageUserLabel) // jobs always follow Docker's rules for users, so they don't need the label
 	task := object{
 		"cpus": f.cpus, "mem": f.mem, "disk": f.disk, "gpus": f.gpus, "user": f.user, "labels": labels, "networks": f.networks,
 		"image": f.image, "force_pull": f.pull, "seccomp": f.seccomp,

@@ -122,7 +122,7 @@ func (u *usageCommand) request(now time.Time) (q allocator.UsageRequest, _ error
 		return q, fmt.Errorf("--step must be whole hours or days, such as 1h or 7d, not %q", u.step)
 	}
 	if u.until == "" {
-		q.Until = time.Time{} // the cluster's clock may be ahead
+		q.Until = time.Time{} // leave the end open, because the cluster's clock may be ahead of ours
 	}
 	return q, nil
 }

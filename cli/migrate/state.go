@@ -79,7 +79,7 @@ func (e Entry) key() string { return e.Kind + " " + e.Name }
 func quotaEntries(status *quota.QuotaStatus) (all State) {
 	configs := status.GetConfigs()
 	if len(configs) == 0 { // before Mesos 1.9, a quota has only guarantees, which also act as its limits
-		for _, info := range status.GetInfos() { //nolint:staticcheck // all that those versions have
+		for _, info := range status.GetInfos() { //nolint:staticcheck // deprecated, but Mesos before 1.9 has no other field
 			amounts := map[string]*mesos.Value_Scalar{}
 			for _, r := range info.GetGuarantee() {
 				amounts[r.GetName()] = &mesos.Value_Scalar{Value: new(amounts[r.GetName()].GetValue() + r.GetScalar().GetValue())}
@@ -181,7 +181,7 @@ func (s State) Write(ctx context.Context, c *client.Client) error {
 	}
 	body, err := mesosjson.Marshal(schedule)
 	if err == nil {
-		err = c.Post(ctx, "/maintenance/add", body) // UPDATE_MAINTENANCE_SCHEDULE would drop the other machines
+		err = c.Post(ctx, "/maintenance/add", body) // UPDATE_MAINTENANCE_SCHEDULE would replace the whole schedule
 	}
 	if err != nil {
 		return fmt.Errorf("copy the maintenance schedule, after the quotas and weights: %w", err)

@@ -26,7 +26,7 @@ func (m *Migration) readUnit(name string) unit {
 	var main []string
 	dropIns := map[string]string{}
 	for _, folder := range unitFolders {
-		if info, err := m.stat(folder + "/" + name); err == nil && info.Mode().IsRegular() { // a masked unit still shows how Mesos ran
+		if info, err := m.stat(folder + "/" + name); err == nil && info.Mode().IsRegular() { // read a masked unit too: it shows how Mesos ran
 			main = []string{folder + "/" + name}
 		}
 		for _, file := range m.glob(folder + "/" + name + ".d/*.conf") {
@@ -103,7 +103,6 @@ var (
 	specifier  = regexp.MustCompile(`%[A-Za-z]`)
 )
 
-// readEnvironment reads a service's Environment= lines.
 func (m *Migration) readEnvironment(u unit, variables map[string]flag) {
 	for _, f := range u.settings["Environment"] {
 		for _, word := range unitWord.FindAllString(f.value, -1) {

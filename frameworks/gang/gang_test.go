@@ -29,7 +29,7 @@ func TestHold(t *testing.T) {
 	var h Hold
 	got := ""
 	for second := range 12 {
-		if second == 4 || second == 7 { // in a pause, and in a hold
+		if second == 4 || second == 7 { // call Stop once during a pause, and once during a hold
 			h.Stop()
 		}
 		got += map[bool]string{true: "H", false: "-"}[h.Keeps(time.Unix(int64(second), 0), 0.5)]

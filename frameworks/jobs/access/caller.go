@@ -62,7 +62,7 @@ func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows reports whether s permits an action. If the policies don't govern jobs, it's used in place of the shipped allow rules.
+// allows reports whether s permits an action. If the policies don't govern jobs, this check replaces the default allow rules.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

@@ -266,7 +266,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	if j := state.Job(name); j != nil {
 		earlier = back.Target(j)
 	}
-	if earlier == nil { // the core reports the missing version
+	if earlier == nil { // the scheduler's core will return the error for the missing version
 		return []step{t.onStored(state, opRollBack, name)}
 	}
 	s := t.onVersion(state, opRollBack, earlier)
@@ -297,7 +297,7 @@ func (t *Team) Promote(ctx context.Context, name string, expect map[string]int) 
 	return t.censor(ctx, r), err
 }
 
-// Abandon gives up a job's local volumes and unreachable instances on a host.
+// Abandon gives up on a job's local volumes and unreachable instances on a host.
 func (t *Team) Abandon(ctx context.Context, name, host string) (job.Receipt, error) {
 	return commit(ctx, t, t.only(opAbandonHost, name, ", host "+audit.ID(host)), func(ctx context.Context) (job.Receipt, error) {
 		return t.team.Abandon(ctx, name, host)

@@ -22,7 +22,7 @@ func askAsTeam(t *scheduler.Team) Authorize {
 	master := &remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
 	return func(ctx context.Context, _ string, q remoteauth.Question) (remoteauth.Answer, error) {
 		answer, err := master.Authorize(ctx, "", q)
-		if isAboutCaller(err) { // not wrapped: a status such as 401 would be about the team's credentials, and not the caller's
+		if isAboutCaller(err) { // don't wrap err, or the caller would get a 401 or similar status that is about the team's credentials
 			err = fmt.Errorf("%w: ask the policies as team %s: %s", job.ErrUnavailable, t.Name, err.Error())
 		}
 		return answer, err
@@ -141,7 +141,7 @@ func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, v
 		return scheduler.ClaimGrants{}, nil
 	}
 	rulings, err := newClaimant(t.team, revision).rule(ctx, versions)
-	if err == nil && len(rulings) > 0 { // the team, and thus the caller, may have just lost the right
+	if err == nil && len(rulings) > 0 { // the team was denied a claim, so recheck the caller, who may have just lost it too
 		_, err = t.allow(ctx, state, steps)
 	}
 	grants := scheduler.ClaimGrants{}

@@ -93,7 +93,8 @@ func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	next := j.Claims.Checked(r.denied)
 	check := claimCheck{asked: time.Now(), version: j.Current(), claims: j.Claims}
 	isNews := func(claim string) bool { return !j.Claims.HasLost(claim) && !slices.Contains(last.doubted, claim) }
-	revived := next.HasLost(job.DoorClaim) && !j.Stopped && j.Current().Spec.Task.FrontDoor != nil // restarted by an automatic rollback
+	// An automatic rollback can restart a front door whose claim was revoked. In that case, call SetClaims to stop it again.
+	revived := next.HasLost(job.DoorClaim) && !j.Stopped && j.Current().Spec.Task.FrontDoor != nil
 	switch {
 	case r.frozen || next.Equal(j.Claims) && !revived:
 	case slices.ContainsFunc(next.Lost, isNews):

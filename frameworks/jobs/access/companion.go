@@ -17,7 +17,7 @@ var singleFields = []string{"user", "image", "seccomp_profile"}
 // per task, as if that task were the main task. Otherwise, a rule about task.image or labels would miss the other tasks.
 func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts []verdict, _ error) {
 	for len(verdicts) < len(objects) {
-		var copies []object // one batch of about MaxObjects copies; batching is needed because a job can have dozens of tasks
+		var copies []object // a job can have dozens of tasks, so build only about MaxObjects copies at a time
 		starts := []int{0}
 		for n := len(verdicts); n < len(objects) && len(copies) < remoteauth.MaxObjects; n++ {
 			copies = append(copies, forEachTask(objects[n])...)

@@ -15,7 +15,7 @@ const grantRecord = "GRANT_DISPATCH"
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
-	if !o.Field("type").Present() { // the job doesn't exist; a head may learn that about its own workers' dispatches
+	if !o.Field("type").Present() { // the job doesn't exist, so use its name to tell whether it's a worker's dispatch
 		isDispatch = slices.ContainsFunc(workers, func(worker string) bool {
 			return strings.HasPrefix(name, job.DispatchName(worker, ""))
 		})

@@ -16,11 +16,11 @@ import (
 // asks with the team's credentials, not the caller's.
 func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) error {
 	for _, s := range runs {
-		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion makes no others
+		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion always sets a *jobObject
 		reasons, err := t.foreseeLaunch(ctx, v)
 		if errors.Is(err, remoteauth.ErrNotSupported) {
 			return nil
-		} else if err != nil { // not wrapped: a status such as 401 would be about the team's credentials, and not the caller's
+		} else if err != nil { // don't wrap err, or the caller would get a 401 or similar status that is about the team's credentials
 			return fmt.Errorf("%w: ask the policies about the tasks of job %s: %s", job.ErrUnavailable, s.job, err.Error())
 		}
 		for _, reason := range reasons {

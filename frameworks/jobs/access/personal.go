@@ -87,7 +87,7 @@ func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) e
 			launches = append(launches, n)
 		}
 	}
-	if len(launches) == 0 || t.caller.HeadOf != nil { // the policies were asked when the head's workers were submitted
+	if len(launches) == 0 || t.caller.HeadOf != nil { // for a head job, this check ran when its workers were submitted
 		return nil
 	}
 	protected, err := protectsPersonalTasks(ctx, t)
@@ -191,7 +191,7 @@ func userRefusal(s *job.Spec, users []string) string {
 		return fmt.Sprintf("the team's tasks run as the person who starts them, but %s isn't among its users in teams.hcl", s.Person)
 	}
 	for _, task := range s.Task.AllTasks() {
-		if task.User != s.Person { // no need to check Docker parameters: one that names a different user than Task.User is invalid
+		if task.User != s.Person { // skip Docker parameters: a job is invalid if they name a user other than Task.User
 			return fmt.Sprintf("the team's tasks run as the person who starts them, so this job can only run as %s; remove its user", s.Person)
 		}
 	}

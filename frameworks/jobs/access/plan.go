@@ -24,7 +24,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	state := t.state()
 	steps := t.stepsOf(state, ch)
 	runs, others := steps[:len(ch.Jobs)], steps[len(ch.Jobs):]
-	if len(others) > 0 || len(runs) == 0 { // a plan with secrets would reveal whether a value matches the stored one
+	if len(others) > 0 || len(runs) == 0 { // authorize first, because a plan reveals whether a secret matches its stored value
 		if _, err := t.allow(ctx, state, others); err != nil {
 			return nil, err
 		}

@@ -82,7 +82,7 @@ func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 
 // ask returns the answer to a question, from the cache if possible. The error wraps job.ErrUnavailable if no master can decide now.
 func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (remoteauth.Answer, error) {
-	if c.HeadOf != nil { // see Team.grants
+	if c.HeadOf != nil { // the masters can't check a head job's token; see Team.grants
 		return noRules(q), nil
 	}
 	q.Subject = c.subject()
@@ -92,7 +92,8 @@ func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (re
 	}
 	ticket := admit.From(ctx)
 	class, seated := ticket.Seated()
-	// Only reads give up their admission seats while they wait. For changes, the seats limit how many reach the team's loop at once.
+	// A read releases its admission control seat while it waits for the master. A write keeps its seat, because the
+	// seats limit how many writes reach the team's event loop at once.
 	if !seated || class != admit.Reads {
 		return p.askInTurn(ctx, c, q, key, cacheable)
 	}
@@ -129,7 +130,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q remoteauth.Questio
 		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
 	case !optional || isAboutCaller(err):
 		return answer, undecided(err)
-	case !absent && p.answered.Load() != answered: // the master answered others, so it's up; the caller's own questions may be the delay
+	case !absent && p.answered.Load() != answered: // no outage: the master answered others, so the caller's own backlog may be the cause
 		return answer, fmt.Errorf("%w: the master is too busy to ask the policies about this request; try again", job.ErrUnavailable)
 	default:
 		next = next.inOutage(q, epoch)

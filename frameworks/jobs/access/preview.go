@@ -13,7 +13,8 @@ import (
 // IsPreview reports whether the named job is part of a preview copy of the original group. That is true if the job's
 // group is already a preview, or if the job's group is new and the original group exists.
 //
-// A wrong answer would give the copy the original's data, so hidden jobs count too, as long as the caller may view the named job.
+// A copy that isn't recognized as a preview would share the original's data. So if the caller may view the named job,
+// IsPreview also looks at the jobs that are hidden from the caller.
 func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
 	view, err := t.List(ctx)
 	if err != nil {

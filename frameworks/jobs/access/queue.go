@@ -29,7 +29,7 @@ type WaitingJob struct {
 func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 	state := t.state()
 	jobs, err := t.visibleOf(ctx, slices.DeleteFunc(state.Jobs(), func(j *job.Job) bool { return !waits(j) }))
-	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // an owner error means that the jobs aren't this team's
+	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // CheckOwner fails if the jobs belong to an earlier team of this name
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
@@ -37,7 +37,7 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 	missing, _ := scheduler.Missing(ctx, t.team)
 	var starts map[string]time.Time
 	if slices.ContainsFunc(jobs, func(j *job.Job) bool { return j.Queued }) {
-		starts, _ = scheduler.Forecast(ctx, t.team) // the list is useful without estimates
+		starts, _ = scheduler.Forecast(ctx, t.team) // ignore errors: the list is still useful without estimates
 	}
 	positions := state.Positions()
 	all := make([]WaitingJob, len(jobs))

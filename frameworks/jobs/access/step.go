@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// operation is a kind of change.
 type operation struct {
 	action authorizer.Action
 	// name is the field "operation" of the policies' input. record is the action in audit records, and verb is for messages.

@@ -103,7 +103,7 @@ func (d *demands) addResources(all []*mesos.Resource) {
 func (d *demands) addGPUPart(labels *mesos.Labels) {
 	for _, l := range labels.GetLabels() {
 		if l.GetKey() == gpupart.FractionLabel {
-			fraction, _ := strconv.ParseFloat(l.GetValue(), 64) // only the scheduler sets the label
+			fraction, _ := strconv.ParseFloat(l.GetValue(), 64) // can't fail: only the scheduler sets the label
 			d.amounts["gpus"] += fraction
 		}
 	}

@@ -49,7 +49,7 @@ func usageOfJob(t *access.Team, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	admit.From(r.Context()).Pause() // a slow agent must not keep other reads waiting
+	admit.From(r.Context()).Pause() // release the admission seat, so that a slow agent can't block other reads
 	return t.Usage(r.Context(), state, j), nil
 }
 

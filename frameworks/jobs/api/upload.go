@@ -39,7 +39,7 @@ func isUpload(r *http.Request) bool {
 type steadyBody struct {
 	io.ReadCloser
 
-	ctx     context.Context //nolint:containedctx // the request's
+	ctx     context.Context //nolint:containedctx // Read needs the request's context
 	control *http.ResponseController
 }
 
@@ -63,7 +63,7 @@ func offerUpload(t *access.Team, r *http.Request) (any, error) {
 	if err := strictDecoder(r.Body).Decode(&offer); err != nil {
 		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 	}
-	admit.From(r.Context()).Pause() // other changes must not wait behind the copying
+	admit.From(r.Context()).Pause() // release the admission seat, so that replicating the upload can't block other writes
 	return t.Upload(r.Context(), r.PathValue("digest"), offer, nil)
 }
 
@@ -75,7 +75,7 @@ func receiveUpload(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		first := r.WithContext(r.Context())
 		first.Body = io.NopCloser(bytes.NewReader(line))
-		if _, err := rest.ReadBody(w, first); err != nil { // ReadBody limits the number of values, and charges for decoding
+		if _, err := rest.ReadBody(w, first); err != nil { // ReadBody limits the number of JSON values, and reserves memory to decode them
 			return err
 		}
 		rest.OnOwnStack(func() { err = strictDecoder(bytes.NewReader(line)).Decode(&offer) })
