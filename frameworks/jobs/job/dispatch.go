@@ -38,7 +38,7 @@ type Dispatched struct {
 	Version int    `json:"version"`
 }
 
-// IsParameterized reports whether the job never runs by itself, but is dispatched.
+// IsParameterized reports whether the job has parameters and runs only when it's dispatched. It's false for the dispatched jobs.
 func (s *Spec) IsParameterized() bool { return len(s.Parameters) > 0 && s.DispatchOf == "" }
 
 // CheckParameterized returns a user-facing error if the job can't be dispatched.

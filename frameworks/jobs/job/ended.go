@@ -10,7 +10,7 @@ const (
 // LatestEnded returns the most recently ended instances, at most RecentEnded of them.
 func (j *Job) LatestEnded() []*Instance { return j.Ended[max(0, len(j.Ended)-RecentEnded):] }
 
-// Includes reports whether an instance is part of the run. If an array's run continues earlier runs, their successful instances count too.
+// Includes reports whether an instance is part of the run. For an array, that includes successful instances of the runs that it continues.
 func (r *Run) Includes(i *Instance) bool {
 	return i.Run == r.Number || r.Array.Count > 0 && i.Phase == Succeeded && !i.Launched.Before(r.Array.Since)
 }

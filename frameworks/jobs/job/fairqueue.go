@@ -87,7 +87,7 @@ func (f *FairQueue) Contested() bool { return len(f.waiting) > 1 }
 func (f *FairQueue) Remove(j *Job) {
 	at := slices.IndexFunc(f.waiting, func(p *person) bool { return p.jobs[0] == j })
 	p := f.waiting[at]
-	p.jobs[0] = nil // so that a purged job can be freed
+	p.jobs[0] = nil // drop the reference, so that the job can be garbage collected once it's purged
 	p.jobs = p.jobs[1:]
 	if len(p.jobs) == 0 {
 		f.waiting = slices.Delete(f.waiting, at, at+1)
@@ -114,7 +114,7 @@ func inFairOrder(a, b *Job, ownerA, ownerB *person) int {
 	return cmp.Or(cmp.Compare(ownerA.usage, ownerB.usage), cmp.Compare(ownerA.served, ownerB.served), InOrder(a, b))
 }
 
-// Compete reports whether the order of two jobs depends on what their owners use.
+// Compete reports whether the queue orders two jobs by their owners' usage. It does so for batch jobs of the same priority.
 func Compete(a, b *Job) bool {
 	return a.Spec().Type == Batch && b.Spec().Type == Batch && a.Spec().Priority == b.Spec().Priority
 }
@@ -125,7 +125,7 @@ func (f *FairQueue) MustYield(j *Job) bool {
 	return slices.ContainsFunc(f.waiting, func(p *person) bool { return usage > lead*float64(p.usage) && Compete(j, p.jobs[0]) })
 }
 
-// UsingMore returns the people whose usage is more than 1.5 times the usage of the job's owner.
+// UsingMore returns the people who use more than 1.5 times as much as the job's owner does.
 func (f *FairQueue) UsingMore(j *Job) (names []string) {
 	usage := f.ownerOf(j).usage
 	for name, p := range f.people {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The ports that a front door listens on in its container. They need no privileges.
+// The ports that a front door listens on in its container. They're above 1023, so binding them needs no privileges.
 const (
 	DoorHTTP  = 8080
 	DoorHTTPS = 8443

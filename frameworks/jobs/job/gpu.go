@@ -18,7 +18,7 @@ type GPUPart struct {
 	Borrowed bool `json:"borrowed,omitempty"`
 }
 
-// GPUAmount returns the number of GPUs, which is below 1 for a part of a GPU.
+// GPUAmount returns the number of GPUs requested. The number is less than 1 if the request is for a fraction of a GPU.
 func (r Request) GPUAmount() float64 { return float64(r.GPUs) + r.GPUFraction }
 
 func (s *Spec) checkGPUs(p *problems) {

@@ -22,7 +22,7 @@ type Grantor struct {
 	IsUser bool `json:"is_user,omitempty"`
 }
 
-// IsHead reports whether the job starts and stops dispatches of other jobs.
+// IsHead reports whether the job is a head, which is a job that starts and stops dispatches of other jobs (its workers).
 func (s *Spec) IsHead() bool { return len(s.Task.Dispatches) > 0 }
 
 func (s *Spec) checkDispatches(p *problems) {
@@ -46,7 +46,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	}
 }
 
-// Author returns who last changed the job. Versions that the scheduler has made don't count.
+// Author returns the person who last changed the job. It skips versions that the scheduler created, which have no author.
 func (j *Job) Author() string {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Author != "" {

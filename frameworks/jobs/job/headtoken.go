@@ -29,7 +29,7 @@ func ParseHeadToken(text string) (_ HeadToken, ok bool) {
 func (h HeadToken) Sign(s *State) string {
 	text := headTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(h.Team+"\x00"+h.Task))
 	mac := hmac.New(sha256.New, []byte(s.UploadKey()))
-	mac.Write([]byte(text)) // text has no space, so it can't be confused with an upload's token
+	mac.Write([]byte(text)) // upload tokens use this key too, but their signed text always has a space and this text never does
 	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 

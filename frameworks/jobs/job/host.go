@@ -12,7 +12,7 @@ func (s *State) InstancesWithHostname(name string, most int) []*Instance {
 	return s.instancesUnder("name "+name+" ", most)
 }
 
-// InstancesAt returns the instances whose containers have the given IP address, up to a limit. Addresses on a bridge aren't unique.
+// InstancesAt returns the instances whose containers have the given IP address, up to a limit. Different bridges can reuse an address.
 func (s *State) InstancesAt(ip string, most int) []*Instance {
 	return s.instancesUnder("address "+ip+" ", most)
 }

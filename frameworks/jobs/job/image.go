@@ -29,10 +29,10 @@ func (t *Task) checkImageReady(p *problems) {
 	p.duration("image_ready.timeout", new(t.ImageReady.Timeout), "0s")
 }
 
-// ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
+// ImageDefaults returns the value of Version.ImageDefaults for a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 
-// DropDefaults unsets image_user and image_health_check if they equal their defaults, so that spelling out a default restarts nothing.
+// DropDefaults unsets image_user and image_health_check if they equal their defaults, so setting a default doesn't restart the job.
 func (s *Spec) DropDefaults(imageDefaults bool) {
 	t := &s.Task
 	if t.ImageUser != nil && *t.ImageUser == imageDefaults {

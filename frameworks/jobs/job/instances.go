@@ -17,7 +17,7 @@ func OutOfTouch(i *Instance) bool {
 
 // Split returns the instances that match, and the others.
 func Split(all []*Instance, match func(*Instance) bool) (yes, no []*Instance) {
-	room := make([]*Instance, 0, len(all)) // usually, one result gets nearly all instances
+	room := make([]*Instance, 0, len(all)) // preallocate only one of the two results, because one usually gets nearly all instances
 	if len(all) > 0 && match(all[0]) {
 		yes = room
 	} else {

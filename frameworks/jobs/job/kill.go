@@ -3,7 +3,7 @@ package job
 // KillReason says why the cluster killed an instance that its job still needed.
 type KillReason string
 
-// The reasons.
+// The values of KillReason.
 const (
 	OutOfMemory KillReason = "memory"
 	OutOfDisk   KillReason = "disk"

@@ -66,11 +66,11 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the name of the note that marks a team's state as restored from a backup. The note's value is JustRestored
-// until the agents have listed their volumes. After that, the value is the time at which to stop asking agents that connect late.
+// RestoredNote is the key in State.Notes that marks a team's state as restored from a backup. Its value is JustRestored
+// until the agents have listed their volumes. After that, it's the deadline for listing the volumes of agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
-// Doubt returns the warning for an Unexpected volume, which may be newer than the copy that the jobs use.
+// Doubt returns the warning to show for an Unexpected volume, whose data may be newer than the copy that the jobs use.
 func (v *LocalVolume) Doubt() string {
 	return fmt.Sprintf("%.200s has a volume %.100q that is newer than the restored backup of the cluster; "+
 		"to choose the right copy, run: mezzo job volume adopt %.100[2]s --to MACHINE", v.At.Host, v.Name)

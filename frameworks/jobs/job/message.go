@@ -20,7 +20,7 @@ var overDisk = regexp.MustCompile(`Disk usage \(\w+\) exceeds quota \(\w+\)$`)
 
 // OneLine turns a message into one printable line. It cuts the middle out of a long message, because an error's cause comes last.
 func OneLine(message string) string {
-	const looked = 2 * maxLine // a message can be megabytes long
+	const looked = 2 * maxLine // scan only this many bytes at each end, because a message can be megabytes long
 	head := message[:min(len(message), looked)]
 	if at := outOfMemory.FindStringSubmatchIndex(head); at != nil {
 		message = head[:at[0]] + describeOutOfMemory(head[at[2]:at[3]])

@@ -45,7 +45,7 @@ func (s *State) instanceWithID(id string) *Instance {
 	return nil
 }
 
-// DNSKeyNote is the name of the note that stores the team's DNSKey.
+// DNSKeyNote is the entry in State.Notes that stores the team's DNSKey.
 const DNSKeyNote = "dns-key"
 
 // DNSKey returns the key that the team's tasks use for DNS queries, or "".

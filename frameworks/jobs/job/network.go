@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// hostNetwork is the name by which a job asks for its agents' network.
+// hostNetwork is the network name that a job uses to run directly on its agents' network.
 const hostNetwork = "host"
 
 // Site is what a scheduler knows about its cluster's networks. An operator's own CNI networks may be named "cluster" or
@@ -96,7 +96,7 @@ func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	if len(t.Networks) == 0 {
 		t.Networks = nil
 	}
-	return s.Normalize() // on the agents' network, a gang needs a port
+	return s.Normalize() // normalize again, because a gang on the agents' network needs GangPort added
 }
 
 // chooseInnerPorts applies Port.Listen, once the task's networks are known.
@@ -116,8 +116,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with this spec would get by default, or "". If it still returns a name
-// after ChooseNetwork has run, then ChooseNetwork skipped the default to keep an existing job on its agents' network.
+// DefaultNetwork returns the network that a new job with this spec would get by default, or "". After ChooseNetwork, it
+// returns a name only for an existing job that was left on its agents' network instead of getting the default.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {

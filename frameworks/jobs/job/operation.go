@@ -128,7 +128,7 @@ func NoSuchVolume(r VolumeRequest) error {
 	return fmt.Errorf("local volume %.100q%.200s: %w; `mezzo job volume list` shows the team's volumes", r.Volume, where, ErrNotFound)
 }
 
-// invalidRequest is an ErrInvalid that isn't about a job.
+// invalidRequest is an error that matches ErrInvalid but has its own text, for invalid requests that aren't about a job.
 type invalidRequest string
 
 func (e invalidRequest) Error() string { return string(e) }

@@ -133,7 +133,7 @@ func (c *Container) normalize(p *problems, pod *Task) {
 	for _, m := range c.Mounts {
 		p.require(m.Path != "" && filepath.IsLocal(m.Folder), "mount %.40q needs a path, and a folder in the pod's sandbox", m.Path)
 	}
-	t.Ports, t.Networks = pod.Ports, pod.Networks // temporarily, for validation
+	t.Ports, t.Networks = pod.Ports, pod.Networks // validate the container with the pod's ports and networks
 	t.normalize(p)
 	t.Ports, t.Networks = nil, nil
 }

@@ -36,8 +36,8 @@ func (t *Task) WithImages() (tasks []*Task) {
 // PullDisk is how much disk space, in MB, a Pull asks for if neither CPUs nor memory are available.
 const PullDisk = 1
 
-// PullerOf returns a version that only pulls t's image and has no resources. t is one of v's tasks. The version keeps
-// t's user, labels and networks, so that the policies allow it. Only agents of release 0.2.0 run its no-op command.
+// PullerOf returns a version with no resources that only pulls the image of t, one of v's tasks. It keeps t's user, labels and networks,
+// so that the policies allow it. Its command is a no-op, because agents of release 0.2.0 ignore pullonly.Label and run the command.
 func PullerOf(v *Version, t *Task) *Version {
 	whole := &v.Spec.Task
 	task := Task{

@@ -250,7 +250,7 @@ func (j *Job) RoutedSince(r Route) (since time.Time) {
 			break
 		}
 	}
-	if j.Resumed.After(since) { // while the job was stopped, another job may have taken the route
+	if j.Resumed.After(since) { // count from the resume, because another job may have taken the route while this job was stopped
 		return j.Resumed
 	}
 	return since

@@ -79,7 +79,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns one version of each revision whose templates need rendering. These revisions have instances, or may start some.
+// Templating returns one version of each revision whose templates need rendering, because it has instances or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil

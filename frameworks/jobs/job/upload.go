@@ -97,7 +97,7 @@ func (t *Task) AllUploads() (all []*Upload) {
 	return all
 }
 
-// UploadKeyNote is the name of the note that stores the team's UploadKey.
+// UploadKeyNote is the entry in State.Notes that stores the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
 // UploadKey returns the key that signs the team's upload tokens and head job tokens, or "". The key never leaves the schedulers.

@@ -61,7 +61,8 @@ func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 // usageMeter accumulates the resource usage of a team's instances. State.Apply updates the meter, so an instance's usage
 // is stored in the same write that ends the instance. That way, a failover can't lose the usage or count it twice.
 type usageMeter struct {
-	// until is the time up to which the ledger is complete, or zero before metering starts. The ledger also has instances that ended later.
+	// until is the time up to which the ledger has all usage. It's zero before metering starts. The ledger also has the
+	// full usage of any instance that has ended since then.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
 }
@@ -120,7 +121,7 @@ func (s *State) meterAfter(c Change) usageMeter {
 		case old == nil:
 		case holds(old) && !holds(i):
 			ended = append(ended, s.useOf(old, cmp.Or(c.EndedAt[i.ID], c.Time)))
-		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // count the instance again from now, not from its launch
+		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // the instance is back; skip the time when it held nothing
 			return usageMeter{c.Time, s.Ledger(c.Time)}
 		}
 	}

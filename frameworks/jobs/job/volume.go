@@ -107,7 +107,7 @@ func (v Volume) check(p *problems) {
 // to such volumes before store format 4, and older jobs may still depend on that. Even in those jobs, an instance never
 // shares a volume with the instance that it replaces.
 type Sharing struct {
-	// Peers lets the job's instances share volumes with each other. Jobs lets them share with other jobs that also have Jobs set.
+	// Peers lets the job's instances share volumes with each other. The Jobs field lets them share with other jobs that also set it.
 	Peers bool `json:"peers,omitempty"`
 	Jobs  bool `json:"jobs,omitempty"`
 }
@@ -120,7 +120,8 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing that the job's next version inherits. A version without Sharing is skipped if it was scaled to 0.
+// Shares returns the Sharing that the job's next version inherits from the latest version. It skips versions that have
+// no Sharing and a count of 0, because their Sharing would be inferred from that count.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {

@@ -79,7 +79,7 @@ func (r *reduction) reduce(path fieldPath) {
 	}
 }
 
-// completed returns a copy of a job with its defaults filled in. Even an invalid job gets most defaults.
+// completed returns a copy of a job with its defaults filled in. It ignores errors, because an invalid job still gets most defaults.
 func completed(s *job.Spec) *job.Spec {
 	s = clone(s)
 	_ = Complete(s)
@@ -87,7 +87,7 @@ func completed(s *job.Spec) *job.Spec {
 }
 
 func encode(s *job.Spec) []byte {
-	data, _ := json.Marshal(s) // can't fail: Normalize has encoded the job, too
+	data, _ := json.Marshal(s) // can't fail, because Normalize has already encoded this job
 	return data
 }
 

@@ -49,7 +49,7 @@ func (f *File) readEnvFile(path string, env map[string]string) error {
 		return err
 	}
 	defer r.Close()
-	// Windows PowerShell saves files as UTF-16.
+	// Detect the encoding from the byte order mark, because Windows PowerShell saves files as UTF-16.
 	data, err := ReadAtMost(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), job.MaxSize)
 	if err != nil {
 		return err

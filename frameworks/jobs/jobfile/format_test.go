@@ -77,7 +77,7 @@ EOT
 
 func TestFormatSaysWhatFilesCannot(t *testing.T) {
 	t.Parallel()
-	// HCL's Unicode normalization merges a letter and a combining accent into one character.
+	// A job file can't express this command, because HCL merges the letter and the combining accent into one character.
 	s := job.Spec{Name: "web", Task: job.Task{Command: "echo e\u0301", Watch: &job.Check{Command: "true"}}}
 	text, differences, err := FormatJob(s)
 	if err != nil || !strings.HasPrefix(differences[0], "task.command: ") || !strings.Contains(string(text), `#   task.watch.command: "true" -> none`) {
@@ -206,7 +206,7 @@ func TestFormattedJobsReadTheSame(t *testing.T) {
 			t.Fatalf("seed %d: %q in:\n%s", seed, job.Diff(&job.Version{Spec: *want}, &job.Version{Spec: got}), text)
 		}
 	}
-	// A few fields are valid only in rare combinations.
+	// Allow up to a fifth of the fields to stay unset, because some fields are valid only in rare combinations.
 	all := len(used)
 	maps.DeleteFunc(used, func(_ string, set bool) bool { return set })
 	if unused := slices.Sorted(maps.Keys(used)); len(unused) > all/5 {

@@ -16,7 +16,7 @@ func checkTemplates(contents ...string) error {
 	return CheckTemplates(&s, nil)
 }
 
-// The parser would take seconds or minutes for each of these.
+// Without the limit, the HCL parser would take seconds or minutes on each of these inputs.
 func TestTextsWithManyPiecesAreRefused(t *testing.T) {
 	t.Parallel()
 	refused := func(what string, err error) {

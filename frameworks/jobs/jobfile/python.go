@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/python"
 )
 
-// pythonModules returns the HCL function python_modules. Packages may use it, because it reads none of the user's files.
+// pythonModules returns the HCL function python_modules. It's allowed in job packages, because it reads none of the user's files.
 func pythonModules() function.Function {
 	return function.New(&function.Spec{
 		VarParam: &function.Parameter{Name: "module", Type: cty.String},

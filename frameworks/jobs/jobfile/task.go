@@ -34,7 +34,7 @@ func (f *File) decodeJobs(body hcl.Body, scope *hcl.EvalContext) ([]job.Spec, hc
 
 // decodeJob decodes a job block. It decodes the task blocks separately, because an HCL schema can't express their optional label.
 func (f *File) decodeJob(block *hcl.Block, scope *hcl.EvalContext, s *job.Spec) hcl.Diagnostics {
-	rest := *block.Body.(*hclsyntax.Body) //nolint:forcetypeassert // parse makes no others
+	rest := *block.Body.(*hclsyntax.Body) //nolint:forcetypeassert // parse only returns bodies of this type
 	all := rest.Blocks
 	rest.Blocks = nil
 	var tasks hclsyntax.Blocks

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// render fills in a template. The job web has n endpoints, and others have none.
+// render renders a template. The job "web" has n endpoints, and other jobs have none.
 func render(source string, n int) (string, error) {
 	t, err := ParseTemplate("t.tpl", source)
 	if err != nil {
@@ -139,7 +139,7 @@ func TestFilesThatAreTemplates(t *testing.T) {
 	}
 }
 
-// FuzzTemplate checks that nothing but the meter panics.
+// FuzzTemplate checks that the only panic during rendering is the meter's deliberate one.
 func FuzzTemplate(f *testing.F) {
 	f.Add(`%{ for n, e in endpoints("web") ~} ${e.ports["http"] % 7 > n ? join(",", [e.address, -n]) : length([])} %{ endfor }`)
 	f.Fuzz(func(t *testing.T, source string) {

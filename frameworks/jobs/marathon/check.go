@@ -40,7 +40,7 @@ func (d *definition) completeChecks() {
 		h := &d.HealthChecks[n]
 		h.Protocol, h.IntervalSeconds, h.TimeoutSeconds = strings.ToUpper(cmp.Or(h.Protocol, "HTTP")), cmp.Or(h.IntervalSeconds, 60), cmp.Or(h.TimeoutSeconds, 20)
 		h.GracePeriodSeconds, h.MaxConsecutiveFailures = cmp.Or(h.GracePeriodSeconds, new(300.0)), cmp.Or(h.MaxConsecutiveFailures, new(3))
-		// Load balancers copy every check that has a portIndex, so clear PortIndex if the check doesn't use it.
+		// Load balancers copy each check that has a portIndex into their own config, so clear PortIndex if the check doesn't use it.
 		if h.PortIndex = cmp.Or(h.PortIndex, new(0)); h.Protocol == "COMMAND" || h.Port != 0 {
 			h.PortIndex = nil
 		}

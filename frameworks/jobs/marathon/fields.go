@@ -110,7 +110,7 @@ func refuseUnsupported(fields object) error {
 			inner, _ := value.(object)
 			value = inner[name]
 		}
-		if !isEmpty(value) && value != "//cmd" { // the name of the default executor
+		if !isEmpty(value) && value != "//cmd" { // "//cmd" is the default executor, so it's allowed
 			return unsupported(path)
 		}
 	}

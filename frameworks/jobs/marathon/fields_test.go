@@ -51,7 +51,7 @@ func TestScalingKeepsTasksOfEarlierRelease(t *testing.T) {
 	t.Parallel()
 	const volume = `{"containerPath": "/%s", "external": {"name": "v", "provider": "dvdi", "options": {"dvdi/driver": "d"}}}`
 	for stored, updates := range map[string]map[string]string{
-		// The first release gave such an app no port.
+		// Mezzo's first release didn't give a default port to a bridge-mode app without port mappings.
 		`"networks": [{"mode": "container/bridge"}]`: {
 			`{"instances": 2}`: "ScaleApplication", `{"instances": 2, "args": []}`: "ScaleApplication", `{"cmd": "y"}`: "RestartApplication",
 		},

@@ -13,7 +13,7 @@ import (
 // mesosName matches Mesos-DNS and DC/OS host names. The second group detects false positives, such as org.apache.mesos.Log.
 var mesosName = regexp.MustCompile(`(?i)((?:[\w-]+\.)+(?:mesos|thisdcos\.directory))(\.?[\w-])?`)
 
-// warnOfNames warns about host names that Mezzo doesn't resolve. The boolean says whether the app's tasks can look up job names in DNS.
+// warnOfNames warns about host names that Mezzo doesn't resolve. resolves is true if the app's tasks can look up job names in DNS.
 func (d *definition) warnOfNames(t *job.Task, resolves bool) {
 	d.warnOfVIPs()
 	seen := map[string]bool{}

@@ -102,7 +102,7 @@ func (t *translation) addMappings() {
 			continue
 		}
 		t.addPort(p.port, p.ContainerPort, job.Port{Static: *p.HostPort, To: p.ContainerPort})
-		for _, name := range p.NetworkNames { // a job's ports are forwarded to its first network
+		for _, name := range p.NetworkNames { // a job's ports are forwarded to its first network, so move this network to the front
 			at, field := slices.Index(t.task.Networks, name), fmt.Sprintf("container/portMappings/%d/networkNames", n)
 			if t.require(at >= 0 && cmp.Or(forwardedTo, name) == name, field, "all host ports must go to the same one of the app's networks") {
 				forwardedTo, t.task.Networks[0], t.task.Networks[at] = name, name, t.task.Networks[0]
@@ -120,7 +120,7 @@ func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	index := strconv.Itoa(len(t.targets))
 	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)
 	source := "PORT" + index
-	if len(t.targets) != len(t.task.Ports) { // the scheduler's PORTn variables count only host ports
+	if len(t.targets) != len(t.task.Ports) { // the scheduler numbers only host ports, so its PORTn differs from Marathon's here
 		source = variable(numbers.Name)
 		t.task.EnvAliases["PORT"+index] = source
 	}

@@ -10,7 +10,7 @@ import (
 	teams "github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
-// preparedOnCluster returns the jobs that a definition changes in a team whose default network is cluster.
+// preparedOnCluster applies a definition in a team whose default network is "cluster", and returns the jobs that would change.
 func preparedOnCluster(t *testing.T, s *job.State, id, text string, read func(object) (*definition, error)) []job.Spec {
 	t.Helper()
 	c, ch := dryRun(s, http.MethodPut, id, text), newChange()

@@ -49,7 +49,7 @@ func (d *definition) modernizeNetworks() error {
 		d.Networks = []network{{Mode: hostMode}}
 	case kind == "BRIDGE", kind == "" && a.NetworkName == "mesos-bridge":
 		d.Networks = []network{{Mode: bridgeMode, Labels: a.Labels}}
-	case kind == "USER" && d.IPAddress == nil && len(d.Networks) > 0 && d.Networks[0].Name != "": // a partial update keeps the name
+	case kind == "USER" && d.IPAddress == nil && len(d.Networks) > 0 && d.Networks[0].Name != "": // keep the existing network name
 	case kind == "USER", kind == "":
 		d.Networks = []network{{Mode: containerMode, Name: a.NetworkName, Labels: a.Labels}}
 	default:

@@ -148,7 +148,7 @@ func (a action) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]string{"action": a.Action, "app": a.App})
 }
 
-// affected returns the IDs of a deployment's pods if the flag is set, and otherwise the IDs of its apps.
+// affected returns the IDs of a deployment's pods if pods is true, and otherwise the IDs of its apps.
 func (d *deployment) affected(pods bool) []string {
 	return each(slices.DeleteFunc(slices.Clone(d.actions), func(a action) bool { return a.isForPod() != pods }), func(a action) string { return a.App })
 }

@@ -164,7 +164,6 @@ func (d *definition) stored() any {
 	return storedPod{&p}
 }
 
-// parsePod parses a pod's JSON fields, and fills in the defaults.
 func parsePod(fields object) (*definition, error) {
 	app, p := defaults(), &pod{ExecutorResources: resources{CPUs: 0.1, Mem: 32, Disk: 10}}
 	p.Scaling.Kind, p.Scaling.Instances, p.Scheduling.KillSelection = "fixed", 1, app.KillSelection

@@ -50,7 +50,6 @@ func (d *definition) podSpec(role string) (job.Spec, error) {
 // rounded rounds a resource amount as the master does, so that the executor's and containers' amounts add up to the pod's total.
 func rounded(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 
-// check validates the rules that apply only to pods.
 func (t *podTranslation) check() {
 	require, own := t.problems.require, t.ExecutorResources
 	require(len(t.Containers) > 0 && len(t.Containers) <= maxContainers, "containers", "a pod needs 1 to %d", maxContainers)
@@ -206,7 +205,7 @@ func (t *podTranslation) mounts(at string, c *podContainer, out *job.Container) 
 			volumes = append(volumes, volume{ContainerPath: m.MountPath, HostPath: v.Host, Mode: "RW"})
 		case v.Persistent != nil:
 			out.Mounts = append(out.Mounts, job.Mount{Path: m.MountPath, Folder: v.Name, ReadOnly: m.ReadOnly})
-		default: // the dot avoids collisions, because persistent volumes' names can't have one
+		default: // ephemeral; the folder can't collide with a persistent volume, whose name never has a dot
 			out.Mounts = append(out.Mounts, job.Mount{Path: m.MountPath, Folder: "volume." + v.Name, ReadOnly: m.ReadOnly})
 		}
 	}
