@@ -11,7 +11,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// scaled is a world with the job web, whose tasks ask for 1 CPU and 100 MB.
+// scaled is a simulated cluster that runs the job "web". Each of the job's tasks asks for 1 CPU and 100 MB.
 type scaled struct {
 	*world
 
@@ -100,7 +100,7 @@ func TestNoDataNoChange(t *testing.T) {
 	w.equal(w.rounds(5, 0, 0), "[4 4 4 4 4]")
 	w.contains(w.job().Scaling.Note, "not allowed")
 	clear(w.silent)
-	w.equal(w.rounds(3, 0, 0), "[4 4 2]") // the time without data doesn't count
+	w.equal(w.rounds(3, 0, 0), "[4 4 2]") // time without measurements doesn't count toward the scale-down window
 
 	w = &scaled{newWorld(t, "r"), map[string]float64{}, nil}
 	w.run("sick", byMemory)
@@ -137,7 +137,7 @@ func TestCountSurvives(t *testing.T) {
 	w.compact()
 	w.restart()
 	w.keep(6, 7)
-	w.equal(w.rounds(3, 0, 0), "[6 6 6]") // a new leader waits a whole window
+	w.equal(w.rounds(3, 0, 0), "[6 6 6]") // a new leader waits a full window before it scales down
 
 	plans, err := w.Planner()(w.state, w.parse(w.file("v2", byMemory)), func() error { return nil })
 	w.must(err)
@@ -172,7 +172,7 @@ func TestAutoscaleDuringTrial(t *testing.T) {
 	w := newScaled(t, byMemory)
 	w.run("v2", `autoscale { max = 3; mem = 50 } update { strategy = "canary" }`)
 	w.rounds(3, 0, 300)
-	w.equal(w.serving("web"), "map[v1:5 v2:1]") // the old limits apply until the promotion
+	w.equal(w.serving("web"), "map[v1:5 v2:1]") // v1's autoscale limits apply until the canary is promoted
 	w.rounds(5, 0, 0)
 	w.equal(w.serving("web"), "map[v1:5 v2:1]")
 	w.done(w.Promote("web"))

@@ -6,15 +6,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// SetClaims records which of a job's claims the policies allow. If the job is a front door and its team may no longer
-// run one, SetClaims also stops the job, so that it doesn't keep receiving the keys of all teams.
+// SetClaims records which of a job's claims (route hosts, or being a front door) the policies allow. A front door receives
+// the TLS keys of all teams, so SetClaims also stops a job whose team is no longer allowed to run one.
 func (c *Core) SetClaims(name string, claims *job.Claims) {
 	e := c.cache.Jobs[name]
 	if e == nil {
 		return
 	}
 	if e.Claims != nil && slices.ContainsFunc(e.Claims.Lost, func(claim string) bool { return !claims.HasLost(claim) }) {
-		e.Resumed = c.Now // the job regains a claim, but another job may have taken its routes in the meantime
+		e.Resumed = c.Now // the job regains a lost claim; date its routes from now, since another job may have taken them
 	}
 	e.Claims = claims
 	c.cache.Touch(e)
@@ -24,7 +24,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 	}
 }
 
-// SetGrantor sets the person whose rights a head job uses from now on.
+// SetGrantor records the person whose permissions a head job will use from now on.
 func (c *Core) SetGrantor(name string, g *job.Grantor) {
 	if e := c.cache.Jobs[name]; e != nil {
 		e.Grantor = g

@@ -70,7 +70,7 @@ func TestStopDoesNotWaitForever(t *testing.T) {
 
 	w = startChain(t)
 	db = w.processOf("db")
-	w.done(w.Submit(job.Submission{Stop: []string{"db"}})) // the others keep running
+	w.done(w.Submit(job.Submission{Stop: []string{"db"}})) // the jobs that depend on db aren't stopping, so db doesn't wait for them
 	w.equal(db.killed, "true")
 }
 

@@ -338,7 +338,7 @@ func TestUsageCountsPartsButNotHolders(t *testing.T) {
 	w.contains(w.state.Apply(job.Change{Metered: start}).Ledger(start.Add(time.Hour)), "gpus:0.75 ")
 }
 
-// newSharingCounter returns a counter whose agents can share their GPUs.
+// newSharingCounter returns a fake master (see counter) whose agents can share their GPUs.
 func newSharingCounter(t *testing.T) *counter {
 	t.Helper()
 	c := newCounter(t)

@@ -27,7 +27,7 @@ func scaledEarlier(t *testing.T, then func(*world)) *world {
 	})
 }
 
-// The agents are listed only after the first steps.
+// The agent list arrives only after the scheduler's first steps, so the scheduler starts without knowing the machines.
 func TestOldIndexAboveTheCountKeepsItsData(t *testing.T) {
 	nothing, stop := func(*world) {}, func(w *world) { w.done(w.Submit(job.Submission{Stop: []string{"db"}})) }
 	t.Run("running", func(t *testing.T) {

@@ -46,7 +46,7 @@ func TestDeletedVolumeIsMadeAgainOnlyByAbandon(t *testing.T) {
 	onAllAgents(t, func(w *world) {
 		w.db(1, "v1", localVolume, "")
 		w.crash("db")
-		w.pass(2) // the agent has just been checked
+		w.pass(2) // short wait, so that the last check of the agent's volumes is still recent
 		w.done(w.Submit(job.Submission{Stop: []string{"db"}, Purge: true}))
 		w.pass(2)
 		delete(w.stored["a0"], "data")
@@ -247,7 +247,7 @@ func TestImageVolumes(t *testing.T) {
 	run("db:1", "v1", false)
 	w.contains(w.state.VolumeNotes(w.state.Job("db"), w.time), "/rows isn't kept")
 	run("db:1", "v1", true)
-	w.equal(w.launches, "2") // the running instances have data that a restart would lose
+	w.equal(w.launches, "2") // no relaunch, because restarting the running instances would lose their data
 
 	w.crash("db")
 	w.pass(10)

@@ -16,7 +16,7 @@ func (w *world) planOf(text string) job.Plan {
 	return plans[0]
 }
 
-// downgrade restarts the core with what a store of format 3 would have.
+// downgrade clears ImageDefaults, which store format 3 didn't have, and restarts the core.
 func (w *world) downgrade() {
 	w.compact()
 	for _, j := range w.state.Jobs() {

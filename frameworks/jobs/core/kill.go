@@ -19,7 +19,7 @@ func (c *Core) noteKill(s *mesos.TaskStatus) {
 	}
 	i, _ := c.containerOf(s.GetTaskId().GetValue())
 	i = cmp.Or(i, c.cache.Instances[s.GetTaskId().GetValue()])
-	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a failed GPU can be why a gang is being dismissed
+	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a gang may be dismissed before the GPU failure is reported
 		return
 	}
 	c.cache.Edit(i)
@@ -53,7 +53,7 @@ const maxGPUFailures = 3
 // excuseGPUFailure dismisses an instance whose GPU has failed, so that replacing it doesn't use up a retry. All of a
 // machine's GPUs can fail together, so instances that ran at the same time count only once toward maxGPUFailures.
 func (c *Core) excuseGPUFailure(i *job.Instance, message string) {
-	c.Fleet.Refuse(i.Agent, "one of its GPUs has just failed") // offers that are under way still include that GPU
+	c.Fleet.Refuse(i.Agent, "one of its GPUs has just failed") // offers that are already in flight still include that GPU
 	e := c.cache.Jobs[i.Job]
 	e.GPUFailures = slices.DeleteFunc(e.GPUFailures, func(at time.Time) bool { return c.Now.Sub(at) >= 24*time.Hour })
 	if !slices.ContainsFunc(e.GPUFailures, i.Launched.Before) {

@@ -7,8 +7,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// mayBorrow reports whether a job can use borrowed offers. Turning borrowing on or off takes a call to the master, so
-// the result is kept stable during a run.
+// mayBorrow reports whether a job can use borrowed offers. It stays true for a whole run, even while the job needs no
+// offers, because turning borrowing on or off takes a call to the master.
 func mayBorrow(e *cache.Entry) bool {
 	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
 }

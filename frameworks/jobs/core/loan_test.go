@@ -93,7 +93,7 @@ func (c *counter) submit(s job.Spec) {
 	c.pass(1)
 }
 
-// offer offers ordinary and borrowed resources of an agent. Either can be empty.
+// offer sends an ordinary offer and a borrowed offer for an agent. If a resource string is empty, that offer is skipped.
 func (c *counter) offer(agent int, ordinary, borrowed string) {
 	for id, text := range map[string]string{"ordinary": ordinary, "borrowed": borrowed} {
 		a := c.agents[agent]
@@ -104,7 +104,7 @@ func (c *counter) offer(agent int, ordinary, borrowed string) {
 	c.step()
 }
 
-// lend makes an offer for an agent in which all GPUs are borrowed from another role.
+// lend offers an agent's resources. All of the GPUs are borrowed from another role.
 func (c *counter) lend(agent int) { c.offer(agent, "cpus:64;mem:100000;ports:[1000-2000]", "gpus:8") }
 
 func (c *counter) takeBack(agent, amounts string, deadline time.Time) {
@@ -122,7 +122,7 @@ func (c *counter) report(name string, state mesos.TaskState, reason *mesos.TaskS
 	c.step()
 }
 
-// borrowing returns whether each instance of a job borrows.
+// borrowing reports, for each instance of a job, whether the instance uses borrowed resources.
 func (c *counter) borrowing(name string) (all []bool) {
 	for _, i := range c.state.Instances(name) {
 		all = append(all, i.Borrowed)
@@ -283,7 +283,7 @@ func TestRequestHasTheUnmetGuarantee(t *testing.T) {
 	c.step()
 	c.expect([]any{c.request(), strings.HasSuffix(c.state.Job("more").Waiting, "is being taken back")}, "[3x2 3x1 true]")
 	c.pass(10)
-	c.Queue.SetRequestStatus(queue.RequestStatus{}) // the whole request doesn't fit
+	c.Queue.SetRequestStatus(queue.RequestStatus{}) // nothing is being reclaimed anymore, so the queue shrinks its request
 	c.step()
 	c.expect(c.request(), "3x2")
 

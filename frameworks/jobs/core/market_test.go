@@ -81,7 +81,7 @@ type simOffer struct {
 func newMarket(t testing.TB, seed uint64, agents, teams int) *market {
 	t.Helper()
 	m := &market{
-		TB: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), //nolint:gosec // it must repeat
+		TB: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), //nolint:gosec // for repeatable runs
 		tasks: map[string]*simTask{}, offers: map[string]*simOffer{}, seen: map[string]int{},
 	}
 	r, _ := resource.Parse("cpus:64;mem:100000;gpus:8;ports:[1000-30000]", "*")
@@ -97,7 +97,7 @@ func newMarket(t testing.TB, seed uint64, agents, teams int) *market {
 	return m
 }
 
-// restart replaces a team's core by one that knows only what is stored, and reconciles.
+// restart replaces a team's core with a new one that has only the stored state, and then reconciles the tasks.
 func (m *market) restart(t *tenant) {
 	m.serial++
 	t.Core, t.filters = New(t.state, fmt.Sprint(t.name, "r", m.serial)), map[string]filter{}
@@ -169,7 +169,7 @@ func (m *market) step(t *tenant) {
 		out := t.Step()
 		if !out.Change.IsEmpty() {
 			var change job.Change
-			data, _ := json.Marshal(out.Change) //nolint:errchkjson // Unmarshal would fail
+			data, _ := json.Marshal(out.Change) //nolint:errchkjson // if Marshal fails, so does the Unmarshal below
 			if err := json.Unmarshal(data, &change); err != nil {
 				m.Fatal(err)
 			}
@@ -307,7 +307,7 @@ func (m *market) allocate() (offered bool) {
 			m.serial++
 			id := strconv.Itoa(m.serial)
 			m.offers[id], a.Free.Amounts, offered = &simOffer{t, a.ID, room, m.now}, room, true
-			if t.Queue.Offered(fleet.Offer{ID: id, Agent: *a}); m.random.IntN(2) == 0 { // offers don't come all at once
+			if t.Queue.Offered(fleet.Offer{ID: id, Agent: *a}); m.random.IntN(2) == 0 { // sometimes run a step between offers
 				m.step(t)
 			}
 			break

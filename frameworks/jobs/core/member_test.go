@@ -70,7 +70,7 @@ func TestMembersWaitForTheOffersOfOtherMachines(t *testing.T) {
 	}{"one by one": {[]int{0, 0, 1, 1, 0, 2}, "[1 1 1]"}, "never": {slices.Repeat([]int{0}, 40), "[3 0 0]"}} {
 		t.Run(name, func(t *testing.T) {
 			w := guarded(t)
-			w.always = func() {}                         // checkWriters doesn't know anonymous volumes
+			w.always = func() {}                         // disable checkWriters, which doesn't support anonymous volumes
 			w.before = func() { w.last.Wanting = false } // make no offers except those below
 			w.submit("%s", service("db", 3, "v1", anonymousVolume, ""))
 			for _, n := range test.offering {
@@ -234,7 +234,7 @@ func TestUpdateSparesMembersDuringAnElection(t *testing.T) {
 	w.setReady(1, false)
 	w.pass(25)
 	w.equal(w.running(), "[0:v1@a0 1:v1@a1 2:v2@a2]")
-	w.pass(15) // by now the two members count as failed, and the update may fix them
+	w.pass(15) // by now the two unready members count as failed, so the update may replace them
 	w.equal(w.running(), "[0:v2@a0 1:v2@a1 2:v2@a2]")
 }
 

@@ -66,7 +66,7 @@ func TestTasksWithoutGPUsStayOffMachinesWithGPUs(t *testing.T) {
 	w.start("web", "service", 1, 2, 0, "")
 	w.expectLayout(0, 4, 0)
 
-	// The job "more" doesn't fit on the CPU-only machine. So it goes to a2, where no free GPU needs the CPUs.
+	// The job "more" doesn't fit on the CPU-only machine. It goes to a2, whose GPUs are all taken, so it strands no free GPU.
 	w.start("train", "batch", 1, 40, 8, `affinity "hostname" { is = "a2" }`)
 	w.start("more", "batch", 1, 16, 0, "")
 	w.expectLayout(0, 4, 2)
@@ -85,7 +85,7 @@ func TestPackingKeepsRoomForTheUsualSize(t *testing.T) {
 	w.restart() // the next leader also knows the usual job sizes
 	w.pass(1)
 	w.start("one", "batch", 1, 4, 1, "")
-	w.expectLayout(1, 2) // the fullest machine would have no room for another job with 4 GPUs
+	w.expectLayout(1, 2) // "one" avoids a0, where it would leave too few GPUs for another 4-GPU job
 }
 
 func TestJobWaitsBrieflyForTheBestAgentsOffer(t *testing.T) {

@@ -35,7 +35,7 @@ func (c *Core) containerOf(task string) (*job.Instance, int) {
 
 func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	state, phase := i.Containers[n], phaseOf(s)
-	if !state.Phase.Active() { // the status is repeated, or the master was wrong about the task's end
+	if !state.Phase.Active() { // the container has already ended: this is a duplicate status, or the task came back
 		if phase == job.Running {
 			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: i.Agent})
 		}
@@ -52,7 +52,7 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	c.noteHostname(i, s)
 	if phase == job.Running && i.Started.IsZero() {
-		i.Started = c.Now // this container may write to the volumes, even if the others never start
+		i.Started = c.Now // count the pod as started now, because this container may already write to the volumes
 		c.cache.NoteStarted(i)
 		c.volumes.NoteStarted(i, c.cache.Jobs[i.Job].TaskOf(i))
 	}
@@ -94,7 +94,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 // precedence ranks a container's state. The container with the lowest rank determines the instance's state.
 func precedence(s job.ContainerState) int {
 	n := 2 * slices.Index([]job.Phase{job.Unreachable, job.Killing, job.Starting, job.Running, job.Failed, job.Lost, job.Succeeded}, s.Phase)
-	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // a kill only results from another container's failure
+	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // prefer the failure that caused the kill
 }
 
 // isHealthy reports whether a pod's containers pass their health checks. It ignores containers that have exited successfully.

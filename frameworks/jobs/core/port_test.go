@@ -98,7 +98,7 @@ func TestKeptPortNamesNoOtherTeam(t *testing.T) {
 }
 
 // The agent list can be stale, and still show the port of an ended instance as in use.
-func TestUpdateBlamesNobodyForItsOwnPort(t *testing.T) { //nolint:paralleltest // guarded does that
+func TestUpdateBlamesNobodyForItsOwnPort(t *testing.T) { //nolint:paralleltest // guarded calls t.Parallel
 	w := guarded(t)
 	w.db(1, "v1", localVolume+`; no_port_check = true; port "http" { prefer = 1050; keep = true }`, "")
 	stale := w.list()

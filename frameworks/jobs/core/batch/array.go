@@ -41,7 +41,7 @@ func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 		rs.End(e, job.Failed, fmt.Sprintf("%d of %d indexes failed: %s", len(a.Failed), a.Count, listFailed(a)))
 	case len(a.Failed) <= limit:
 		rs.queue.Request(e, &placement.Demand{Version: v, Indexes: rs.nextInArray(e, e.Wanted-len(own)), Peers: own})
-	case len(own) > 0: // let them finish: a later run can inherit their results
+	case len(own) > 0: // let the active instances finish, so that a later run can reuse their results
 		e.Waiting = fmt.Sprintf("no more start, because restart.max_failed is %d", limit)
 	default:
 		rs.End(e, job.Failed, fmt.Sprintf("%d indexes failed, and restart.max_failed is %d: %s", len(a.Failed), limit, listFailed(a)))
@@ -89,7 +89,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	switch {
 	case i.Phase == job.Succeeded:
 		run.Succeeded++
-		e.ForgetFailures() // reset the job-wide backoff from lost instances here, because short instances never reach cache.Proven
+		e.ForgetFailures() // clear any backoff from lost instances now, since a short task never runs long enough to reach cache.Proven
 	case i.Phase != job.Failed:
 		a.Again = append(a.Again, again)
 	case i.Failures < limits.RetryLimit():

@@ -23,7 +23,7 @@ type batchJob struct {
 	e *cache.Entry
 }
 
-// newJob submits a job while the clock is at a full hour. The fields argument holds extra JSON fields for the job's spec.
+// newJob submits a job with the clock set exactly on the hour. The fields argument holds extra JSON fields for the job's spec.
 func newJob(t *testing.T, fields string) *batchJob {
 	t.Helper()
 	v := &job.Version{Number: 1}

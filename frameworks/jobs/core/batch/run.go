@@ -184,7 +184,7 @@ func (rs *Runs) failGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	rs.End(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", e.LastRun().Failures, i.Index, i.Message))
 }
 
-// countMember records how an instance of a gang ended. One failure usually brings down the other instances, so only the first counts.
+// countMember records how a gang's instance ended. One failure usually brings down the rest, so only the first failure uses a retry.
 func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	run := e.LastRun()
 	if i.Phase == job.Succeeded {

@@ -129,7 +129,7 @@ func (c *Cache) Due(e *Entry, t time.Time) bool {
 	return !t.After(c.Now)
 }
 
-// Overdue is like Due for start+timeout. The timeout can't expire while there's no master, and it restarts with each new connection.
+// Overdue is like Due for start+timeout, but the timeout never expires while the master is disconnected, and restarts on reconnect.
 func (c *Cache) Overdue(e *Entry, start time.Time, timeout time.Duration) bool {
 	return !c.fleet.Connected.IsZero() && c.Due(e, c.fleet.Connected.Add(timeout)) && c.Due(e, start.Add(timeout))
 }

@@ -15,7 +15,7 @@ import (
 // WaitingForOld is the reason shown when a gang has room, but its old instances haven't ended yet.
 const WaitingForOld = "waiting for its old instances to end"
 
-// Entry is a job with its instances. Only the job is stored.
+// Entry is a job with its instances and scheduling state. The scheduling state is kept only in memory.
 type Entry struct {
 	job.Job
 
@@ -106,10 +106,10 @@ func (e *Entry) CanGoBack() bool {
 // ForgetFailures resets the job's failure count and launch backoff.
 func (e *Entry) ForgetFailures() { e.Failures, e.NotBefore = 0, time.Time{} }
 
-// Pausing says why a job launches nothing until NotBefore.
+// Pausing returns the message that explains why the job won't launch instances until e.NotBefore.
 func (e *Entry) Pausing() string { return "pausing after repeated failures: " + e.LastFailure.Message }
 
-// Unrendered returns why a version's templates keep its instances from launching, or "" if they don't.
+// Unrendered explains why a version's templates block its instances from launching. It returns "" if they don't block anything.
 func (e *Entry) Unrendered(v *job.Version) string {
 	r := e.Rendering(v.Revision)
 	if r == nil && len(v.Spec.Task.Templates()) > 0 {

@@ -214,7 +214,7 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 		if (!job.Live(i) || c.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) && c.Spend(e) {
 			c.End(i, job.Lost)
 		}
-	case e.Spec().Type == job.System && !e.Stopped: // a system job's instance doesn't block instances on other agents
+	case e.Spec().Type == job.System && !e.Stopped: // this only blocks its own agent, so don't report the whole job as waiting
 		e.Stalled = true
 	case c.volumes.MayWrite(i, e.VersionOf(i)):
 		e.Stall(volume.WaitingFor(i))

@@ -33,7 +33,8 @@ func (c *Cache) Blocker(e *Entry) string {
 	return e.Unrendered(e.Current())
 }
 
-// phaseFor returns the phase that dependent jobs see. A nil entry counts as Stopped. With onlyStart, a started job counts as Succeeded.
+// phaseFor returns the phase that dependent jobs see. A nil entry counts as Stopped. If the dependent job only waits for
+// this job to start (onlyStart), the phase is Succeeded as soon as this job has started.
 func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:
@@ -42,7 +43,7 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 		return job.Succeeded
 	case e.Spec().Type != job.Batch:
 		return e.Deployment.Phase
-	case e.LastRun().Phase == job.Stopped: // only the run is stopped, so another run follows
+	case e.LastRun().Phase == job.Stopped: // the run was stopped but the job wasn't, so expect another run
 		return job.Pending
 	}
 	return e.LastRun().Phase

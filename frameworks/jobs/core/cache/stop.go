@@ -14,7 +14,7 @@ const stopMargin = 10 * time.Second
 // stop in the reverse of their start order so that, for example, a worker can still save its work to a database.
 func (c *Cache) StopBlocker(e *Entry) string {
 	stopping := c.stoppedDependents(e)
-	if slices.Contains(stopping, e) { // a rollback can make jobs depend on each other
+	if slices.Contains(stopping, e) { // a rollback can create a dependency cycle, and waiting would then deadlock
 		return ""
 	}
 	for _, o := range stopping {
@@ -48,7 +48,7 @@ func (c *Cache) mayStillWork(e *Entry, i *job.Instance) bool {
 	return i.Phase != job.Killing || c.Now.Before(i.Since.Add(e.TaskOf(i).KillTimeout.Value()+stopMargin))
 }
 
-// NoteStopped wakes the stopped jobs that may wait for this job to end.
+// NoteStopped wakes the stopped jobs that may be waiting for e to end.
 func (c *Cache) NoteStopped(e *Entry) {
 	for _, name := range e.Spec().Predecessors() {
 		if before := c.Jobs[name]; before != nil && before.Stopped && before.Waiting != "" {

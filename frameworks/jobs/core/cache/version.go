@@ -46,7 +46,7 @@ func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.unlink(e)
 	versions := make([]*job.Version, len(e.Versions))
 	for n, old := range e.Versions {
-		v := *old // copy every version, or the store wouldn't keep their order
+		v := *old // copy unchanged versions too: the store appends changed ones, which would reorder the list
 		if v.Revision == revision {
 			v.Spec.Task.Volumes = slices.Concat(v.Spec.Task.Volumes, more)
 		}
@@ -70,7 +70,7 @@ func (e *Entry) RevisionOf(v *job.Version) int {
 	return 0
 }
 
-// HasRoomFor reports whether the team can add this version without exceeding its limit.
+// HasRoomFor reports whether the total size of the team's versions would stay within MaxHistory if v were added.
 func (c *Cache) HasRoomFor(v *job.Version) bool {
 	size := SizeOf([]*job.Version{v})
 	for _, e := range c.Jobs {

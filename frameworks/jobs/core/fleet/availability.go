@@ -63,8 +63,8 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 	return changed
 }
 
-// refusalTime is how long an agent gets no tasks after it refuses a launch. The master also stops offering the agent,
-// if both master and agent run 0.2.0 or later.
+// refusalTime is how long the scheduler avoids an agent that has refused a launch. The master also stops offering that
+// agent's resources, if both the master and the agent run version 0.2.0 or later.
 const refusalTime = 30 * time.Second
 
 type refusal struct {

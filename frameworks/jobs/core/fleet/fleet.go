@@ -26,7 +26,7 @@ type Agent struct {
 	Pools map[Pool]Stock
 	// Closed agents take no new tasks. Draining agents also have their instances moved away.
 	Closed, Draining bool
-	// Deactivated agents were closed by an operator.
+	// Deactivated is set if an operator has closed the agent to new tasks.
 	Deactivated bool
 	// Reregistered is set if the agent has reconnected instead of joining for the first time. It may already be running tasks.
 	Reregistered bool
@@ -65,8 +65,7 @@ type Fleet struct {
 	// machines indexes the listed agents by machine; see indexMachines.
 	machines map[Machine]*Agent
 	// clones maps agent IDs to host names. It only lists agents that share a host and port with another; see job.State.Clones.
-	clones map[string]string
-	// draining is true if any agent may be draining.
+	clones   map[string]string
 	draining bool
 	// refusals holds the recently refused launches, and notices holds the announced maintenance. Both are keyed by agent ID.
 	refusals map[string]refusal
@@ -217,7 +216,7 @@ func (fl *Fleet) HasSuccessor(i *job.Instance) bool {
 	return i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent
 }
 
-// indexMachines maps each machine to its agent. It also adds each agent under port 0, which matches any port.
+// indexMachines maps each machine to its agent. It also indexes each agent under port 0, for lookups that don't know the port.
 func (fl *Fleet) indexMachines(agents []*Agent) {
 	fl.machines, fl.held = make(map[Machine]*Agent, 2*len(agents)), nil
 	for _, a := range agents {

@@ -14,7 +14,7 @@ type Holder struct {
 	Parts []*job.Instance
 }
 
-// InUse reports whether any part is meant to keep running. If none is, the holder gets no new parts, so that its GPU can be freed.
+// InUse reports whether any of the holder's instances should keep running. An unused holder gets no new ones, so its GPU can be freed.
 func (h *Holder) InUse() bool { return h != nil && slices.ContainsFunc(h.Parts, job.Live) }
 
 // Holders indexes the team's holders. It's derived from the instances, so nothing else has to be stored.

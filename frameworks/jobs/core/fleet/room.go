@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Amounts has a number for each of AmountNames.
+// Amounts holds the quantity of each resource in AmountNames.
 type Amounts [len(AmountNames)]resource.Scalar
 
 // AmountNames lists the resources that jobs can use, in the order that Amounts stores them.
@@ -242,7 +242,7 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 	}
 	ports, err := resource.NewRanges(ports...)
 	if err != nil {
-		return // the list of agents is older than the instance
+		return // the room already has one of these ports, so its agent list predates the instance
 	}
 	r.Ports = newPortSet(ports)
 	for at, amount := range n.Amounts {

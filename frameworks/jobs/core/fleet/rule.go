@@ -52,7 +52,7 @@ func (p *patterns) compile(constraints []job.Constraint) (rules []Rule) {
 		r := Rule{Constraint: c, optional: c.Unlike != "", broken: "without the attribute " + c.Attribute}
 		switch {
 		case c.Is != "":
-			r.broken = fmt.Sprintf("where %s isn't %.200q", c.Attribute, c.Is) // explain truncates anyway, and quoting 64 KiB is slow
+			r.broken = fmt.Sprintf("where %s isn't %.200q", c.Attribute, c.Is) // truncate: a value can be 64 KiB, which is slow to quote
 		case c.Like != "":
 			r.broken = fmt.Sprintf("where %s isn't like %q", c.Attribute, c.Like)
 		case c.Unlike != "":
@@ -121,7 +121,7 @@ func (p *patterns) get(c job.Constraint) *pattern {
 	text := c.Like + c.Unlike
 	p.trim(maxRemembered)
 	if p.byText[text] == nil {
-		// A compiled character class keeps all the memory that the parser allocated for it, which grows with PatternCost.
+		// Estimate the regexp's size. Its character classes retain all the parser's memory for them, which grows with PatternCost.
 		const stepSize, leastTables, bytesPerCost = 64, 96 << 10, 8
 		tables := max(leastTables, bytesPerCost*c.PatternCost())
 		compiled, steps, _ := c.Pattern()

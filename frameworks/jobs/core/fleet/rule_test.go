@@ -18,7 +18,7 @@ func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
 	}
 }
 
-// A compiled character class keeps all the memory that the parser needed for it, even if it's left with a single range.
+// The cache's size estimate must cover character classes, which retain the parser's memory even if they reduce to one range.
 func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
 	for _, text := range []string{
 		"x[" + strings.Repeat(`\pC\PC`, 15) + "]", strings.Repeat(`x[\pC\PC]`, 15), `(?i)x[\pL\PL]`, "(?i)x[" + strings.Repeat(`\0-\777`, 70) + "]", strings.Repeat(`\pL`, 10),
@@ -40,5 +40,5 @@ func heapInUse() int {
 	runtime.GC()
 	runtime.GC() // the second collection empties every sync.Pool
 	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc) //nolint:gosec // it fits
+	return int(m.HeapAlloc) //nolint:gosec // a test's heap size fits in an int
 }

@@ -54,7 +54,7 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
-// objector returns a tally whose constraint keeps the candidate from taking another instance, or nil.
+// objector returns the tally of a constraint that forbids another instance on the candidate, or nil if there is none.
 func (p *Placer) objector(at *Candidate) *tally {
 	for n, t := range p.tallies {
 		if !t.admits(*at.counts[n]) {
@@ -218,7 +218,7 @@ func (p *Placer) ExplainFor(index int) string {
 		return why
 	}
 	pinned, pins := p.PinsOf(index)
-	for _, cl := range p.claims { // if some volumes have been restored, the advice must be about those that are still away
+	for _, cl := range p.claims { // some volumes may already be restored, so prefer one whose machine is still unavailable
 		if own := cl.Pins(index); len(own) == 1 && len(p.byMachine[own[0]]) == 0 {
 			pinned, pins = cl, own
 			break
@@ -247,7 +247,7 @@ func (p *Placer) ExplainFor(index int) string {
 	switch {
 	case p.rejected[m] != "":
 		remedies = move + "; " + remedies
-	case len(p.byMachine[m]) > 0: // the machine is only full, which is no reason to give up data
+	case len(p.byMachine[m]) > 0: // the machine is available, so don't suggest remedies that lose data
 		remedies = move
 	}
 	return fmt.Sprintf("instance %d needs its local volume %.100q on %.200s, an agent %.200s; %s", index, name, m.Host, why, remedies)

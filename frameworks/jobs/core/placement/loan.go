@@ -17,7 +17,7 @@ type Loan struct {
 // Join adds the other site's loan to s, which must not have a loan yet.
 func (s *Site) Join(other *Site) {
 	s.LoanOffer, s.Loan = other.LoanOffer, other.Loan
-	if s.Room.Amounts[fleet.Ports] > 0 { // a room has only one set of ports
+	if s.Room.Amounts[fleet.Ports] > 0 { // a room can't merge two sets of ports, so ignore the loan's ports
 		s.Loan.Room.Amounts[fleet.Ports] = 0
 	}
 }

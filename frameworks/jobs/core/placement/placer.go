@@ -37,7 +37,7 @@ type Placer struct {
 	pools  []fleet.Pool
 	system bool
 	listed bool
-	// For a gang, the placer fills the candidates in order.
+	// gang and batch describe the job. For a gang, the placer fills equal-cost candidates in order.
 	gang, batch bool
 	// size and workload are the inputs for GPU packing. If awaited is set, the placer skips offers that are worse than the awaited agent.
 	size     packing.Size
@@ -133,7 +133,7 @@ func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance
 	}
 	p.returns = d.Returns
 	p.expect(d.Awaited, sites)
-	if !p.gang { // a gang avoids suspect agents when it chooses its group
+	if !p.gang { // a gang avoids suspect agents earlier, by filtering its offers
 		for _, at := range p.candidates {
 			at.Suspicion, at.pulled = d.Suspects[at.Agent.ID], d.Pulled[at.Agent.ID]
 		}
@@ -212,7 +212,7 @@ func (p *Placer) add(at *Candidate, own *int, affinities []fleet.Rule, leaving b
 
 func (p *Placer) measure(at *Candidate) {
 	crowded := len(at.Launches) >= maxLaunches || at.Ports >= maxLaunchedPorts
-	if p.gang { // a simulation adds no launches, but must give the same result as a real placement
+	if p.gang { // count instances, because a simulation adds no launches but must match a real placement
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
 	var elsewhere []int
@@ -256,7 +256,7 @@ func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
 		cl.Take(i, at.Agent.Machine())
 	}
 	p.exhausted = p.exhausted && len(p.tallies) == 0 // a group_by constraint may now admit more instances
-	if at.Reservation != "" {                        // the instance is already counted, but may have used a candidate's resources
+	if at.Reservation != "" {                        // residencesOf has counted it; only the site's free room changed
 		for _, other := range p.candidates {
 			if other.Site == at.Site {
 				p.measure(other)

@@ -86,8 +86,8 @@ type TakenPort struct {
 	Hold *fleet.Hold
 }
 
-// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port's preferred
-// number counts as required if the candidate has that number, or if it's in the list of numbers that are available elsewhere.
+// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port's
+// preferred number is required if it's one of the candidate's ports, even if in use, or if it's listed in elsewhere.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {

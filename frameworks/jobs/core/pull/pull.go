@@ -142,7 +142,7 @@ func (ps *Pulls) Ended(id string, phase job.Phase, cause string) {
 	}
 	p, e := all[n], ps.cache.Jobs[all[n].Job]
 	ps.end(e, p)
-	failed := phase == job.Failed && !e.Spec().Gang // a gang goes on, so that its instances fail and use up its retries
+	failed := phase == job.Failed && !e.Spec().Gang // a gang launches anyway, so that the bad image uses up its retries
 	if failed {
 		e.Deployment.Failures++
 	}
