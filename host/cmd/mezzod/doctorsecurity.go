@@ -88,7 +88,7 @@ func askSettings(ctx context.Context, c *client.Client, name, prefix string) doc
 		Version *string            `json:"mezzo_version"`
 		Flags   *map[string]string `json:"flags"`
 	}{&d.Version, &d.Flags}
-	leader := &client.Agent{URL: c.Last()} // otherwise, the client would mistake an agent's 503 for an election, and wait
+	leader := &client.Agent{URL: c.Last()} // call the leader directly, or the client would mistake an agent's 503 for an election
 	for path, into := range map[string]any{"/version": &about, "/flags": &about, "/plugins": &d.Plugins} {
 		if d.Err = c.GetJSON(ctx, leader, prefix+path, into); d.Err != nil {
 			break

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// comparison describes a value to compare, such as the policy revision. All daemons of one kind should match a reference daemon.
+// comparison describes a value, such as the policy revision, that should be the same on a reference daemon and all daemons of a kind.
 type comparison struct {
 	kind     string
 	revision func(clusteradmin.DaemonSetup) string

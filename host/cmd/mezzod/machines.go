@@ -38,7 +38,7 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradm
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, guessTimeout)
 		defer cancel()
-		apis, _ = schedulers.Find(ctx) // if none is found, Members fails
+		apis, _ = schedulers.Find(ctx) // if no scheduler is found, the Members call below returns an error
 	}
 	found, err := schedulers.Members(ctx, apis...)
 	switch {

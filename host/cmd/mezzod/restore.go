@@ -56,7 +56,7 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(conf.DataDir); err == nil { // a refused restore must not create data_dir
+	if _, err := os.Stat(conf.DataDir); err == nil { // don't create a missing data_dir yet, since the restore may be refused
 		if err := daemon.MakeDataDir(conf.DataDir); err != nil { // checks the folder's owner before anything is read
 			return err
 		}

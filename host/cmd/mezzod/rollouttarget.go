@@ -26,7 +26,7 @@ const (
 type target struct {
 	rollout *rollout
 	agent   *daemonPlugins
-	// before is the plugin's status before the rollout. The since field is the status that health checks use as their baseline.
+	// The before field is the plugin's status before the rollout. The since field is the baseline for health checks.
 	before, since plugin.Status
 	// version is the version that the agent last reported. If the agent didn't answer a request to change its version,
 	// the perhaps field holds the requested version, which the agent may or may not be running.

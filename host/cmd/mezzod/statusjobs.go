@@ -19,7 +19,7 @@ import (
 const (
 	// schedulerHeadStart is how long status waits for one scheduler's job lists before it also asks the next scheduler.
 	schedulerHeadStart = 500 * time.Millisecond
-	// routeTime is how long a change of the routes may take to reach a front door.
+	// routeTime is how long a route change may take to reach a front door.
 	routeTime = 2 * time.Second
 )
 

@@ -84,7 +84,7 @@ func (c *teamCluster) read(ctx context.Context) error {
 	}
 	c.version = d.Version
 	var logins user.Logins
-	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // only needed for warnings
+	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // only warnings use the logins
 		c.Users = slices.Sorted(maps.Keys(logins.Users))
 	}
 	if c.HasNetwork, err = c.hasNetwork(ctx); err != nil {

@@ -138,7 +138,7 @@ func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan
 		if err := cli.ConfirmChange(cmd, false, "Apply these changes?"); err != nil {
 			return err
 		}
-		if err := t.checkRemovals(ctx, readers, plan); err != nil { // the prompt may have been open for a while
+		if err := t.checkRemovals(ctx, readers, plan); err != nil { // check again: a team may have gained jobs or secrets during the prompt
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ func (o Trial) Run(ctx context.Context) []Finding {
 		return nil
 	}
 	t := &trial{Trial: o, settings: s}
-	t.hostname, _ = inventory.Hostname(s.Agent.Hostname) // if this fails, the agent can't start either
+	t.hostname, _ = inventory.Hostname(s.Agent.Hostname) // ignore the error: the agent can't start without a host name anyway
 	found := named("namespaces", t.tryNamespaces(ctx))
 	runsImages := found[0].State == OK
 	if o.New {
@@ -57,7 +57,7 @@ func (o Trial) Run(ctx context.Context) []Finding {
 	return slices.Concat(found, tried, t.reports(Failed(tried)))
 }
 
-// tryNamespaces has mezzo-fetch test user namespaces, and ID-mapped mounts on the file system of the agent's work folder.
+// tryNamespaces runs mezzo-fetch to check that user namespaces work, and that the agent's work folder supports ID-mapped mounts.
 func (t *trial) tryNamespaces(ctx context.Context) []Finding {
 	folder := t.settings.Agent.WorkDir
 	for !machine("/").has(folder) {
@@ -94,7 +94,7 @@ func (t *trial) kernelLacks(ctx context.Context) []Finding {
 func (t *trial) tryContainer(ctx context.Context) []Finding {
 	c, err := t.prepareContainer(ctx)
 	if err != nil && t.Login == nil {
-		return nil // the caller knows that it has no login
+		return nil // without a login, skipping this test is expected and needs no warning
 	} else if err != nil {
 		return notTried(err)
 	}

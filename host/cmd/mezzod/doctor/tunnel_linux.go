@@ -63,7 +63,7 @@ func (t *trial) entries() (own entry, others []entry) {
 func (t *trial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
-		if f := reported(text); f.Fix == "" || t.New { // unless New is set, Run has already checked the firewalls
+		if f := reported(text); f.Fix == "" || t.New { // skip firewall problems if doctor.Run has already checked for them
 			found = append(found, f)
 		}
 	}
@@ -122,7 +122,7 @@ func handshake(own entry, others []entry) (answered *entry, waiting []entry) {
 		return nil, nil
 	}
 	defer wireguard.Close()
-	devices, _ := wireguard.Devices() // the caller tries again
+	devices, _ := wireguard.Devices() // on error, no device is found, and the caller tries again
 	i := slices.IndexFunc(devices, func(d *wgtypes.Device) bool { return d.PublicKey.String() == own.PublicKey })
 	if i < 0 {
 		return nil, nil
@@ -142,7 +142,7 @@ func handshake(own entry, others []entry) (answered *entry, waiting []entry) {
 		}
 	}
 	if len(wake.Peers) > 0 {
-		_ = wireguard.ConfigureDevice(devices[i].Name, wake) // the plugin's own keepalives follow within seconds
+		_ = wireguard.ConfigureDevice(devices[i].Name, wake) // if this fails, the network plugin soon sends keepalives anyway
 	}
 	return nil, waiting
 }

@@ -21,13 +21,13 @@ import (
 
 // Is reports whether a file configures the job scheduler, judging by a .json name, team blocks or a top-level data_dir.
 func Is(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // reading a pipe here would leave nothing for the caller
 		return false
 	}
 	if strings.EqualFold(filepath.Ext(path), ".json") {
 		return true
 	}
-	source, _ := os.ReadFile(path) // whoever loads the file reports its errors
+	source, _ := os.ReadFile(path) // a read error is reported later, when the file is loaded
 	body, problems := hclfile.Parse(path, source)
 	if problems.HasErrors() {
 		return false
@@ -54,7 +54,7 @@ func (r Report) Err() error {
 	return errors.New(strings.Join(r.Unusable, "\n"))
 }
 
-// Inspect has the scheduler check a configuration file, and fails if the file is invalid. The scheduler inherits the
+// Inspect runs mezzo-jobs to check a configuration file, and fails if the file is invalid. The scheduler inherits the
 // --var values through the environment.
 func Inspect(ctx context.Context, path string) (r Report, _ error) {
 	self, err := os.Executable()

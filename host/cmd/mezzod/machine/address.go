@@ -83,7 +83,7 @@ func (r *record) findAddress(preferred []netip.Addr) (why string) {
 // addressToward returns the local address that this machine would use to reach a master, or "" if there's no route to any.
 func addressToward(masters []string) string {
 	for _, master := range masters {
-		conn, err := net.Dial("udp", master) // this sends nothing
+		conn, err := net.Dial("udp", master) // dialing UDP only picks a route; it sends no packets
 		if err != nil {
 			continue
 		}

@@ -52,7 +52,7 @@ func Backup(ctx context.Context, c *client.Client, path string) (Saved, error) {
 // createPartial returns a new, locked temporary file next to path. It removes the temporary files that killed commands left behind.
 func createPartial(path string) (*os.File, error) {
 	dir, prefix := filepath.Dir(path), "."+filepath.Base(path)+".partial-"
-	entries, _ := os.ReadDir(dir) // CreateTemp says what is wrong with the folder
+	entries, _ := os.ReadDir(dir) // if the folder is unusable, CreateTemp below reports the error
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) && e.Type().IsRegular() {
 			removeUnlocked(filepath.Join(dir, e.Name()))
@@ -73,7 +73,7 @@ func removeUnlocked(path string) {
 	unused := tryLock(file)
 	_ = file.Close()
 	if unused {
-		_ = os.Remove(path) // a leftover only wastes space
+		_ = os.Remove(path) // if this fails, the leftover file only wastes space
 	}
 }
 

@@ -61,6 +61,6 @@ func (m *Machine) startStopped(ctx context.Context, o Options, p procedure, r *r
 		return m.resultOf(r), nil
 	}
 	m.say("Another process runs this machine. Asking it to start the daemons that have stopped.")
-	o.Foreground = false // enable the timeout: giving up here wouldn't stop any daemon
+	o.Foreground = false // makes bringUp use its timeout, which is safe because the daemons belong to another process
 	return m.bringUp(ctx, o, p, r, unlock)
 }

@@ -118,7 +118,7 @@ func (m *Machine) askCluster(ctx context.Context, r *record) (effect []string, _
 	defer c.Close()
 	var cluster join.Cluster
 	if err := c.GetJSON(ctx, nil, join.ClusterPath, &cluster); err != nil {
-		if unreachable, ok := errors.AsType[*leader.UnreachableError](err); ok { // drop its advice about flags
+		if unreachable, ok := errors.AsType[*leader.UnreachableError](err); ok { // reword the error to drop its advice about command-line flags
 			err = fmt.Errorf("no master answers at %s (%w)", strings.Join(unreachable.Masters, ", "), unreachable.Err)
 		}
 		return nil, err

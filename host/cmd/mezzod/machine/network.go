@@ -22,7 +22,7 @@ import (
 // NoNetwork is the NetworkRange value that turns the cluster network off.
 const NoNetwork = "none"
 
-// What the network adds to the daemons' configurations.
+// These snippets are added to the daemons' configuration files to set up the cluster network.
 const (
 	hookBlock = `
 # Gives the agents addresses for their containers. All masters need the same range.

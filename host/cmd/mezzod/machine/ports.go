@@ -46,12 +46,12 @@ func portsInUse(tables string) (used map[int]bool, known bool) {
 	const listening, unconnected = "0A", "07"
 	used = map[int]bool{}
 	for name, state := range map[string]string{"tcp": listening, "tcp6": listening, "udp": unconnected, "udp6": unconnected} {
-		table, err := os.ReadFile(filepath.Join(tables, name)) //nolint:gosec // it's the kernel's
+		table, err := os.ReadFile(filepath.Join(tables, name)) //nolint:gosec // the path names one of the kernel's socket tables
 		known = known || err == nil
 		for line := range strings.Lines(string(table)) {
 			if fields := strings.Fields(line); len(fields) > 3 && fields[3] == state {
 				_, digits, _ := strings.Cut(fields[1], ":")
-				port, _ := strconv.ParseUint(digits, 16, 16) // 0 is never offered
+				port, _ := strconv.ParseUint(digits, 16, 16) // invalid text yields port 0, which is never offered anyway
 				used[int(port)] = true
 			}
 		}
@@ -81,7 +81,7 @@ func (r *record) resources() string {
 	if json.Unmarshal([]byte(r.Resources), &list) == nil {
 		ranges, _ := json.Marshal(r.OfferedPorts) // can't fail: only numbers
 		list = append(list, fmt.Appendf(nil, `{"name":"ports","type":"RANGES","ranges":{"range":%s}}`, ranges))
-		text, _ := json.Marshal(list) // all parts are valid
+		text, _ := json.Marshal(list) // can't fail: every element is valid JSON
 		return string(text)
 	}
 	var ranges []string

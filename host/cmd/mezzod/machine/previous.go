@@ -30,7 +30,7 @@ func isShipped(d daemon, text []byte) bool {
 		"972136ff504c5f4fcfa35aebf75b8785411c067b3a7d65e60ca4c720a9e0a41b",
 		"2aee00bc1b8460535d15f15f0f072d3e87fdc6eecf3793da27d1d65561c70bd7",
 	}
-	current, _ := configs.Files.ReadFile(string(d) + ".hcl") // it's embedded
+	current, _ := configs.Files.ReadFile(string(d) + ".hcl") // can't fail: the file is embedded
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
@@ -157,11 +157,11 @@ func setAside(paths ...string) (folders []string, _ error) {
 		folder := filepath.Join(filepath.Dir(path), name)
 		err := moveInto(folder, path)
 		if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) { // path is a mount point, or links to another disk
-			_ = os.Remove(folder) // fails if the folder isn't empty
+			_ = os.Remove(folder) // removes the folder only if it's empty
 			folder = filepath.Join(path, name)
 			err = moveContent(folder, path)
 		}
-		if err == nil { // without a sync, a power loss could undo the move even though the record, on another disk, is gone
+		if err == nil { // sync, or a power loss could undo the move but not the removal of machine.json, which may be on another disk
 			err = errors.Join(atomicfile.SyncDir(folder), atomicfile.SyncDir(filepath.Dir(folder)))
 		}
 		if err != nil {

@@ -52,7 +52,7 @@ const (
 	left state = "left"
 )
 
-// origin is the command that has set a machine up.
+// origin is the command that set up a machine.
 type origin string
 
 const (
@@ -95,7 +95,8 @@ type record struct {
 	Fingerprint string `json:"fingerprint"`
 	// AgentOnNetwork is set if the agent is on the cluster network.
 	AgentOnNetwork bool `json:"agent_on_network,omitempty"`
-	// OfferedPorts is chosen only once, because an agent that loses resources can't keep its tasks. It's empty if Resources lists ports.
+	// OfferedPorts lists the ports that the agent offers to tasks. It's empty if Resources lists ports. The ports are
+	// chosen only once, because an agent that loses resources can't keep its tasks.
 	OfferedPorts []portRange `json:"offered_ports,omitempty"`
 	// Restored is the time of the backup that init restored the cluster from, if any.
 	Restored time.Time `json:"restored,omitzero"`

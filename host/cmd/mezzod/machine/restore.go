@@ -43,7 +43,7 @@ func (m *Machine) Restore(ctx context.Context, o RestoreOptions) error {
 		return fmt.Errorf("%w. Nothing changed", err)
 	}
 	o.brought = []string{m.secretFile()}
-	if own, _ := os.ReadFile(m.keyFile()); bytes.Equal(own, backup.key) { // most machines have no key file yet
+	if own, _ := os.ReadFile(m.keyFile()); bytes.Equal(own, backup.key) { // ignore the error: most machines have no key file yet
 		o.brought = append(o.brought, m.keyFile())
 	}
 	return m.setUp(ctx, o.Options, restoring{m, o, backup})
@@ -77,7 +77,7 @@ func (s restoring) resume(r *record) error {
 		return err
 	case fingerprint == r.Fingerprint && r.Restored.Equal(s.backup.Taken):
 		return nil
-	case fingerprint == r.Fingerprint && !r.Restored.IsZero() && r.State == preparing: // no daemon has used the earlier backup yet
+	case fingerprint == r.Fingerprint && !r.Restored.IsZero() && r.State == preparing: // safe to switch backups: no daemon has started yet
 		r.Restored = s.backup.Taken
 		return nil
 	}

@@ -79,7 +79,7 @@ func (systemd) start(ctx context.Context, d daemon) error {
 
 func (systemd) stop(ctx context.Context, d daemon) error {
 	if systemctl(ctx, "cat", d.unit()) != nil {
-		return ctx.Err() // a unit that doesn't exist doesn't run
+		return ctx.Err() // the unit doesn't exist, so there's nothing to stop
 	}
 	return systemctl(ctx, "disable", "--now", d.unit())
 }
@@ -93,7 +93,7 @@ func (systemd) dismissAgent(ctx context.Context) {
 }
 
 func (systemd) whyEnded(ctx context.Context, d daemon) string {
-	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint is enough
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the log is optional
 	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
 }
 

@@ -58,7 +58,7 @@ type Result struct {
 type procedure interface {
 	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
 	plan(ctx context.Context, r *record) error
-	// resume returns an error if this command conflicts with how an earlier command has set the machine up.
+	// resume returns an error if this command conflicts with the setup that an earlier command recorded in r.
 	resume(r *record) error
 	// prepare creates the machine's keys, data and configuration.
 	prepare(ctx context.Context, r *record) error
@@ -238,7 +238,7 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 	}
 	unlock()
 	if o.Foreground {
-		o.Timeout = 0 // giving up would stop a master that the others may need for a majority
+		o.Timeout = 0 // wait forever: a timeout would stop this master, and the other masters may need it for a majority
 	}
 	result := m.resultOf(r)
 	result.Changed = len(stopped) > 0

@@ -19,11 +19,11 @@ import (
 // who may run the next command without sudo. The cluster works without these logins, so signIn only prints its errors.
 func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
 	caller := os.Getenv("SUDO_USER")
-	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the caller has chosen where the login goes
+	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the user explicitly chose a folder that we own
 	if !isRoot() || caller == "root" || inRootsFolder {
 		caller = ""
 	}
-	if caller == "" || ownsLogins() { // with `sudo -E`, root's files would end up in the caller's home
+	if caller == "" || ownsLogins() { // skip root's login under `sudo -E`, which would write it to the invoking user's home
 		m.reportSignIn("you", m.saveLogin(r, name, secret))
 	}
 	if caller != "" {
@@ -65,9 +65,9 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 	if err != nil {
 		return err
 	}
-	uid, _ := strconv.ParseUint(who.Uid, 10, 32) // they're numbers on Unix
+	uid, _ := strconv.ParseUint(who.Uid, 10, 32) // can't fail: user and group IDs are numbers on Unix
 	gid, _ := strconv.ParseUint(who.Gid, 10, 32)
-	input, err := pipeFor(int(uid), secret) //nolint:gosec // it fits
+	input, err := pipeFor(int(uid), secret) //nolint:gosec // a user ID fits in an int
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 		cmd.Args = append(cmd.Args, "--name", name)
 	}
 	cmd.Stdin, cmd.Dir, cmd.Env = input, "/", []string{"HOME=" + who.HomeDir}
-	if !ownsLogins() { // these variables come from the invoking user
+	if !ownsLogins() { // the environment is the invoking user's, as with `sudo -E`, so pass on that user's folder settings
 		cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+os.Getenv("XDG_CONFIG_HOME"), savedlogin.FolderVariable+"="+os.Getenv(savedlogin.FolderVariable))
 	}
 	runAs(cmd, uint32(uid), uint32(gid))

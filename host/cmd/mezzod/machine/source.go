@@ -163,10 +163,10 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	documents.SkipVersions(now)
 	list := inJSON(replica.Schedulers, document.Masters, team.Schedulers{Schedulers: []team.Address{r.scheduler()}})
 	documents.All[list.Key.String()] = document.Document{Key: list.Key, Version: documents.Version, Audience: list.Audience, Data: list.Data}
-	delete(documents.All, transport.MastersKey.String()) // the leader writes it again
+	delete(documents.All, transport.MastersKey.String()) // drop the old list of masters; the new leader writes its own
 	clear(o.State.Members)
 	for id, f := range o.State.Frameworks {
-		f.Deadline = 0 // the deadline may have passed, even though the framework reconnected in time
+		f.Deadline = 0 // clear the old deadline: it may have passed, but the framework may have reconnected since the backup
 		o.State.Frameworks[id] = f
 	}
 }

@@ -21,7 +21,6 @@ import (
 )
 
 const (
-	// restartDelay is how long a daemon stays down after it has failed.
 	restartDelay = 2 * time.Second
 	// stopTimeout is how long a daemon gets to stop, before it's killed.
 	stopTimeout = 30 * time.Second
@@ -115,7 +114,7 @@ func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error
 	}
 	cmd := exec.Command(config.Program(s.machine.programs, program), append(arguments, s.machine.configFile(d))...) //nolint:noctx // stop ends it
 	cmd.Env, cmd.Stdout, cmd.Stderr = withoutLogin(os.Environ()), log, log
-	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), time.Second // a plugin may still have the output open
+	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), time.Second // don't hang if a plugin keeps the daemon's stdout open
 	pid, err := s.claim(d)
 	if err != nil {
 		return nil, err
@@ -195,7 +194,7 @@ func (s *supervisor) dismissAgent(ctx context.Context) { s.signal(ctx, agent, le
 
 func (s *supervisor) whyEnded(_ context.Context, d daemon) string {
 	const tail = 4 << 10
-	log, _ := os.ReadFile(s.logFile(d)) // on error, still return the hint
+	log, _ := os.ReadFile(s.logFile(d)) // if the log is unreadable, still return its path
 	return lastError(log[max(0, len(log)-tail):]) + "see " + s.logFile(d)
 }
 
@@ -212,7 +211,7 @@ func (s *supervisor) wait(ctx context.Context) {
 func (s *supervisor) close(ctx context.Context) (err error) {
 	close(s.closed)
 	defer s.children.Wait()
-	for _, d := range []daemon{scheduler, agent, master} { // as in stopAll
+	for _, d := range []daemon{scheduler, agent, master} { // the master is last, because the others talk to it
 		if s.keeps(d) {
 			err = errors.Join(err, s.stop(context.WithoutCancel(ctx), d))
 		}

@@ -60,7 +60,7 @@ func (m *Machine) configuredVolumeFolder() string {
 		} `hcl:"plugin,block"`
 		Rest hcl.Body `hcl:",remain"`
 	}
-	_ = hclsimple.DecodeFile(m.configFile(agent), nil, &file) // a machine must be able to leave with a broken file
+	_ = hclsimple.DecodeFile(m.configFile(agent), nil, &file) // a broken file mustn't keep the machine from leaving the cluster
 	for _, p := range file.Plugins {
 		if p.Kind == "volume" && p.Name == "local" && p.Config != nil && filepath.IsAbs(p.Config.Path) {
 			return p.Config.Path

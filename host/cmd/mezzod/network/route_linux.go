@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// kernelRoutes returns the IPv4 routes of all tables. VPNs such as Tailscale don't use the main table.
+// kernelRoutes returns the IPv4 routes of all routing tables, because VPNs such as Tailscale don't use the main table.
 func kernelRoutes() (all Routes) {
 	dump, _ := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_INET) // on error, the caller still has the interfaces' subnets
 	messages, _ := syscall.ParseNetlinkMessage(dump)

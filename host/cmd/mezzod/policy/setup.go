@@ -23,7 +23,7 @@ import (
 )
 
 // toolSetup returns the authorizer that provides the policy tools, and the shared documents that it should load. With --shared,
-// the documents come from the cluster. Otherwise, they come from the local copy kept by the daemon whose file --config names.
+// the documents come from the cluster. Otherwise, they come from a daemon's local copy, and --config selects the daemon.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {
@@ -34,7 +34,7 @@ func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, [
 		return spec, documents, err
 	}
 	documents, err := daemonDocuments(settings)
-	if errors.Is(err, fs.ErrPermission) { // users other than root can still check files
+	if errors.Is(err, fs.ErrPermission) { // only warn, so that non-root users can still check policy files
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: only root can read the daemon's shared teams and policies. If it has any, pass --shared.")
 		return spec, nil, nil
 	}

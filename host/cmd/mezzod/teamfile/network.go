@@ -41,7 +41,7 @@ func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	switch {
 	case t.LowPorts == nil:
 		t.LowPorts = before.LowPorts
-	case *t.LowPorts: // as with networks, the document stores only a restriction
+	case *t.LowPorts: // the teams document uses nil to mean "allowed", as it does for networks
 		t.LowPorts = nil
 	}
 	if !f.namesDefaultNetwork[name] {
@@ -90,7 +90,7 @@ func (c Cluster) writeNetworks(b *bytes.Buffer, name string, t team.Team) {
 	switch usual := c.newTeam(name).Networks; {
 	case t.Networks == nil && usual != nil:
 		writeAttribute(b, "networks", list([]string{anyNetwork}))
-	case t.Networks != nil: // write even the default list, or the file would grant more in a cluster without the network
+	case t.Networks != nil: // write even the default list, since a cluster with no cluster network defaults to allowing all networks
 		writeAttribute(b, "networks", list(t.Networks))
 	}
 	if may, usual := mayUseLowPorts(t), mayUseLowPorts(c.newTeam(name)); may != usual {
