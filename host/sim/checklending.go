@@ -40,7 +40,7 @@ func (f *framework) allowBorrowing(offers []*mesos.Offer, infos []*mesos.TaskInf
 	borrowed := slices.ContainsFunc(offers, lending.IsBorrowed)
 	for _, info := range infos {
 		t := f.byID[info.GetTaskId().GetValue()]
-		inExecutor := t.executor != t.id // the executor may already borrow
+		inExecutor := t.executor != t.id // a task can count as borrowing because its executor already borrows
 		interruptible := f.c.part == unawareBorrower || hasLabel(info.GetLabels(), lending.PreemptibleLabel)
 		t.mayBorrow = (borrowed || inExecutor) && interruptible
 	}

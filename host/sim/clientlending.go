@@ -24,7 +24,7 @@ const (
 func (p part) owns() bool    { return p == requestingOwner || p == silentOwner }
 func (p part) borrows() bool { return p == awareBorrower || p == unawareBorrower }
 
-// pieceCPUs is the usual size of the pieces in requests.
+// pieceCPUs is the usual size of a piece. A request asks for a number of equal pieces, each enough for one task.
 const pieceCPUs resource.Scalar = 500
 
 // demand is what an owner wants to run.
@@ -77,7 +77,7 @@ func trueLabel(key string) *mesos.Labels {
 // changeDemand sometimes changes an owner's demand at random. It then tells the master what the owner is missing.
 func (s *client) changeDemand() {
 	switch n := s.w.rng.IntN(100); {
-	case s.w.now < time.Second: // borrowers go first
+	case s.w.now < time.Second: // ask for nothing yet, so that the borrowers can launch first
 	case s.demand.cpus == 0 && n < 60:
 		s.want(pieceCPUs * resource.Scalar(1+s.w.rng.IntN(2*int(s.w.lending.guarantee))))
 		s.demand.unused = s.w.chance(0.1)
@@ -96,7 +96,7 @@ func (s *client) want(cpus resource.Scalar) {
 	s.demand = demand{cpus: cpus, piece: pieceCPUs, tasks: map[*task]resource.Scalar{}, announced: -1}
 }
 
-// announce tells the master what an owner is missing, if that has changed.
+// announce tells the master how many cpus an owner still needs, if that number has changed.
 func (s *client) announce() {
 	missing, before := s.demand.missing(), s.demand.announced
 	if missing == before || !s.subscribed {

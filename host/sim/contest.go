@@ -70,7 +70,7 @@ func (w *world) checkNoHoarding(requester, rival *client) {
 	room := pieceCPUs * resource.Scalar(len(services))
 	half := resource.Scalar(len(w.machines)) * lendingMachineCPUs * 1000 / 2
 	if room-pieceCPUs <= half {
-		return // a request that is below its share may wait for as long as it takes
+		return // the request may be within the fair share, and then it may hold resources indefinitely
 	}
 	requester.want(room)
 	requester.demand.unused = true

@@ -30,11 +30,11 @@ var lendingFaults = []fault{
 	{"drain announced", (*world).announceDrain}, // drains cause notices too
 }
 
-// lendingRun is the state of a run that lends.
+// lendingRun is the state of a simulation run with lending.
 type lendingRun struct {
 	guarantee float64 // the owner's guaranteed cpus at the start and the end
 	terms     lending.Terms
-	// shortestNotice is the shortest notice period that the terms have had so far.
+	// shortestNotice is the shortest notice period that the lending terms have specified so far in this run.
 	shortestNotice time.Duration
 	stage          stage
 }

@@ -31,7 +31,7 @@ func (w *world) reclaim() {
 		owner.announce()
 		w.runFor(checkEvery)
 		why := w.waiter().Text
-		if strings.Contains(why, "nothing is taken back for another") { // it's backing off, because it left resources unused
+		if strings.Contains(why, "nothing is taken back for another") { // the request is backing off after unused offers, so allow more time
 			end = min(w.now+reclaimTimeout, latest)
 		}
 		if w.now > end {

@@ -18,7 +18,7 @@ type lastGood struct {
 	schema  *pluginv1.Block
 }
 
-// keptProgram holds a new process's program, until the plugin adopts the program or the process ends.
+// keptProgram holds the program that a new process runs, until Plugin.keep records it as the last good one or the process ends.
 type keptProgram struct{ atomic.Pointer[process.Kept] }
 
 func (k *keptProgram) release() {

@@ -13,7 +13,7 @@ func (h *Host) SetLeading(leading bool) {
 	h.options.sharing.change(func(r *document.Rights) { r.Leading = leading })
 }
 
-// SetAgentID lets the agent's plugins write the entry for the given agent ID. It does nothing if the ID is empty or unchanged.
+// SetAgentID lets the agent's plugins write that agent's entry in the shared documents. It does nothing if id is empty or unchanged.
 func (h *Host) SetAgentID(id string) {
 	entry := document.AgentEntry(id)
 	if id != "" && entry != h.options.sharing.rightsOf(kind.Kind{Agent: true}).Entry {

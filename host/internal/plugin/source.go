@@ -22,7 +22,7 @@ func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	case o.RequireChecksum && s.Version == s.Source.Version && s.Source.Pins == nil:
 		return s, s.at("version", fmt.Errorf("version %s isn't in the lock file: run `mezzo plugin lock FILE`", s.Version))
 	}
-	if err := os.MkdirAll(o.DataDir, 0o711); err != nil { //nolint:gosec // plugins run as other users
+	if err := os.MkdirAll(o.DataDir, 0o711); err != nil { //nolint:gosec // plugins run as other users and must be able to enter it
 		return s, err
 	}
 	program, err := s.Source.Get(ctx, Cache(o.DataDir), s.Version)

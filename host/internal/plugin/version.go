@@ -28,7 +28,7 @@ const (
 // Choice is a version that a plugin was told to run.
 type Choice struct {
 	Version string `json:"version"`
-	// Time is zero for the configured version.
+	// Time is when the version was chosen. It's zero if the version comes from the configuration.
 	Time time.Time `json:"time,omitzero"`
 	// RolledBackFrom is the version that was running before, if a rollback chose this version.
 	RolledBackFrom string `json:"rolled_back_from,omitempty"`

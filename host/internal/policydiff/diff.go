@@ -176,7 +176,7 @@ func (d *Diff) Tasks(ctx context.Context, open func() (io.ReadCloser, error)) {
 			}
 		}
 	}
-	if err != nil && err != io.EOF { //nolint:errorlint // one that wraps it is a lost connection
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF means that the connection was lost
 		d.report.TasksError = err.Error()
 	}
 }

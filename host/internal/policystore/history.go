@@ -56,7 +56,7 @@ type State struct {
 	// History has the latest pushes, newest first.
 	History []Push
 
-	// versions has the versions of the documents that exist.
+	// versions maps each existing document to its version, so that a write can detect a conflict.
 	versions map[document.Key]uint64
 }
 

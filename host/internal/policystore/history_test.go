@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// pushed returns the state after a push, and checks that its changes replace the versions that exist.
+// pushed returns the state after a push. It checks that each change expects its document's current version.
 func pushed(t *testing.T, s State, files policyset.Set) State {
 	t.Helper()
 	changes, err := s.Changes(files, Push{By: "ann", At: time.Now()})

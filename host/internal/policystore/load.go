@@ -84,7 +84,7 @@ func (s State) Previous() (Push, error) {
 	return s.History[1], nil
 }
 
-// Keys returns the documents that later pushes and rollbacks read or write.
+// Keys returns the keys of the documents that the next push writes: the active policies, the history, and that push's files.
 func (s State) Keys() []document.Key {
 	next := Push{Number: s.nextNumber()}
 	return []document.Key{s.Authorizer.Key(), s.Authorizer.historyKey(), s.Authorizer.filesKey(next)}

@@ -49,7 +49,7 @@ func Grants(files policyset.Set) (warnings []string) {
 	for _, name := range files.Names() {
 		var named []string
 		switch ext := path.Ext(name); {
-		case path.Dir(name) != ".": // data in a subfolder is nested under the folder's name
+		case path.Dir(name) != ".": // data in a subfolder is nested under the folder's name, so it can't set admins or teams
 		case ext == ".json":
 			named = namedInJSON(files[name])
 		case ext != ".rego" && listsInYAML.MatchString(files[name]):

@@ -20,7 +20,7 @@ type Plan struct {
 	NameVariable string `json:"name_variable,omitempty"`
 	// Scheduler is an IP address and a port to connect to.
 	Scheduler string `json:"scheduler,omitempty"`
-	// Peer is the IP address of a container that listens on no port.
+	// Peer is the IP address of another container to reach. That container doesn't listen on any port.
 	Peer string `json:"peer,omitempty"`
 }
 

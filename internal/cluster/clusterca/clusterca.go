@@ -38,14 +38,14 @@ func digits(fingerprint string) string {
 func Fetch(ctx context.Context, address string) (*x509.Certificate, error) {
 	dialer := tls.Dialer{
 		NetDialer: &net.Dialer{Timeout: fetchTimeout},
-		Config:    &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}, //nolint:gosec // nothing is sent
+		Config:    &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}, //nolint:gosec // we send no data; callers check the CA
 	}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("get the CA from %s: %w", address, err)
 	}
 	defer conn.Close()
-	chain := conn.(*tls.Conn).ConnectionState().PeerCertificates //nolint:forcetypeassert // tls.Dialer promises it
+	chain := conn.(*tls.Conn).ConnectionState().PeerCertificates //nolint:forcetypeassert // tls.Dialer always returns a *tls.Conn
 	ca := chain[len(chain)-1]
 	if len(chain) < 2 || chain[len(chain)-2].CheckSignatureFrom(ca) != nil {
 		return nil, fmt.Errorf("get the CA from %s: %w", address, ErrNotShown)

@@ -11,7 +11,7 @@ import (
 // maxRows limits the number of keys in a period. Tenants choose the names in keys, and must not be able to exhaust memory.
 const maxRows = 1000
 
-// Key says who has used something.
+// Key identifies who used the resources.
 type Key[K any] interface {
 	Compare(other K) int
 	// Overflow returns the key to use instead if a period has no room for more rows. Tenants must not be able to create many such keys.
@@ -22,7 +22,7 @@ type Key[K any] interface {
 // Methods never modify their receiver, but their results share memory with it.
 type Ledger[K Key[K]] []Period[K]
 
-// Period has what was used from Start until just before End.
+// Period holds the usage from Start up to, but not including, End.
 type Period[K Key[K]] struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`

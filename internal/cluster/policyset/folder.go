@@ -32,7 +32,7 @@ func (s Set) add(folder fs.FS, name string) error {
 		return err
 	}
 	for _, e := range entries {
-		if Ignored(e.Name(), true) { // an editor's lock file is a hidden, dangling symlink
+		if Ignored(e.Name(), true) { // skip hidden files before opening them: an editor's lock file is a dangling symlink
 			continue
 		}
 		if err := s.add(folder, path.Join(name, e.Name())); err != nil {

@@ -62,12 +62,12 @@ func (s Set) Encode() ([]byte, error) {
 	return json.Marshal(encoded{Files: s})
 }
 
-// Names returns the names of the files, in the order of a walk through their folder.
+// Names returns the file names in the order that a directory walk would visit them.
 func (s Set) Names() []string {
 	return slices.SortedFunc(maps.Keys(s), func(a, b string) int { return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/")) })
 }
 
-// Revision identifies the policies and their data. Tests don't count, because they decide nothing.
+// Revision identifies the policies and their data. It ignores test files, because they don't affect decisions.
 func (s Set) Revision() string { return Revision(s) }
 
 // Revision identifies the policies and data of several sets that are loaded together.

@@ -52,7 +52,7 @@ func (c Client) List(ctx context.Context) (all []Summary, err error) {
 	return all, err
 }
 
-// LeaderPolicies returns the revision of the policies that the leader uses. It works with the recovery token.
+// LeaderPolicies returns the revision of the policies that the leader uses. Even a caller with only the recovery token may call it.
 func (c Client) LeaderPolicies(ctx context.Context) (string, error) {
 	resp, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: Path})
 	if err != nil {

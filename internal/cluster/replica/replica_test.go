@@ -68,7 +68,7 @@ func anyUpdate(t *rapid.T) document.Update {
 	return u
 }
 
-// However many updates a reader skips, and even if versions go back, it ends up with the documents that match.
+// A reader ends up with exactly the matching documents, even if it skips updates or versions go backward.
 func TestReadersCatchUp(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -39,7 +39,7 @@ type Team struct {
 	Viewers []string `json:"viewers,omitempty"`
 	// Deployers maps each principal or group to the names of the jobs that it may deploy. A name that ends with * is a prefix.
 	Deployers map[string][]string `json:"deployers,omitempty"`
-	// Balancers may only get endpoints. The list has the same format as Members.
+	// Balancers are load balancers, which may only read the endpoints of the team's jobs. The list has the same format as Members.
 	Balancers []string `json:"balancers,omitempty"`
 	// DNS lets all teams look up the addresses of this team's jobs.
 	DNS bool `json:"dns,omitempty"`
@@ -47,7 +47,7 @@ type Team struct {
 	Role string `json:"role,omitempty"`
 	// User is the default user for the team's tasks.
 	User string `json:"user,omitempty"`
-	// PersonalUsers runs each job under the machine's user account that has the same name as the person who starts the job.
+	// PersonalUsers runs each job as the OS user with the same name as the person who started the job.
 	PersonalUsers bool `json:"personal_users,omitempty"`
 	// DefaultNetwork is for jobs that don't name a network, even those without an image. It overrides the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
@@ -106,7 +106,7 @@ func MatchesJob(pattern, job string) bool {
 // Default is the name of a new cluster's first team.
 const Default = "default"
 
-// Nobody is a team's default user on the machines.
+// Nobody is the OS user that a team's tasks run as by default.
 const Nobody = "nobody"
 
 // First returns the teams of a new cluster. There is one administrator, who is also the only member of the Default team.

@@ -24,7 +24,7 @@ type Hash struct {
 // SlowHash hashes a secret that a person has chosen. Such secrets can be guessed, so each guess has to be expensive.
 func SlowHash(secret string) Hash { return newHash(secret, slowIterations) }
 
-// QuickHash returns a hash that takes no time to check. Store it only if the secret is random.
+// QuickHash returns a hash that is fast to check, and so fast to brute-force. Store it only if the secret is random.
 func QuickHash(secret string) Hash { return newHash(secret, 1) }
 
 func newHash(secret string, iterations int) Hash {
@@ -35,7 +35,7 @@ func newHash(secret string, iterations int) Hash {
 }
 
 func (h Hash) sum(secret string) []byte {
-	sum, _ := pbkdf2.Key(sha256.New, secret, h.Salt, h.Iterations, sha256.Size) // the sizes are valid
+	sum, _ := pbkdf2.Key(sha256.New, secret, h.Salt, h.Iterations, sha256.Size) // can't fail: the salt and key sizes are valid
 	return sum
 }
 

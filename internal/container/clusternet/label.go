@@ -10,7 +10,7 @@ import (
 // maxItems limits the number of entries in a label, because every entry on an agent makes all launches there a little slower.
 const maxItems = 1024
 
-// Labels is what a task's labels ask of the network.
+// Labels holds a task's parsed network labels.
 type Labels struct {
 	Exposures []Exposure
 	Routed    []uint16

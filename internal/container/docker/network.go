@@ -34,7 +34,7 @@ func (o *Options) host(value string) error {
 		return errHost
 	}
 	ip, err := netip.ParseAddr(address)
-	if address != "host-gateway" && (err != nil || ip.Zone() != "") { // an IPv6 zone can contain any text
+	if address != "host-gateway" && (err != nil || ip.Zone() != "") { // reject IPv6 zones, which can contain any text
 		return errHost
 	}
 	o.Hosts = append(o.Hosts, Host{Name: name, Address: ip})

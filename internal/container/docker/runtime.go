@@ -20,8 +20,8 @@ func (o *Options) runtime(value string) error {
 	return nil
 }
 
-// runtime sets RuntimeLabel. The task also keeps its Docker parameter, so that an agent without the runtime refuses the
-// task. Such an agent would just ignore the label.
+// runtime sets RuntimeLabel. An agent that lacks the runtime would just ignore the label, so the task also keeps its
+// Docker parameter, which makes such an agent refuse the task.
 func (t *translation) runtime(value string) {
 	var o Options
 	if o.runtime(value) == nil && o.Runtime != "" && !t.labels[RuntimeLabel] {

@@ -60,7 +60,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	case err == nil:
 		status, output := initproto.ParseProbeReply(reply.Body)
 		return isolator.CheckResult{Exit: isolator.ExitOf(int(status)), Output: strings.ToValidUTF8(output, "")}, nil
-	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an earlier release started the container
+	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an older mezzo-init can't return output, so retry without it
 		request.KeepOutput = false
 		return c.check(ctx, request)
 	case reply.Kind == initproto.Failed, errors.Is(err, syscall.EAGAIN): // EAGAIN means that the container is hung
@@ -73,7 +73,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	v := visit{request: isolator.EnterRequest{Container: request.Container, ID: "check-" + rand.Text(), Identity: request.Identity}}
 	defer v.closeFiles()
-	if !request.Quiet { // discard the output if the task has tampered with the file
+	if !request.Quiet { // append the output to the task's stderr file, or discard it if the task has tampered with that file
 		var stderr *os.File
 		err := r.Look(ctx, request.Tenant, func() error {
 			stderr, _ = plainfile.OpenOwn(filepath.Join(c.Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)

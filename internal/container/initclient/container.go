@@ -93,7 +93,7 @@ type Container struct {
 	gone  atomic.Bool // First.Wait has succeeded
 
 	mu      sync.Mutex
-	socket  *os.File   // the start socket, until the command is released
+	socket  *os.File   // the start socket; open until the command is released (allowed to start)
 	ready   bool       // mezzo-init has set everything up
 	started bool       // this runtime has released the command
 	kept    []*os.File // see Keep
@@ -196,14 +196,14 @@ func (c *Container) settle(ctx context.Context) bool {
 	if c.released(ctx) || c.First == nil {
 		return c.released(ctx)
 	}
-	// The process records the release before it runs the command, and can't record anything once it's killed. So after
-	// Kill, the result of released is final, even if the process is slow to exit.
+	// The process writes Released to the status file before it runs the command, and can't write anything once it's killed.
+	// So after Kill, the result of c.released is final, even if the process is slow to exit.
 	c.Kill()
 	return c.released(ctx)
 }
 
-// released reports whether the command was allowed to start, according to the status file. If the file is gone, released returns true
-// if mezzo-init is still running when ctx ends. That works because an unreleased mezzo-init exits almost at once when its runtime dies.
+// released reports whether the status file says that the command was allowed to start. If the file is gone, a mezzo-init that still runs
+// when ctx ends counts as released, because an unreleased mezzo-init exits almost at once when its runtime dies.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()

@@ -100,7 +100,7 @@ func (c *Container) converseNow(ctx context.Context, f func(*Conversation) error
 		return err
 	}
 	defer func() {
-		_ = conn.Close() // the reply already says whether the request succeeded
+		_ = conn.Close() // a Close error is harmless: the reply already says whether the request succeeded
 		for _, fd := range conn.received {
 			_ = syscall.Close(fd)
 		}

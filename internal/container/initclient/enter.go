@@ -32,11 +32,11 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 			return isolator.ExitStatus{}, Final(fmt.Errorf("connect to the command's streams: %w", err))
 		}
 	}
-	var typed *os.File // the terminal's input, which we must copy: mezzo-init reads the socket only if there's no terminal
+	var typed *os.File // terminal input, which we forward: mezzo-init reads the stdin socket only if there's no terminal
 	if request.Terminal != nil && v.files[0] != nil {
 		typed, v.files[0] = v.files[0], nil
 		defer closeFiles(typed)
-		defer syscall.Shutdown(int(typed.Fd()), syscall.SHUT_RDWR) //nolint:errcheck // it ends a read that is waiting
+		defer syscall.Shutdown(int(typed.Fd()), syscall.SHUT_RDWR) //nolint:errcheck // this only unblocks typeFrom's pending read
 	}
 	status, err := r.visit(ctx, &v, func(session *Container) {
 		if started(session.Pid); typed != nil {
@@ -100,7 +100,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	defer context.AfterFunc(ctx, s.Kill)()
 	plan, err := v.plan(ctx, s)
 	if err == nil {
-		_, _ = s.socket.Write(initproto.AppendPlan(nil, plan)) // if this fails, mezzo-init has ended
+		_, _ = s.socket.Write(initproto.AppendPlan(nil, plan)) // a write fails only if mezzo-init has ended, which release reports
 		if v.note, v.request.Command = nil, (isolator.Command{}); v.planned != nil {
 			v.planned()
 		}
@@ -112,7 +112,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	}
 	started(s)
 	var b [1]byte
-	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // this reply comes a millisecond before mezzo-init exits
+	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // ReplyEnded saves waiting a millisecond for mezzo-init to exit
 		if err := s.await(r.ctx); err != nil {
 			return none, err
 		}

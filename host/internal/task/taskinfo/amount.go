@@ -35,7 +35,7 @@ func AmountsOf(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) Amounts {
 	return a
 }
 
-// LimitsOf returns the total resources of a task and its executor. Where a task's limit is above its request, the limit counts.
+// LimitsOf returns the total resources of a task and its executor. It uses the task's limit for a resource if that exceeds the request.
 func LimitsOf(task *mesos.TaskInfo) Amounts {
 	a := AmountsOf(nil, task)
 	for name, limit := range task.GetLimits() {

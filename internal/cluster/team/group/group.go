@@ -62,7 +62,7 @@ type About struct {
 	// SharedTeams is set if the scheduler follows the shared teams. Teams is their revision, once the scheduler has received them.
 	SharedTeams bool   `json:"shared_teams,omitempty"`
 	Teams       string `json:"teams,omitempty"`
-	// TeamBlocks is a revision of the team blocks, admins and monitors in the scheduler's configuration. It's empty if there are none.
+	// TeamBlocks is a hash of the team blocks, admins and monitors in the scheduler's configuration. It's empty if there are none.
 	TeamBlocks string `json:"team_blocks,omitempty"`
 	// Unencrypted is set if the scheduler stores secrets in plain text.
 	Unencrypted bool `json:"unencrypted,omitempty"`
