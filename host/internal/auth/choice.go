@@ -41,7 +41,7 @@ func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework
 	disk := resource.Resource{Name: "disk", Reservations: []resource.Reservation{
 		{Type: resource.Dynamic, Role: f.Roles[0], Principal: f.Principal, HasPrincipal: f.Principal != ""},
 	}}
-	disk.Scalar, _ = resource.Whole(1) // it's in range
+	disk.Scalar, _ = resource.Whole(1) // can't fail: 1 is in range
 	v, err := c.Decide(ctx, who, authorizer.ReserveResources, &Resource{Resource: disk, Framework: f})
 	if denied, reason := v.Denied(); err == nil && denied >= 0 {
 		return cmp.Or(reason, "policies don't allow reserve_resources"), nil
@@ -79,7 +79,7 @@ func (q *chooser) users(ctx context.Context, own string) []string {
 	}
 	named := q.constants(ctx, authorizer.RunTask)
 	if len(registers) > 0 && len(named["agent_id"])+len(named["os_version"]) > 0 {
-		return nil // the framework's user may be allowed on the agent that the task gets
+		return nil // the policy depends on the agent, so the requested user may still be allowed; suggest no others
 	}
 	others := slices.Concat(named["user"], named["framework.user"], q.constants(ctx, authorizer.RegisterFramework)["user"])
 	if len(others) == 0 { // the policies name no users, so try the usual ones

@@ -38,7 +38,7 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 		if err != nil {
 			return false, fmt.Errorf("%w: %w", ErrCantAuthenticate, err)
 		}
-		defer done() //nolint:gocritic,revive // all three turns last until the hash is computed
+		defer done() //nolint:gocritic,revive // hold all three slots until the hash is computed
 		if quick := c.quickest(who.principal, hash); !quick.Slow() {
 			return quick.Matches(secret), nil
 		}

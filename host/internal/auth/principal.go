@@ -19,7 +19,7 @@ type Principal = server.Principal
 var Anonymous = Principal{}
 
 // GuestName is the principal for clients that allow_anonymous admits without credentials. Nobody can sign in under this
-// name. Unlike Anonymous, a guest counts as authenticated, because older policies let unauthenticated clients do everything.
+// name. Unlike Anonymous, a guest counts as authenticated. Otherwise, older policies would let guests do everything.
 const GuestName = "mezzo:anonymous"
 
 // Limits on a principal's size, in bytes. They're needed because a principal is copied into every authorizer request, and into a header

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// LoginRevisions computes the Logins and Secrets fields of replica.Revisions. If the HMAC key is empty, so is the secrets result.
+// LoginRevisions computes the Logins and Secrets fields of replica.Revisions. If the HMAC key is empty, secrets is "".
 func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 	var allLogins, allSecrets []string
 	chain, _ := a.(Chain)
@@ -36,7 +36,7 @@ func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 // revisions hashes the logins and the secrets. The results don't depend on the file's layout or the order of its entries.
 func (b *Basic) revisions(key []byte) (logins, secrets string) {
 	all, names, mac := b.secrets.Get(), sha256.New(), hmac.New(sha256.New, key)
-	_, _ = fmt.Fprintln(mac, "mezzo revision of secrets") // the key has other uses, too
+	_, _ = fmt.Fprintln(mac, "mezzo revision of secrets") // domain separation: the key is also used for other purposes
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		_, _ = fmt.Fprintf(names, "%q %q\n", name, slices.Sorted(slices.Values(all[name].groups)))
 		_, _ = fmt.Fprintf(mac, "%q %x\n", name, all[name].hash)

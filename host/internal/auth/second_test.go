@@ -23,7 +23,7 @@ func (leisurely) Authorize(context.Context, authorizer.Request) (authorizer.Answ
 func TestQuestionsGoAheadOfWaitingRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // requests outlive their callers
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // let the authorizer's requests finish, since they outlive their callers
 		control, who := auth.NewControl(leisurely{}), auth.Principal{Name: "greedy"}
 		for range 100 {
 			go func() { _ = control.CheckRead(t.Context(), who, "/") }()

@@ -32,7 +32,7 @@ func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.De
 			reason = d.Reason
 		case trust != containerizer.InNamespace || d.Reason == "":
 		case !slices.ContainsFunc(strings.Split(d.Reason, "; "), func(part string) bool { return !strings.Contains(reason, part) }):
-			reason = d.Reason // the earlier reasons were about the user, which a namespace would solve
+			reason = d.Reason // keep only the reasons that still apply in a user namespace
 		default:
 			reason += ". In a user namespace: " + d.Reason
 		}

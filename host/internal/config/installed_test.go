@@ -2,7 +2,8 @@ package config
 
 import "testing"
 
-// A task could stop a plugin that runs as its user. So in the installed configurations, plugins have a user of their own or need root.
+// A task could kill a plugin that runs as the same user. So in the installed configurations, each plugin gets its own
+// user, unless it needs root.
 func TestInstalledPluginsShareNoUserWithTasks(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"master.hcl", "agent.hcl"} {

@@ -85,7 +85,7 @@ func overrideAll(body *hclsyntax.Body) {
 	}
 }
 
-// overridden applies the override function to a plugin's config block and all its nested blocks, and returns the result.
+// overridden calls override on a plugin's config block and all its nested blocks, and returns the result.
 func overridden(body hcl.Body, schema *pluginv1.Block) *hclsyntax.Body {
 	written, ok := body.(*hclsyntax.Body)
 	if !ok {

@@ -99,7 +99,7 @@ func TestEffectiveHidesSecrets(t *testing.T) {
 	}}.check(t)
 }
 
-// If you add a new kind of block, add a line for it to Effective.
+// If you add a new kind of block, also list it in Settings.Effective.
 func TestEffectiveHasEverySetting(t *testing.T) {
 	t.Parallel()
 	got := shownFolder(t, `master { data_dir = "/m" ; rate_limit "a" {} ; tls { cert_file = "/a" ; key_file = "/a" ; ca_file = "/a" } }`,

@@ -10,7 +10,7 @@ import (
 )
 
 // Lock files of format 2 can be read without losing any field. This test isn't in promise_test.go, because that file
-// also runs in old commits that lack the format.
+// is also run against old commits, which don't have format 2.
 func TestPromisedLockWithSources(t *testing.T) {
 	t.Parallel()
 	promisedLock(t, "lock-with-sources", Lock{Format: lockFormatSources, Plugins: map[string]Locked{LockKey("hook", "site"): {

@@ -17,13 +17,13 @@ import (
 type Settings struct {
 	// Files are the files read, in order.
 	Files []string
-	// Master is nil without a master block, and Agent without an agent block.
+	// Master is nil if there's no master block, and Agent is nil if there's no agent block.
 	Master *Master
 	Agent  *Agent
 	// Plugins are in the order of the files. Isolators run in this order.
 	Plugins []Plugin
 	Log     Log
-	Tracing *Tracing // nil without the block
+	Tracing *Tracing // nil if there's no tracing block
 	// Warnings are messages to log at every start, such as a warning that `insecure` leaves a listener unprotected.
 	Warnings []string
 
@@ -104,7 +104,7 @@ type Master struct {
 	// AuditSize is the disk space for audit records in data_dir. It must be at least 16MiB. See docs/security.md#the-audit-trail.
 	AuditSize int64
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
-	// and an agent in one configuration need the same.
+	// and an agent in the same configuration must use the same folder.
 	PluginDir string
 	// Insecure allows listening beyond loopback without TLS and authentication, and lets agents connect over TCP without TLS.
 	Insecure       bool
@@ -155,8 +155,8 @@ type Master struct {
 	AgentReregisterTimeout time.Duration
 	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
 	ExplicitReregisterTimeout bool
-	// OfferTimeout is how long a framework may keep an offer without answering it. After that, other frameworks get offers first. "0s"
-	// means forever, as in Mesos.
+	// OfferTimeout is how long a framework may keep an offer without answering it. After that, the offer is rescinded, and other
+	// frameworks get offers first. "0s" means forever, as in Mesos.
 	OfferTimeout time.Duration
 	// MaxCompletedFrameworks is how many completed frameworks to remember. If there are more, the master picks the
 	// principal that has the most, and forgets that principal's oldest framework.
@@ -177,7 +177,7 @@ type Master struct {
 	// DisabledEndpoints are paths that answer with status 403, such as ["/files/debug"]. Calls at /api/v1 can still return the same
 	// data: use policies to protect it.
 	DisabledEndpoints []string
-	// Weights are default weights for roles, such as { "eng/web" = 2 }. A weight that an operator sets wins. See docs/quota.md.
+	// Weights are default weights for roles, such as { "eng/web" = 2 }. Operators can override them at run time. See docs/quota.md.
 	Weights map[string]float64
 	// MaxPrincipalMemory is how much of the master's memory one principal's frameworks and tasks can use. By default, it's a quarter of the
 	// machine's memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB holds about
@@ -216,7 +216,7 @@ type Agent struct {
 	// subfolder of the temporary folder for other users, and `runtime` in work_dir on Windows.
 	RuntimeDir string
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
-	// and an agent in one configuration need the same.
+	// and an agent in the same configuration must use the same folder.
 	PluginDir string
 	// Insecure allows listening beyond loopback without TLS and authentication, and TCP connections to masters without TLS.
 	Insecure       bool

@@ -53,7 +53,7 @@ func Found(m Machine) (Cluster, error) {
 	if err := m.foundAgent(ca); err != nil {
 		return Cluster{}, fmt.Errorf("create the agent's certificate: %w", err)
 	}
-	data, err := json.Marshal(ca) //nolint:gosec // the document is private
+	data, err := json.Marshal(ca) //nolint:gosec // the key is meant to be stored, in a private document
 	return Cluster{Fingerprint: clusterca.Fingerprint(cert), CA: document.Change{Key: join.CAKey, Audience: document.Private, Data: data}}, err
 }
 

@@ -86,7 +86,7 @@ func (m Machine) connect(ctx context.Context, t *Token) (*session, error) {
 		}
 	}
 	if s := store(m.WorkDir); s.Exists() {
-		cas, _ := tlsconfig.ReadCAs(s.CAFile) // without CAs, the certificate is useless
+		cas, _ := tlsconfig.ReadCAs(s.CAFile) // if the CAs are unreadable, the old certificate is useless, so allow the join
 		if len(cas) > 0 && !slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, t.Fingerprint) }) {
 			return nil, fmt.Errorf("this machine belongs to another cluster, as %s shows: run `mezzo cluster leave` first", s.File)
 		}

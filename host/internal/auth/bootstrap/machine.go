@@ -100,7 +100,7 @@ func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P25
 
 // makeMasterFolders creates the folders for a master's secrets, and checks that no other user can change them.
 func (m Machine) makeMasterFolders() error {
-	for _, parent := range []string{filepath.Dir(m.TLSDir), filepath.Dir(m.KeyFile)} { // plugins and tasks may have subfolders here
+	for _, parent := range []string{filepath.Dir(m.TLSDir), filepath.Dir(m.KeyFile)} { // 0755, so plugins and tasks can reach subfolders
 		if err := ownfolder.Make("the master's folder", parent, 0o755); err != nil {
 			return err
 		}

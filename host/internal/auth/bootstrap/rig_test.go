@@ -158,9 +158,9 @@ func startAgent(t *testing.T, m Machine, master string) *process {
 }`, freeAddresses(t, nextHost(), 1)[0], m.WorkDir, shortDir(t), master)).start()
 }
 
-// shortDir returns a folder for sockets, whose paths have a maximum length.
+// shortDir returns a folder with a short path, because the length of a socket's path is limited.
 func shortDir(t *testing.T) string {
-	dir := must(os.MkdirTemp("", "run")) //nolint:usetesting // t.TempDir has the test's name in it
+	dir := must(os.MkdirTemp("", "run")) //nolint:usetesting // t.TempDir includes the test's name, which can make a socket path too long
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	check(t, os.Chmod(dir, 0o711))
 	return dir
@@ -256,7 +256,7 @@ func (m *master) token(role join.Role, uses int, ttl time.Duration) *Token {
 	return must(ParseToken(must(CreateToken(m.t.Context(), m.client(), TokenOptions{Role: role, Uses: uses, TTL: ttl})).String()))
 }
 
-// add joins a new master, and makes it a member.
+// add enrolls and starts a new master, and adds it to the Raft cluster.
 func (m *master) add() *master {
 	next := newMaster(m.t, "720h")
 	must(Join(m.t.Context(), m.token(join.MasterRole, 1, time.Hour), next.Machine))

@@ -75,7 +75,7 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 		var cluster join.Cluster
 		resp, err := unverified.call(ctx, http.MethodGet, master, join.ClusterPath, nil, &cluster)
 		if refused, ok := errors.AsType[refusedError](err); ok {
-			return refused.error // an unverified server's refusal isn't final
+			return refused.error // the server is unverified, so unwrap its refusal and try the next master
 		}
 		if err != nil {
 			return err

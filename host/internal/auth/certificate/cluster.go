@@ -118,7 +118,7 @@ func ReadKey(path string) (*ecdsa.PrivateKey, error) {
 		return nil, err
 	}
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // other blocks aren't keys
+		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // skip blocks that don't parse, such as certificates
 		if key, ok := parsed.(*ecdsa.PrivateKey); ok {
 			return key, nil
 		}

@@ -31,7 +31,7 @@ func TestKeysRotate(t *testing.T) {
 		{24 * time.Hour, time.Minute, "0 retired, 1 current, 2 next"},
 		{25 * time.Hour, time.Minute, "0 retired, 1 current, 2 next"}, // key 0's one-hour tokens may still be valid
 		{25*time.Hour + 2*time.Minute, time.Minute, "1 current, 2 next"},
-		{1000 * time.Hour, time.Minute, "1 retired, 2 current, 3 next"}, // after a long time without a leader, a published key signs
+		{1000 * time.Hour, time.Minute, "1 retired, 2 current, 3 next"}, // even after a long outage, the published Next key becomes Current
 	} {
 		r.maintain(Settings{TokenLifetime: step.tokenLifetime, KeyLifetime: 24 * time.Hour}, start.Add(step.at))
 		var got []string

@@ -61,7 +61,7 @@ func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r
 	case r.Audience == "":
 		return nil, refuse("the audience is empty")
 	}
-	// Charge for the task's size: the request is short, but decoding the task can take a lot of memory.
+	// Ask the gate for as much memory as the task's size. The request is short, but decoding the task can take a lot of memory.
 	ticket, err := i.Gate.Await(ctx, admit.Agents, a.Principal+" (tokens)", int64(size))
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (i *Issuer) sign(ctx context.Context, c *claims) (link.Token, error) {
 	if err != nil {
 		return link.Token{}, err
 	}
-	if !i.Leader().Ready { // a new leader may have dropped the key
+	if !i.Leader().Ready { // don't sign after losing leadership, because the new leader may have dropped the key
 		return link.Token{}, replica.ErrNoLeader
 	}
 	c.Issuer, c.Subject, c.ID = i.name(r), c.subject(), rand.Text()

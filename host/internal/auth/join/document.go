@@ -123,7 +123,7 @@ func edit[T any](ctx context.Context, documents *replica.Replica, key document.K
 			return err
 		}
 		select {
-		case <-changed: // the other writer's version has arrived
+		case <-changed: // the conflicting write has reached this replica, so retry
 		case <-ctx.Done():
 			return ctx.Err()
 		}

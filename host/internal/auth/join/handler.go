@@ -51,7 +51,7 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 	action, token, err := a.decide(req, csr)
 	entry := auth.Entry{Principal: auth.Principal{Name: "join-token:" + token}, Address: r.RemoteAddr, Action: action, Object: nameFor(csr)}
 	if err != nil {
-		if entry.Denied = err.Error(); token != "" { // unauthenticated clients must not fill the log
+		if entry.Denied = err.Error(); token != "" { // audit only authentic tokens, so strangers can't fill the log
 			audit.Record(r.Context(), entry)
 		}
 		http.Error(w, entry.Denied, http.StatusForbidden)

@@ -35,7 +35,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// master serves the latest Authority over HTTPS.
+// master is an HTTPS server for an Authority. Each restart replaces the Authority.
 type master struct {
 	atomic.Pointer[Authority]
 	t      *testing.T
@@ -152,7 +152,7 @@ func TestRequestChoosesNothing(t *testing.T) {
 	}
 }
 
-// Each restart also stands in for a different master, because only the join key carries over.
+// Only the join keys survive a restart, so each restart also tests a switch to a different master.
 func TestNameOutlastsTokensAndKeys(t *testing.T) {
 	t.Parallel()
 	m := newMaster(t)

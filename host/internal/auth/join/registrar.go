@@ -39,7 +39,7 @@ type Cluster struct {
 
 // Application is a request to enroll a machine with a token from `mezzo cluster token`. Its CSRs are in DER.
 type Application struct {
-	Token  string `json:"token"` // the ID
+	Token  string `json:"token"` // the token's ID
 	Secret []byte `json:"secret"`
 	// CSR is for the agent's key, which identifies the machine.
 	CSR []byte `json:"csr"`
@@ -166,7 +166,7 @@ func (g *Registrar) count(ctx context.Context, id, name string) error {
 	g.counting.Lock()
 	defer g.counting.Unlock()
 	return edit(ctx, g.Authority.documents, TokensKey, func(t *Tokens) error {
-		grant := t.ByID[id] // a deleted token counts as expired
+		grant := t.ByID[id] // a deleted token gives the zero Grant, which counts as expired
 		if err := grant.admits(id, name); err != nil || !grant.counts(name) {
 			return err
 		}
@@ -196,7 +196,7 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	}
 	name := cert.Subject.CommonName
 	if !g.Authority.Revoked(name) {
-		left := max(time.Until(cert.NotAfter), g.Authority.conf.Lifetime) // a copy of the key may have obtained a newer certificate
+		left := max(time.Until(cert.NotAfter), g.Authority.conf.Lifetime) // a newer certificate may exist for the same key
 		err = edit(r.Context(), g.Authority.documents, RevokedKey, func(all *Revocations) error { all.Add(name, time.Now().Add(left)); return nil })
 		if err == nil {
 			g.Audit.Record(r.Context(), auth.Entry{Principal: auth.Principal{Name: name}, Address: r.RemoteAddr, Action: "REVOKE_AGENT", Object: name})

@@ -78,7 +78,7 @@ func forAgents(c *config.TLS, key *peer.Key, joined *join.Authority) (*listener.
 		cas = append(cas, joined.CAs()...)
 	}
 	agents := certificate.SignedBy(cas)
-	conf.MinVersion = tls.VersionTLS13 // TLS 1.2 lets a stranger pause after its certificates, before they're verified
+	conf.MinVersion = tls.VersionTLS13 // with TLS 1.2, a client could send certificates and then stall before they're verified
 	conf.ClientAuth, conf.ClientCAs = tls.RequireAnyClientCert, agents.CAs()
 	conf.VerifyPeerCertificate = listener.SmallChain
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
