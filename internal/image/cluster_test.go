@@ -25,7 +25,7 @@ import (
 
 const clusterApp = clusterimage.Host + "/web/app"
 
-// schedulerOf starts a fake scheduler that serves a hub's images over TLS. It requires the token "web".
+// schedulerOf starts a fake scheduler that serves a test registry's images over TLS. It requires the token "web".
 func schedulerOf(t *testing.T, h http.Handler, certificate awkward.Certificate) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

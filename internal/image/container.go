@@ -126,7 +126,7 @@ func (s *Store) holdViews(container string) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if used := (&Image{}); json.Unmarshal(text, used) == nil { // if the file is incomplete, so is the view
+		if used := (&Image{}); json.Unmarshal(text, used) == nil { // an incomplete file means that the view was never finished, so skip it
 			s.Hold(container, used)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
-// Command is a run of mezzo-fetch.
+// Command describes how to run mezzo-fetch.
 type Command struct {
 	Path      string
 	Args, Env []string
@@ -30,7 +30,7 @@ type Runner func(ctx context.Context, c Command, talk func(io.ReadWriter) error)
 func Run(ctx context.Context, c Command, talk func(io.ReadWriter) error) error {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
-	cmd := exec.CommandContext(ctx, c.Path) //nolint:gosec // the agent names it
+	cmd := exec.CommandContext(ctx, c.Path) //nolint:gosec // the path comes from the agent, not from a task
 	cmd.Args, cmd.Env, cmd.Dir = c.Args, c.Env, filepath.Dir(c.Path)
 	setApart(cmd)
 	var pipes struct {
@@ -60,7 +60,7 @@ type fetcher struct {
 	env            []string // the agent's environment
 }
 
-// pull pulls an image. mezzo-fetch holds the image's layers until it exits, which happens after deliver returns.
+// pull pulls an image. mezzo-fetch keeps the image's layers locked until it exits, which happens after deliver returns.
 func (f *fetcher) pull(ctx context.Context, job Job, progress func(string), deliver func(*Image) error) error {
 	job.Environment = map[string]string{}
 	for _, name := range []string{"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR"} {

@@ -19,7 +19,7 @@ func IsDiskFull(err error) bool {
 // diskFullError wraps a disk-full error that mezzo-fetch reported.
 type diskFullError struct{ error }
 
-// Unwrap keeps IsDiskFull true.
+// Unwrap returns ENOSPC, so that IsDiskFull recognizes the error.
 func (diskFullError) Unwrap() error { return syscall.ENOSPC }
 
 // withRoom calls the write function. If the disk is full, withRoom removes unused images and retries. The space needed is unknown

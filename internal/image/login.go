@@ -71,7 +71,7 @@ func (j Job) registries() []string {
 	if NamesHost(j.Name) {
 		registry, _, _ = strings.Cut(j.Name, "/")
 	}
-	if j.Appc != nil || filepath.IsAbs(registry) || !validHost.MatchString(registry) { // helpers get the name, and some are shell scripts
+	if j.Appc != nil || filepath.IsAbs(registry) || !validHost.MatchString(registry) { // a bad name could exploit a shell-script helper
 		return nil
 	}
 	if mirror := j.Sources.Mirror(registry); mirror != "" {
@@ -189,7 +189,7 @@ func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 		return Login{}, errors.New("isn't in the agent's PATH")
 	}
 	found, err := client.Get(func(args ...string) client.Program {
-		h.cmd = exec.CommandContext(ctx, path, args...) //nolint:gosec // the operator names it
+		h.cmd = exec.CommandContext(ctx, path, args...) //nolint:gosec // the operator chooses the helper in the agent's docker_config
 		return h
 	}, registry)
 	switch {

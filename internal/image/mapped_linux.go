@@ -18,7 +18,7 @@ func TryMappedOverlay(folder string) error {
 	if err != nil {
 		return fmt.Errorf("make a user namespace: %w", err)
 	}
-	defer users.Close() //nolint:errcheck // it only names the namespace
+	defer users.Close() //nolint:errcheck // the file is only a namespace handle, so a Close error is harmless
 	return tryMount(folder, func(dir string) error {
 		if err := mapFolder(dir, users); err != nil {
 			return fmt.Errorf("make an ID-mapped mount: %w", err)
@@ -51,7 +51,7 @@ func mapFolder(dir string, users *os.File) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(tree) //nolint:errcheck // the mount stays
+	defer unix.Close(tree) //nolint:errcheck // closing the descriptor doesn't undo the attached mount
 	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(users.Fd())}
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return err

@@ -61,8 +61,8 @@ func (c *Container) openInput(ctx context.Context) (*input, error) {
 
 var errOlder = errors.New("an older release of mezzo started the container: restart its task")
 
-// open gets the file descriptor from mezzo-init. It accepts only a socket or a terminal, because the container may have
-// taken over its mezzo-init.
+// open gets the file descriptor from mezzo-init. It accepts only a socket or a terminal, because the task may have
+// compromised its mezzo-init.
 func (in *input) open(conn *Conversation) error {
 	if _, err := conn.Ask(initproto.Request(initproto.OpenInput, nil)); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (in *input) open(conn *Conversation) error {
 	if len(conn.received) != 1 || unix.Fstat(conn.received[0], &s) != nil {
 		return errNoInput
 	}
-	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // older releases use a pipe, which the task could lock
+	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // older releases use a pipe; reject it, because the task could lock it
 		return errOlder
 	}
 	const ptmx = 5<<8 | 2
@@ -142,7 +142,7 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	case in.terminal:
 		return in.write(ctx, []byte("\x04"))
 	}
-	defer in.Close() //nolint:errcheck // it's a socket
+	defer in.Close() //nolint:errcheck // closing a socket loses no written data
 	if err := c.Ask(ctx, initproto.Request(initproto.EndInput, nil)); err != nil {
 		if s, _ := ReadStatus(c.Status); !s.Exited && c.Alive() {
 			return Final(fmt.Errorf("end the container's input: %w", err))
@@ -159,7 +159,7 @@ func (r *Runtime) Resize(ctx context.Context, request isolator.ResizeRequest) er
 		in, err = c.openInput(ctx)
 	}
 	if err == nil && in.terminal {
-		size := unix.Winsize{Row: uint16(request.Terminal.Rows), Col: uint16(request.Terminal.Columns)} //nolint:gosec // the agent's have 16 bits
+		size := unix.Winsize{Row: uint16(request.Terminal.Rows), Col: uint16(request.Terminal.Columns)} //nolint:gosec // the agent caps the size
 		err = in.use(func(fd int) error { return unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &size) })
 	}
 	if sdk.CodeOf(err) == sdk.NotFound {

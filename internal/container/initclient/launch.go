@@ -27,7 +27,7 @@ const InitName = "mezzo-init"
 // mezzo-init makes hardly any garbage.
 var InitEnv = []string{"GOMAXPROCS=1", "GOGC=off"}
 
-// Launch is a container whose first process is about to be started.
+// Launch describes a container whose first process is about to be started.
 type Launch struct {
 	*Container
 	Request *isolator.LaunchRequest
@@ -257,7 +257,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	if _, err := c.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	// Don't wait for a guest's reply: its process is the command itself, which may be short of CPU time. Record the release here.
+	// A guest's process is the command itself, which may be starved of CPU. So record the release here instead of waiting for a reply.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
 		_, _ = c.socket.Read(make([]byte, 1)) // wait for ReplySpawned; if mezzo-init was killed, Wait reports that later

@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// noteVersion is the version of a note's format. Increase it if an older runtime would start commands with too many rights.
+// noteVersion is the version of a note's format. Runtimes reject notes with a newer version, so increase it if an
+// older runtime would misread a new note and start commands with too many privileges.
 const noteVersion = 1
 
 // maxNoted limits the bytes of text in a note, because the runtime rereads the note for every command.
@@ -71,7 +72,7 @@ type Note struct {
 
 	NoUserNamespaces bool
 
-	// Memo is the agent's data. Older agents wrote the note themselves, and set the fields below instead of Memo.
+	// Memo holds opaque data for the agent. Older agents wrote the note themselves, and set the fields below instead of Memo.
 	Memo        []byte   `json:",omitempty"`
 	User        string   `json:",omitempty"`
 	ImageUser   bool     `json:",omitempty"`

@@ -65,7 +65,7 @@ func streams(input bool, t *isolator.Terminal) initproto.Streams {
 
 func capabilities(c *isolator.Capabilities, noRoot bool) (*initproto.Capabilities, error) {
 	if c == nil {
-		return nil, nil //nolint:nilnil // the command has those of its user
+		return nil, nil //nolint:nilnil // nil means that the command gets its user's default capabilities
 	}
 	out := &initproto.Capabilities{NoRoot: noRoot}
 	for bits, names := range map[*uint64][]string{
@@ -79,7 +79,6 @@ func capabilities(c *isolator.Capabilities, noRoot bool) (*initproto.Capabilitie
 	return out, nil
 }
 
-// checkPlain returns an error if the container can't be a plain process.
 func (l *Launch) checkPlain() error {
 	const needs = "needs an agent with namespaces: Linux, as root, with the linux launcher"
 	switch p := &l.Request.Plan; {

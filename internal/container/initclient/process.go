@@ -33,7 +33,7 @@ func (p *initProcess) Signal(ctx context.Context, s syscall.Signal) error {
 	}
 	err := p.c.Ask(ctx, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
 	for begun := time.Now(); err != nil && time.Since(begun) < time.Second; time.Sleep(10 * time.Millisecond) {
-		if p.Ended() { // the socket closes shortly before the process ends
+		if p.Ended() { // the control socket closes just before mezzo-init exits, so the error may only mean that it was exiting
 			return nil
 		}
 	}
@@ -64,7 +64,7 @@ func (p *initProcess) Kill() {
 		if !s.Reaped { // once the command is reaped, another process may have its pid
 			killGroup(s.Pid)
 		}
-		go ask() //nolint:errcheck // it may be waiting for the end of a grace period
+		go ask() //nolint:errcheck // mezzo-init may be waiting out a grace period; if the request fails, the timer below kills it
 		time.AfterFunc(Patience, force)
 		return
 	case c.Control && s.Released && !s.Exited:

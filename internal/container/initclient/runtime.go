@@ -75,7 +75,7 @@ type Runtime struct {
 	null    *os.File
 	checks  netcheck.Budget
 	blocked turn.Lines      // limits the concurrent calls per key; see Look
-	ctx     context.Context //nolint:containedctx // ended by Close
+	ctx     context.Context //nolint:containedctx // Close cancels this context
 	cancel  context.CancelFunc
 
 	mu         sync.Mutex
@@ -215,7 +215,7 @@ func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]i
 	return states, nil
 }
 
-// Wait returns how a container has ended; see isolator.Launcher.
+// Wait waits for a container to end, and returns its exit status; see isolator.Launcher.
 func (r *Runtime) Wait(ctx context.Context, request isolator.WaitRequest) (isolator.ExitStatus, error) {
 	c, err := r.Find(request.Container.ID)
 	if err == nil {
@@ -303,7 +303,7 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final gives an error the code FailedPrecondition, so that the agent reports it. It also shortens the message, which
+// Final gives an error the code FailedPrecondition, so that the agent reports the error. Final also shortens the message, which
 // may quote long input from the task. An error that already has a code is returned unchanged.
 func Final(err error) error {
 	const longest = 4 << 10

@@ -126,7 +126,7 @@ func bystander(t *testing.T) (p *os.Process, expectSIGTERM func()) {
 	}
 }
 
-// The mezzo-init of an older release has no control socket, and gets signals itself.
+// The mezzo-init of an older release has no control socket, so the runtime sends signals directly to its process.
 func TestSignalWithoutControlSocket(t *testing.T) {
 	t.Parallel()
 	r := newRuntime(t)

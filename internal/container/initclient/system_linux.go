@@ -28,7 +28,7 @@ func seal(path string, system System) (string, *os.File, error) {
 	if err != nil {
 		return "", nil, err
 	}
-	defer unix.Close(low) //nolint:errcheck // nothing is lost
+	defer unix.Close(low) //nolint:errcheck // only the duplicate made below is used, so a Close error is harmless
 	// The path uses this process's pid instead of /proc/self, because a child renumbers its file descriptors between
 	// fork and exec, and may overwrite its own copy of this descriptor.
 	const clear = 100

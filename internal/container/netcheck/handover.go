@@ -47,7 +47,7 @@ func Take(socket *os.File) (*net.TCPConn, error) {
 	}
 	defer from.Close()
 	ancillary := make([]byte, initproto.FilesLen)
-	_, length, _, _, err := from.(*net.UnixConn).ReadMsgUnix(make([]byte, 1), ancillary) //nolint:forcetypeassert // HandOver uses one
+	_, length, _, _, err := from.(*net.UnixConn).ReadMsgUnix(make([]byte, 1), ancillary) //nolint:forcetypeassert // it's always a Unix socket
 	for _, fd := range initproto.ParseFiles(ancillary[:length]) {
 		file := os.NewFile(uintptr(fd), "connection")
 		conn, err := net.FileConn(file)

@@ -32,7 +32,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	d := &download{ctx: r.Context(), link: link, transport: t.Schedulers, hash: sha256.New()}
-	d.next = rand.N(len(link.Schedulers)) //nolint:gosec // it only spreads the agents over the schedulers
+	d.next = rand.N(len(link.Schedulers)) //nolint:gosec // the random number only spreads the agents over the schedulers
 	if err := d.connect(); err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 type download struct {
-	ctx       context.Context //nolint:containedctx // the request's
+	ctx       context.Context //nolint:containedctx // Read needs the request's context to resume the download
 	link      Link
 	transport http.RoundTripper
 

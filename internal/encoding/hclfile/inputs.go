@@ -78,7 +78,7 @@ func (in *Inputs) Export() error {
 // OfProcess returns this process's inputs: values from the environment, and from [Inputs.Export].
 func OfProcess() Inputs {
 	in := Inputs{Values: map[string]string{}, Files: filepath.SplitList(os.Getenv(envFiles)), Environment: true}
-	values, _ := url.ParseQuery(os.Getenv(envFlags)) // Export wrote it
+	values, _ := url.ParseQuery(os.Getenv(envFlags)) // Export encoded this value, so it's valid
 	for name := range values {
 		in.Values[name] = values.Get(name)
 	}

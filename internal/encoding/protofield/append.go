@@ -8,19 +8,19 @@ import (
 )
 
 func appendTag(b []byte, n Number, t protowire.Type) []byte {
-	return binary.AppendUvarint(b, uint64(n)<<3|uint64(t)) //nolint:gosec // both are positive
+	return binary.AppendUvarint(b, uint64(n)<<3|uint64(t)) //nolint:gosec // field numbers and wire types aren't negative
 }
 
 // AppendHead appends the tag and the length of a string, bytes or message field.
 func AppendHead(b []byte, n Number, length int) []byte {
 	if n < 16 && length < 128 { // the common case: the tag and the length take one byte each
-		return append(b, byte(n)<<3|byte(BytesType), byte(length)) //nolint:gosec // they fit
+		return append(b, byte(n)<<3|byte(BytesType), byte(length)) //nolint:gosec // the check above ensures that both fit in a byte
 	}
 	return appendLongHead(b, n, length)
 }
 
 func appendLongHead(b []byte, n Number, length int) []byte {
-	return binary.AppendUvarint(appendTag(b, n, BytesType), uint64(length)) //nolint:gosec // it isn't negative
+	return binary.AppendUvarint(appendTag(b, n, BytesType), uint64(length)) //nolint:gosec // a length isn't negative
 }
 
 // AppendBytes appends a string, bytes or message field.

@@ -46,7 +46,7 @@ func (s Settings) Transport(ctx context.Context, registry, host string) (*http.T
 		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 10,
 	}
 	t.Protocols.SetHTTP1(true)                          // HTTP/2 would buffer up to 4 MiB of each layer
-	t.Proxy = func(r *http.Request) (*url.URL, error) { // the only hook that sees each request before it's sent
+	t.Proxy = func(r *http.Request) (*url.URL, error) { // check the scheme here: no other hook sees each request before it's sent
 		if r.URL.Scheme != "https" && !insecure && !isLoopback(host) {
 			return nil, fmt.Errorf("%s doesn't use TLS: if that's intended, add it to insecure_registries on the agent", host)
 		}

@@ -31,7 +31,7 @@ func TestCertsFolderStaysInside(t *testing.T) {
 	}
 }
 
-// A DNS server can't resolve a host to an insecure range for the check, and then to another address for the connection.
+// If a host counts as insecure because of its address range, connections must stay in that range even if its DNS answer changes.
 func TestStayInRanges(t *testing.T) {
 	t.Parallel()
 	s := Settings{Insecure: []string{"127.0.0.0/31"}}

@@ -50,7 +50,7 @@ func OpenArtifact(ctx context.Context, job image.Job) (*Artifact, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, _ = x509.SystemCertPool() // load it now; Go caches it
+	_, _ = x509.SystemCertPool() // load the system's CAs while the process still has its privileges; Go caches them
 	a := &Artifact{puller: &puller{job: job, report: func(string) {}, loaded: &endpoints}}
 	for _, registry := range registries {
 		var options []name.Option

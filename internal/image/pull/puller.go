@@ -31,7 +31,7 @@ type puller struct {
 
 	answered sync.Map // the servers that have responded, by scheme and host
 
-	acis int // appc images that were fetched
+	acis int // how many appc images were fetched
 
 	mu   sync.Mutex
 	held []*os.File // locks on layers in the store

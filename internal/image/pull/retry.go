@@ -110,7 +110,7 @@ func (a *attempts) pause(ctx context.Context, failure error) error {
 	}
 	const mostDoublings = 5
 	pause := max(cmp.Or(a.job.Sources.FirstPause, time.Second)<<min(a.failed-1, mostDoublings), transient.after)
-	pause += rand.N(pause/4 + 1) //nolint:gosec // it only keeps agents from coming back together
+	pause += rand.N(pause/4 + 1) //nolint:gosec // this is only jitter, so that agents don't all retry at once
 	a.report(fmt.Sprintf("Pulling image %s: trying again in %v after: %v", a.job.Name, pause.Round(time.Second/10), transient))
 	select {
 	case <-time.After(pause):

@@ -82,7 +82,7 @@ func (p *puller) newSchedulers(ctx context.Context) (*schedulers, error) {
 		s.wire.transports.Store(api.Host, t)
 		s.urls = append(s.urls, &url.URL{Scheme: api.Scheme, Host: api.Host})
 	}
-	s.preferred.Store(rand.N(int64(len(s.urls)))) //nolint:gosec // it only spreads the agents over the schedulers
+	s.preferred.Store(rand.N(int64(len(s.urls)))) //nolint:gosec // the random number only spreads the agents over the schedulers
 	return s, nil
 }
 

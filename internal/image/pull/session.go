@@ -33,7 +33,7 @@ type session struct {
 func (p *puller) signIn(ctx context.Context, repository name.Repository, auth authn.Authenticator) (http.RoundTripper, error) {
 	s := &session{puller: p, registry: repository.RegistryStr()}
 	bare := newWire(p, s.registry)
-	if _, err := bare.transport(ctx, s.registry); err != nil { // the library would report a bad certs_dir once for each scheme
+	if _, err := bare.transport(ctx, s.registry); err != nil { // check certs_dir first, or the library would report its error once per scheme
 		return nil, err
 	}
 	wire := transport.NewUserAgent(guarded{bare}, "mezzo")
@@ -42,7 +42,7 @@ func (p *puller) signIn(ctx context.Context, repository name.Repository, auth au
 	if err == nil && s.signedIn == nil {
 		s.signedIn, err = transport.NewWithContext(ctx, repository.Registry, auth, wire, scopes)
 	}
-	if err != nil && strings.Contains(err.Error(), "is a private or link-local address") { // the library's error has no type
+	if err != nil && strings.Contains(err.Error(), "is a private or link-local address") { // the library has no typed error for this
 		return nil, fmt.Errorf("%w: %s", err, redirectAdvice)
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 	}
 	tries := s.newAttempts()
 	err = tries.do(r.Context(), func() error {
-		response, err = s.send(r, 0) //nolint:bodyclose // the caller does
+		response, err = s.send(r, 0) //nolint:bodyclose // the caller closes the body
 		return err
 	})
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
@@ -141,11 +141,11 @@ func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
 		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
 	client := http.Client{Transport: s.signedIn}
-	response, err := client.Do(r) //nolint:gosec // guarded and the wire decide where it may go
+	response, err := client.Do(r) //nolint:gosec // the guarded and wire transports restrict where the request can go
 	return response, withoutURL(err)
 }
 
-// guarded is a transport that keeps a task's registry from redirecting the agent to a private address, such as a
+// guarded is a transport that keeps a registry, which a task can choose, from redirecting the agent to a private address, such as a
 // cloud's metadata service.
 type guarded struct{ *wire }
 

@@ -53,7 +53,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (w *wire) transport(ctx context.Context, host string) (http.RoundTripper, error) {
 	if known, ok := w.transports.Load(host); ok {
-		return known.(http.RoundTripper), nil //nolint:forcetypeassert // stored below
+		return known.(http.RoundTripper), nil //nolint:forcetypeassert // the map holds only the transports stored below
 	}
 	t, err := cmp.Or(w.loaded, new(w.job.Sources.Endpoints())).Transport(ctx, w.registry, host)
 	if err == nil {
@@ -73,7 +73,7 @@ func reason(ctx context.Context, err error) error {
 type body struct {
 	io.ReadCloser
 	wire   *wire
-	ctx    context.Context //nolint:containedctx // the request's context; its cause is the error
+	ctx    context.Context //nolint:containedctx // Read reports this context's cause if the request was canceled
 	cancel context.CancelCauseFunc
 	watch  *time.Timer
 }
