@@ -15,7 +15,7 @@ const imageCheckLabel = "image_health_check"
 // maxStartInterval caps the time between probes of an image's HEALTHCHECK, until the check passes for the first time.
 const maxStartInterval = 5 * time.Second
 
-// imageCheckOptions are a task's changes to the image's HEALTHCHECK. Durations of 0 change nothing.
+// imageCheckOptions are a task's overrides for the image's HEALTHCHECK. A duration of 0 keeps the image's value.
 type imageCheckOptions struct {
 	interval, timeout time.Duration
 	neverKills        bool

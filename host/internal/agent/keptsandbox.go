@@ -17,13 +17,13 @@ func ownerHash(framework, id string) uint32 { return crc32.ChecksumIEEE([]byte(f
 func (s *State) kept(framework, executor string, wanted func(id string) bool) iter.Seq[record.Container] {
 	owner := ownerHash(framework, executor)
 	return func(yield func(record.Container) bool) {
-		for _, principal := range slices.Backward(sortedKeys(s.sandboxes)) { // the oldest records have no principal
+		for _, principal := range slices.Backward(sortedKeys(s.sandboxes)) { // visit principal "" last, because it has the oldest records
 			for _, box := range slices.Backward(s.sandboxes[principal]) {
 				id := strings.TrimPrefix(box.key, record.ContainerKey(""))
 				if box.owner != owner || !wanted(id) {
 					continue
 				}
-				read, _ := record.Read(map[string][]byte{box.key: s.readRecord(box.key)}) // it may have been deleted by now
+				read, _ := record.Read(map[string][]byte{box.key: s.readRecord(box.key)}) // a record that was just deleted is skipped below
 				if c, found := read.Containers[id]; found && c.Framework == framework && c.Executor == executor && !yield(c) {
 					return
 				}
@@ -38,7 +38,7 @@ func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, 
 	return func(yield func(*Framework, *Executor) bool) {
 		for c := range s.kept(framework, executor, func(id string) bool { return !strings.Contains(id, ".") }) {
 			labels, err := decode[mesos.Labels]("labels of executor", c.Executor, c.Labels)
-			if err != nil || len(c.FrameworkInfo) == 0 { // policies couldn't decide who may read it
+			if err != nil || len(c.FrameworkInfo) == 0 { // without these fields, policies can't decide who may read the sandbox
 				continue
 			}
 			x := &Executor{

@@ -11,7 +11,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// A policy can deny access because of a label, so a kept sandbox has all of its labels, or can't be found.
+// A policy can deny access because of a label. So if a sandbox's labels are too large to store, the agent hides the sandbox.
 func TestKeptSandboxHasItsLabels(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -22,7 +22,6 @@ type sandbox struct {
 	owner  uint32                // see ownerHash
 }
 
-// removal is a sandbox that is being removed.
 type removal struct{ principal, key string }
 
 // keepSandbox records that a container has ended, and schedules the removal of its sandbox.
@@ -99,7 +98,6 @@ func (a *Agent) tryRemoval(directory string) {
 	}
 }
 
-// removalRetry is the wait before the agent tries again to remove a sandbox.
 const removalRetry = 10 * time.Minute
 
 // sandboxRemoved handles the result of a removal. It forgets the sandbox on success, and schedules another attempt on failure.

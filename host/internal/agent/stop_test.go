@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// A custom executor gets SHUTDOWN and no signal, but the processes that it leaves behind share its grace period.
+// A custom executor gets a SHUTDOWN event instead of a signal. The grace period also starts for any processes that it leaves behind.
 func TestShutdownStartsGraceOfExecutorsProcesses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
-// The kernel doesn't keep megabytes for each client that doesn't read.
+// If a client doesn't read its response, the kernel must not buffer megabytes of that response.
 func TestUnreadResponsesTakeLittleKernelMemory(t *testing.T) {
 	t.Parallel()
 	written := make(chan int)

@@ -24,7 +24,7 @@ func TestStandbyMetricNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name := range shapes(t)["metrics_master"].(map[string]any) {
-		if _, ok := got[name]; !ok && !strings.HasPrefix(name, "registrar/") { // the registry adds the registrar/ metrics
+		if _, ok := got[name]; !ok && !strings.HasPrefix(name, "registrar/") { // registrar/ metrics come from the registry, so skip them
 			t.Errorf("%s is missing", name)
 		}
 	}

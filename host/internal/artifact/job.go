@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Registry says how to reach registries. The fields match an agent's images block.
+// Registry holds the settings for connecting to OCI registries. Its fields match those of an agent's images block.
 type Registry struct {
 	Mirrors      map[string]string
 	Insecure     []string

@@ -114,7 +114,7 @@ func (p Place) store(files signed, st *Statement, platforms []string, program fu
 	}
 	for _, platform := range platforms {
 		if err := atomicfile.Stream(p.program(st, platform).Path, 0o755, func(w io.Writer) error { return program(platform, w) }); err != nil {
-			_ = os.Remove(dir) // only if it's empty
+			_ = os.Remove(dir) // clean up; this does nothing unless the folder is empty
 			return err
 		}
 	}

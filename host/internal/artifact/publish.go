@@ -35,7 +35,7 @@ func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Stateme
 		return fmt.Errorf("encode the statement: %w", err)
 	}
 	text = append(text, '\n')
-	hashed := minisign.NewReader(bytes.NewReader(text)) // minisign calls signatures without a hash "legacy"
+	hashed := minisign.NewReader(bytes.NewReader(text)) // sign a hash, because minisign treats unhashed signatures as legacy
 	if _, err := io.Copy(io.Discard, hashed); err != nil {
 		return err
 	}

@@ -84,13 +84,13 @@ func ProgramFile(platform string) string {
 
 // ParseKey parses a public key. The text can be a whole minisign .pub file, or only its second line.
 func ParseKey(text string) (key minisign.PublicKey, err error) {
-	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // don't echo it: it may be the secret key
+	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // never quote text in the error: it may be the secret key
 		return key, errors.New(`a trusted key must be a public key of minisign: the line that begins with "RW" in the vendor's .pub file`)
 	}
 	return key, nil
 }
 
-// signed is a statement as it's stored, with its signature.
+// signed holds a statement's stored text and its signature.
 type signed struct{ text, signature []byte }
 
 // verify returns an error unless one of the keys has signed the statement.

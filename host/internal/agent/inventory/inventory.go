@@ -28,7 +28,7 @@ type Inventory struct {
 	Conf  *config.Agent
 	Store *durable.Store
 	Log   *slog.Logger
-	// Recovering is true if the previous agent has recorded any containers.
+	// Recovering is true if the agent recorded any containers before it restarted.
 	Recovering bool
 	// Post queues an event for the state machine.
 	Post func(agent.Event)
@@ -36,7 +36,7 @@ type Inventory struct {
 	isolators []*agentIsolator
 	// contributing guards the isolators' contributed resources after the agent has started.
 	contributing sync.Mutex
-	// changes is what the hooks have changed about the agent at its start.
+	// changes holds the changes that hooks made to the agent's attributes and resources at startup.
 	changes hook.AgentChanges
 }
 
@@ -65,7 +65,7 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	all, err := resource.ParseAttributes(v.Conf.Attributes)
 	set := v.changes.Attributes
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		added, _ := resource.NewAttribute(name, set[name]) // the answer was validated
+		added, _ := resource.NewAttribute(name, set[name]) // can't fail: the hooks' response was already validated
 		all = append(slices.DeleteFunc(all, func(x resource.Attribute) bool { return x.Name == name }), added)
 	}
 	return withDefaults(all, systemAttributes()), err

@@ -47,7 +47,7 @@ func TestWatchDiskHurriesWhileTheDiskFillsUp(t *testing.T) {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=10m"); err != nil {
 		t.Fatalf("mount a small disk, which takes root: %v", err)
 	}
-	defer syscall.Unmount(dir, syscall.MNT_DETACH) //nolint:errcheck // TempDir notices
+	defer syscall.Unmount(dir, syscall.MNT_DETACH) //nolint:errcheck // if this fails, TempDir's cleanup fails the test
 	synctest.Test(t, func(t *testing.T) {
 		var posted, dropped atomic.Int64
 		after := func(name string, kib int) (bool, bool) {

@@ -21,7 +21,7 @@ func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) measure.Ga
 		}
 	}
 	return measure.Gate{Stats: d.Gate.Stats(), Named: func(name string) bool {
-		owner, _, _ := strings.Cut(name, " (") // see endpoint.Route.Apart
+		owner, _, _ := strings.Cut(name, " (") // strip the suffix that endpoint.Route.Apart adds, such as " (explain)"
 		return all || known[name] || known[owner]
 	}}
 }

@@ -45,7 +45,7 @@ func (o *owners) name(kind string, id uint32) string {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	const maxNames = 10_000 // tasks that run as root can give their files to any number of users
+	const maxNames = 10_000 // limit the cache, because a task that runs as root can chown its files to any number of users
 	if len(o.names) >= maxNames {
 		clear(o.names)
 	}

@@ -32,7 +32,6 @@ func (e *Endpoints) volumeRoutes() []endpoint.Route {
 	}
 }
 
-// listVolumes responds with the local volumes that the caller may see.
 func (e *Endpoints) listVolumes(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	ctx := r.Context()
 	if err := e.checkRoute(r, who, authorizer.ViewLocalVolume); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
 
-// busyMaster is a state machine that never gets to its events.
+// busyMaster is a state machine that queues events but never processes them.
 type busyMaster struct{ events chan master.Event }
 
 func (m busyMaster) State() *master.State { return nil }
@@ -54,7 +54,7 @@ func TestOnePrincipalHasFewChangesAtTheAllocator(t *testing.T) {
 		if n := len(queue.events); n != 2*maxOffering+1 {
 			t.Errorf("%d changes were made after the allocator has hung for %v, want %d", n, maxConsidering, 2*maxOffering+1)
 		}
-		time.Sleep(2 * maxConsidering) // all goroutines must end
+		time.Sleep(2 * maxConsidering) // let all goroutines end, as synctest requires
 	})
 }
 
@@ -89,6 +89,6 @@ func TestSlowAllocatorKeepsUp(t *testing.T) {
 		if behind := time.Until(idle); behind > maxOffering*each {
 			t.Errorf("the allocator is %v behind, want at most %v", behind, maxOffering*each)
 		}
-		time.Sleep(maxConsidering) // all goroutines must end
+		time.Sleep(maxConsidering) // let all goroutines end, as synctest requires
 	})
 }

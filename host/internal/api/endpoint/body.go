@@ -107,7 +107,7 @@ func ReadJSON(r *http.Request, limit int64, into any) (done func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	size, _ := decodedSize(JSON, body, nil) // it fails only for protobuf
+	size, _ := decodedSize(JSON, body, nil) // can't fail for JSON
 	if done, err = holdDecoded(r.Context(), size+int64(bytes.Count(body, []byte("["))*valueSize), bodyCost(r)); err != nil {
 		return nil, err
 	}

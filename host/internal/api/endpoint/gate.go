@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// shortBody is the size limit for a short body. A short body is quick to decode, whatever it contains.
+// shortBody is the size up to which a body is always quick to decode, whatever it contains.
 const shortBody = 8 << 10
 
 // In returns a Route.Class that puts all requests in one class.

@@ -196,13 +196,13 @@ func TestStalledReader(t *testing.T) {
 			tickets <- admit.From(r.Context())
 			for piece := make([]byte, 64<<20); ; { // more than the kernel will buffer
 				if _, err := w.Write(piece); err != nil {
-					return nil //nolint:nilerr // the response has begun
+					return nil //nolint:nilerr // it's too late to send an error response
 				}
 			}
 		}})
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	stalled, err := server.Client().Get(server.URL + "/endless") //nolint:noctx // the server closes it
+	stalled, err := server.Client().Get(server.URL + "/endless") //nolint:noctx // closing the server ends the request
 	if err != nil {
 		t.Fatal(err)
 	}

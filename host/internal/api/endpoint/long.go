@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// LargeObject is a size threshold in bytes. A piece of a response that's larger is assumed to hold a single large object.
+// LargeObject is a size in bytes. If a piece of a response is larger than this, it's assumed to hold a single large object.
 const LargeObject = 256 << 10
 
 // maxStall is how long a client may take to read a piece of a response. The client gets an extra millisecond per byte.
@@ -19,7 +19,7 @@ const maxStall = 5 * time.Minute
 // the client stops reading, because a stalled response may keep an old state in memory.
 type longResponse struct {
 	http.ResponseWriter
-	ctx     context.Context //nolint:containedctx // the request's
+	ctx     context.Context //nolint:containedctx // it's the request's context
 	begun   bool            // some of the body has been sent
 	written int
 	largest int // size of the largest piece
@@ -95,7 +95,7 @@ func (l *longResponse) measured(piece int) error {
 	return nil
 }
 
-// done releases the memory, and clears the write deadline, because a stream may follow.
+// done releases the memory. It also clears the write deadline, because the handler may go on to write an event stream.
 func (l *longResponse) done() {
 	_ = l.hold(-l.held) // releasing can't fail
 	lentPieces.Add(-int64(l.borrowed))

@@ -133,7 +133,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	}
 	ctx, stop := whileValid(r.Context(), who)
 	defer stop()
-	if m.Audit != nil && route.Realm != "" { // strangers mustn't be able to fill the audit trail
+	if m.Audit != nil && route.Realm != "" { // skip open routes, or anybody could fill the audit log
 		ctx = audit.Follow(ctx)
 		defer func() { m.Audit.Conclude(ctx, r, who, forbiddenText(err)) }()
 	}
@@ -174,7 +174,7 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 	case origin.Foreign(w, r):
 		return route, who, Errorf(http.StatusForbidden, origin.Refusal)
 	}
-	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // a stranger until it's authenticated
+	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // Strangers is the class until authentication
 	if err != nil {
 		return route, who, err
 	}

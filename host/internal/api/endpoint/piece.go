@@ -12,7 +12,7 @@ const (
 	// maxPieces limits the pool that all responses share to 64 MiB, which is enough for about 130,000 tasks. The pool
 	// is only a cache, so it isn't charged to tickets and never makes the gate drop a request.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many pieces a response can get even after maxPieces is reached. Only these are charged to its ticket.
+	// ownPieces is how many pieces a response can get even after maxPieces is reached. Only these pieces are charged to its ticket.
 	ownPieces = 8
 )
 
@@ -33,7 +33,7 @@ func (l *longResponse) borrow() *piece {
 	}
 	l.borrowed++
 	lentPieces.Add(1)
-	return freePieces.Get().(*piece) //nolint:forcetypeassert // it has nothing else
+	return freePieces.Get().(*piece) //nolint:forcetypeassert // the pool holds only pieces
 }
 
 func (l *longResponse) giveBack(p *piece) {

@@ -41,7 +41,7 @@ func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.EnableFullDuplex()
-	w.Header().Set("Connection", "close") // the rest of the stream isn't another request
+	w.Header().Set("Connection", "close") // don't let the server parse the rest of the stream as another request
 	// The server reads a little more before it closes the connection, so set a deadline in case the client is silent.
 	return func() { _ = control.SetReadDeadline(time.Now().Add(time.Second)) }
 }

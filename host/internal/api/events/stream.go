@@ -141,7 +141,7 @@ func (s *follower[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C
 
 // send sends the events for the given changes. If the authorizer is down, it returns the changes so that the caller can retry.
 func (s *follower[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
-	seat, err := s.gate.Await(ctx, admit.Reads, s.who.Name, 0) // the request's own seat only covers the snapshot
+	seat, err := s.gate.Await(ctx, admit.Reads, s.who.Name, 0) // Drain gives up the request's seat, so each batch needs its own
 	if err != nil {
 		return nil, err
 	}

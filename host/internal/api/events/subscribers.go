@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns an empty set with the given size limit. A subscriber waits for the gate each time its events are built.
+// NewSubscribers returns an empty set of at most the given size. Subscribers must be admitted by the gate for each batch of events.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

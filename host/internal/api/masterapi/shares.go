@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// Reporter is the allocator, as /shares and /usage see it.
+// Reporter is the part of the allocator that /shares and /usage need.
 type Reporter interface {
 	Name() string
 	Shares(ctx context.Context) ([]allocator.Share, error)

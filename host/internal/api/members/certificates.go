@@ -45,7 +45,7 @@ func (a *API) holders(context.Context, auth.Principal) (any, error) {
 	all := []Holder{}
 	for _, id := range slices.Sorted(maps.Keys(state.Certificates)) {
 		info := &mesos.AgentInfo{}
-		_ = proto.Unmarshal(state.Agents[id].Info, info) // on error, the ID is enough
+		_ = proto.Unmarshal(state.Agents[id].Info, info) // on error, list the agent anyway
 		h := Holder{ID: id, Certificate: state.Certificates[id], Hostname: cmp.Or(info.GetHostname(), state.Hostnames[id])}
 		if registered := published.Agent(id); registered != nil {
 			h.Address = registered.HTTPAddress

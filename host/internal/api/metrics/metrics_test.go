@@ -41,7 +41,8 @@ func TestTypesMatchTheMeanings(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range expand("resource_providers/PROVIDER/csi_plugin/rpcs_{finished,failed,cancelled}") { // these share a line with a gauge
+	// These are counters, but meanings.txt lists them on the same line as a gauge.
+	for _, name := range expand("resource_providers/PROVIDER/csi_plugin/rpcs_{finished,failed,cancelled}") {
 		want[name] = "COUNTER"
 	}
 	registry := prometheus.NewRegistry()

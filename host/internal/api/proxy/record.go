@@ -57,7 +57,7 @@ type pendingRecord struct {
 	// name is a random key for the record. Only the agent that serves the request is told the key.
 	name  string
 	agent audit.Daemon
-	// posted is set if the request may change something.
+	// posted is true for a POST or PUT request, which may change something.
 	posted bool
 
 	mu sync.Mutex

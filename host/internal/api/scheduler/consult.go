@@ -45,7 +45,7 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 	}
 	answer := remoteauth.Answer{GovernsJobs: ruling.Jobs == authorizer.JobsGoverned, Filter: ruling.Filter, Revision: ruling.Revision}
 	if q.Subject != nil {
-		logins, _ := e.Logins.Get() // an invalid document has no users
+		logins, _ := e.Logins.Get() // if the logins document is invalid, treat it as having no users
 		if u, found := logins.Users[q.Subject.Name]; found {
 			answer.User = &auth.Principal{Name: q.Subject.Name, Groups: u.Groups}
 		}
@@ -79,7 +79,7 @@ func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *remoteaut
 		return auth.Ruling{}, endpoint.BadRequest("Only run_task takes 'tasks', and issue_identity takes one besides its 'objects'")
 	}
 	if q.Action == authorizer.IssueIdentity {
-		who = auth.Principal{Name: who.Name} // when it signs a token, the master knows only the principal's name
+		who = auth.Principal{Name: who.Name} // drop groups and claims, because the master won't know them when it signs the token
 	}
 	objects := make([]auth.Object, len(q.Objects))
 	for i, fields := range q.Objects {

@@ -25,7 +25,7 @@ func TestOneReasonForEachGroup(t *testing.T) {
 		return &auth.Task{Framework: &auth.Framework{}, Info: func() *mesos.TaskInfo { return info }}
 	}, &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{group, launch, group}})
 	var decisions []authorizer.Decision
-	for i := range parts.objects() { // each group also has its executor
+	for i := range parts.objects() { // the objects are the tasks, plus each group's executor
 		decisions = append(decisions, authorizer.Decision{Allowed: i == 5, Reason: "why"})
 	}
 	var event master.Call

@@ -22,7 +22,7 @@ const pageSize = 200
 // framework's other calls don't wait for the pages. A reconciler is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint
-	ctx      context.Context //nolint:containedctx // the subscription's, with its ticket
+	ctx      context.Context //nolint:containedctx // it's the subscription's context, which carries its ticket
 	events   *stream.Stream
 	who      auth.Principal
 
@@ -73,7 +73,7 @@ func (r *reconciler) add(state *master.State, call master.Reconcile, tasks []*sc
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if call.Tasks == nil && slices.ContainsFunc(r.waiting, func(other master.Reconcile) bool { return other.Tasks == nil }) {
-		return // a queued call that hasn't begun will answer this one too
+		return // a call for all tasks is already waiting, and its answer covers this call too
 	}
 	if r.hold(call.Tasks, 1) != nil {
 		return

@@ -85,7 +85,7 @@ func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Ta
 	if x := info.GetExecutor(); x != nil && info.GetCommand() != nil || x.GetType() == mesos.ExecutorInfo_DEFAULT {
 		op.Type = mesos.Offer_Operation_LAUNCH_GROUP.Enum()
 		op.LaunchGroup = &mesos.Offer_Operation_LaunchGroup{Executor: x, TaskGroup: &mesos.TaskGroupInfo{Tasks: []*mesos.TaskInfo{info}}}
-		unknown = append(unknown, "/input/object/group_amounts") // the master doesn't remember which tasks came together
+		unknown = append(unknown, "/input/object/group_amounts") // the master doesn't record which tasks were in the same group
 	}
 	parts := launches(view.LaunchObjects(state, f, &master.Offer{Agent: t.Agent, Role: t.Role}), &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{op}})
 	launch := Launch{Framework: f.ID, Task: t.ID, Ways: parts.ways()}

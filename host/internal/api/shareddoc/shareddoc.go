@@ -113,7 +113,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 		if err := a.await(r.Context(), d); err != nil {
 			return err
 		}
-		d, err = a.read(r, who, key) // the caller's rights may have changed, too
+		d, err = a.read(r, who, key) // read and authorize again: the caller's permissions may have changed during the wait
 	}
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (a *API) await(ctx context.Context, known document.Document) error {
 			cancel()
 		}
 		return nil
-	}) // Watch returns only when the context ends
+	}) // ignore the error, because Watch returns only when the context ends
 	if ctx.Err() != nil || !a.Leader().Ready {
 		return endpoint.NotLeading()
 	}
@@ -170,7 +170,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	}
 	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
 	for _, c := range request.Changes {
-		if who.Scheduler && c.Key == replica.Schedulers { // a master's machine adds and removes its own scheduler
+		if who.Scheduler && c.Key == replica.Schedulers { // schedulers may edit this list, so they can add and remove themselves
 			continue
 		}
 		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {

@@ -67,7 +67,7 @@ func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Princip
 			cancel()
 		}
 		return nil
-	}) // Watch returns only when ctx ends
+	}) // ignore the error, because Watch returns only when ctx ends
 	endpoint.Text(w, http.StatusOK, a.loginsRevision())
 	return nil
 }

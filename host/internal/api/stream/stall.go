@@ -17,7 +17,7 @@ func Watch(ctx context.Context, w http.ResponseWriter) (_ http.ResponseWriter, s
 	leave := server.InterruptWrites(ctx, control)
 	return &watched{w, ctx, control}, func() {
 		if leave(); ctx.Err() == nil {
-			_ = control.SetWriteDeadline(time.Time{}) // the connection may serve other requests
+			_ = control.SetWriteDeadline(time.Time{}) // clear the deadline, because the connection may serve other requests
 		}
 	}
 }
@@ -30,9 +30,10 @@ type watched struct {
 
 // Write implements io.Writer.
 func (w *watched) Write(p []byte) (int, error) {
-	_ = w.control.SetWriteDeadline(time.Now().Add(maxStall * time.Duration(1+len(p)/pieceSize))) // the write reports a broken connection
+	// SetWriteDeadline's error is ignored, because Write reports a broken connection anyway.
+	_ = w.control.SetWriteDeadline(time.Now().Add(maxStall * time.Duration(1+len(p)/pieceSize)))
 	if err := context.Cause(w.ctx); err != nil {
-		_ = w.control.SetWriteDeadline(time.Now()) // the new deadline may have replaced the one that interrupts writes
+		_ = w.control.SetWriteDeadline(time.Now()) // the call above may have overwritten the deadline from InterruptWrites
 		return 0, err
 	}
 	return w.ResponseWriter.Write(p)

@@ -20,19 +20,20 @@ const schedulerTime = 15 * time.Second
 // jobs proxies /ui/jobs/v1/PATH to a job scheduler with the viewer's credentials. This gives the job pages the master's origin,
 // so people sign in only once. The proxy contacts only u.Schedulers, never a framework's URL, because a tenant can set that URL.
 func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	listed, _ := u.Schedulers.Get() // an invalid list is empty
+	listed, _ := u.Schedulers.Get() // treat an invalid list as empty
 	path, found := strings.CutPrefix(r.URL.RequestURI(), "/ui/jobs/v1/")
-	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() { // a scheduler trusts anonymous clients on its own machine
+	// Never proxy for an anonymous viewer, because a scheduler trusts anonymous requests that come from its own machine.
+	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() {
 		return endpoint.NotFound()
 	}
-	if remoteauth.UseSession(r, nil); r.Header.Get("Authorization") == "" { // the scheduler would see an anonymous client
+	if remoteauth.UseSession(r, nil); r.Header.Get("Authorization") == "" { // without this header, the request would be anonymous
 		return endpoint.Unauthorized(r, "", auth.ErrNoCredentials)
 	}
 	body, err := endpoint.ReadBody(r)
 	if err != nil {
 		return err
 	}
-	admit.From(r.Context()).Pause() // the scheduler will ask this master about the viewer
+	admit.From(r.Context()).Pause() // give up the seat while waiting: the scheduler calls back to this master to check the viewer
 	ctx, cancel := context.WithTimeout(r.Context(), schedulerTime)
 	defer cancel()
 	turn := u.scheduler.Load()
@@ -44,7 +45,7 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	out.Header = http.Header{"Authorization": r.Header["Authorization"], "X-Requested-With": r.Header["X-Requested-With"]}
 	answer, err := u.Transport.RoundTrip(out)
 	if r.Context().Err() == nil && (err != nil || answer.StatusCode == http.StatusServiceUnavailable) {
-		u.scheduler.CompareAndSwap(turn, turn+1) // the page retries, with the next scheduler
+		u.scheduler.CompareAndSwap(turn, turn+1) // switch to the next scheduler, which the page's retry will then use
 	}
 	if err != nil {
 		return endpoint.Unavailable(time.Second, "The job scheduler at %s doesn't answer: %s", address, err)

@@ -1,6 +1,6 @@
-// Package web serves the master's web UI. The client is in static/, on top of the files of internal/server/webui. A page asks
-// /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
-// uses the same endpoints as the command line.
+// Package web serves the master's web UI. The client is in static/, and builds on the files in internal/server/webui. A page
+// subscribes to views at /ui/live, such as one page of a table. The server then sends the parts of a view whenever they change.
+// For everything else, the page uses the same endpoints as the command line.
 //
 // A component calls useLive('tasks', { state: 'failed' }) to watch one of the views in view.go. A change reaches it in four steps:
 //
@@ -9,10 +9,11 @@
 //  3. Each view is rendered once for all its viewers. A slow view is rendered less often.
 //  4. /ui/live sends the parts that have changed, as server-sent events. It isn't a stable API.
 //
-// To add a page, add a view, a module in static/pages, a line to app.js and to webui's menu.js, and one to tour in test/web/scene_test.go. A
-// button is an Action that calls the API, and a case in questionOf. The client uses Preact, htm and xterm.js. To upgrade one, run
-// "npm install --save-exact" in test/web, and then scripts/web-libraries. "make web" tests all pages in Chromium, and
-// "make screenshots" takes the pictures for the docs, or with ALL=FOLDER, every page in three sizes and in dark mode.
+// To add a page, add a view and a module in static/pages. Then list the page in app.js, in webui's menu.js, and in the tour method
+// in test/web/scene_test.go. To add a button, add an Action that calls the API, and a case in questionOf.
+// The client uses Preact, htm and xterm.js. To upgrade one of them, run "npm install --save-exact" in test/web, and then
+// scripts/web-libraries. "make web" tests all pages in Chromium. "make screenshots" takes the pictures for the docs.
+// With ALL=FOLDER, it captures every page in three sizes and in dark mode.
 //
 // It imports host/internal/api/web/census for what viewers may see, and host/internal/api/endpoint and events for its routes.
 package web
