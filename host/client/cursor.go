@@ -92,7 +92,7 @@ func (c *cursor) search(ctx context.Context) error {
 			c.age = age
 			return nil
 		}
-		if age == oldest && err == nil { // there may have been another rotation
+		if age == oldest && err == nil { // another rotation may have added an older file during the search
 			oldest, err = c.oldest(ctx)
 		}
 	}

@@ -40,7 +40,7 @@ func PortOf(task *mesos.Task, port string) (uint16, error) {
 			names = append(names, ShellWord(p.GetName()))
 		}
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err == nil && n != 0 { // names come first, because a name can be a number
+	if n, err := strconv.ParseUint(port, 10, 16); err == nil && n != 0 { // try names first, because a name can look like a number
 		return uint16(n), nil
 	}
 	if len(names) == 0 {
@@ -159,7 +159,7 @@ type Forwarder struct {
 	task *mesos.Task
 }
 
-// NewForwarder returns a Forwarder. The callback finds the task at first use and after each failure, and should call FindReadyTask.
+// NewForwarder returns a Forwarder that calls find to look up the task, at first use and after each failure. find should use FindReadyTask.
 func (c *Client) NewForwarder(find func(context.Context) (*mesos.Task, error)) *Forwarder {
 	return &Forwarder{client: c, find: find, turn: make(chan struct{}, 1)}
 }

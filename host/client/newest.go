@@ -22,7 +22,7 @@ func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *m
 	return task, among, err
 }
 
-// FindNewestContainer is like FindNewestTask, but also returns the task's container. The task has only its name, IDs and state.
+// FindNewestContainer is like FindNewestTask, but also returns the task's container. Only the task's name, IDs and state are set.
 func (c *Client) FindNewestContainer(ctx context.Context, ref, owner string) (box *Container, task *mesos.Task, among int, err error) {
 	if task, _, among, err = c.findNewest(ctx, ref, owner, liveness); err == nil {
 		box, err = c.Container(task)

@@ -27,7 +27,7 @@ type Port struct {
 // usablePorts returns the offered port resources that the offer's role may use.
 func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	for _, r := range o.GetResources() {
-		owner := cmp.Or(r.GetRole(), resource.DefaultRole) //nolint:staticcheck // frameworks without RESERVATION_REFINEMENT get it
+		owner := cmp.Or(r.GetRole(), resource.DefaultRole) //nolint:staticcheck // Role is still set if RESERVATION_REFINEMENT is off
 		if n := len(r.GetReservations()); n > 0 {
 			owner = r.GetReservations()[n-1].GetRole()
 		}
@@ -38,7 +38,7 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts lists the ranges to pick from when any port will do, best first. Ports that tasks often ask for by number come last.
+// unnumberedPorts lists, in order of preference, the ranges to pick from when any port will do. Commonly requested ports come last.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },
@@ -63,7 +63,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 		}
 		return 0
 	}
-	for _, p := range want { // TCP and UDP can share a number
+	for _, p := range want { // take the fixed ports first; a number may appear twice, for TCP and for UDP
 		if p.Agent != 0 && !taken[p.Agent] && take(func(n uint16) bool { return n == p.Agent }) == 0 {
 			return nil, nil, false
 		}

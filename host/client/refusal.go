@@ -27,7 +27,7 @@ func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
 	}
 	refusing := []RefusingAgent{}
 	for _, a := range listed.Agents {
-		if a.Refusal != "" { // older masters list all agents
+		if a.Refusal != "" { // older masters ignore the query parameter and list all agents
 			refusing = append(refusing, a)
 		}
 	}

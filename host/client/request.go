@@ -24,7 +24,7 @@ func (j Job) Request(agent string) *mesos.Request {
 	if agent != "" {
 		r.AgentId = &mesos.AgentID{Value: &agent}
 	}
-	if n := uint64(len(j.Ports)); n > 0 { // only the number of ports matters
+	if n := uint64(len(j.Ports)); n > 0 { // the range 1-n only says how many ports the job needs, not which ones
 		r.Resources = append(r.Resources, &mesos.Resource{
 			Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: new(uint64(1)), End: &n}}},
 		})
@@ -93,7 +93,7 @@ func (r *runner) request(ctx context.Context) {
 		var entries []*mesos.Request
 		switch vacancies, restricted, err := r.client.Vacancies(ctx, r.job); {
 		case err != nil:
-			continue // the job still gets offers
+			continue // try again later; the job gets offers even without a request
 		case !restricted:
 			entries = append(entries, r.job.Request(""))
 		case len(vacancies) > 0:

@@ -119,7 +119,7 @@ func TestRecoverEncryptsWithTheFirstKey(t *testing.T) {
 	}
 	keys := f.Keys
 	f.Keys = nil
-	fails(t, f.verify("ml", digest, anySize), "encryption_key_file") // a missing key must not delete the copy
+	fails(t, f.verify("ml", digest, anySize), "encryption_key_file") // verify must not delete the copy just because the key is missing
 	f.Keys = keys
 	must(t, os.Truncate(f.path("ml", digest), 1000))
 	if fails(t, f.verify("ml", digest, anySize), "damaged"); f.Keep("ml", digest) {

@@ -120,14 +120,14 @@ func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	if err := g.obtain(ctx, team, digest); err != nil {
 		return err
 	}
-	if len(g.Peers())+1 < 2*g.Store.Majority()-1 { // a peer may have just joined
+	if len(g.Peers())+1 < 2*g.Store.Majority()-1 { // some voters' URLs are unknown, so a peer may have just joined
 		g.survey(ctx)
 	}
 	others, needed := g.Peers(), g.Store.Majority()
 	results := make(chan error, len(others))
 	for _, peer := range others {
 		go func() {
-			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // clients retry while a large layer is copied
+			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // a client's retry joins the copy in progress
 				return nil, g.askToCopy(context.WithoutCancel(ctx), peer, team, digest)
 			})
 			results <- err
@@ -173,7 +173,7 @@ func (g *Group) askToCopy(ctx context.Context, peer, team, digest string) error 
 // Has reports whether this scheduler has an intact copy of an upload. If so, the upload's grace period starts again.
 func (g *Group) Has(team, digest string) bool {
 	path, maxSize := g.path(team, digest), int64(anySize)
-	if isImages(team) { // a large layer would take too long, so it's checked while it's sent
+	if isImages(team) { // hashing a large layer here would take too long, so send verifies it instead
 		maxSize = maxConfig
 	}
 	if _, known := g.verified.Load(path); !known {

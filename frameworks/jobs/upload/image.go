@@ -77,7 +77,7 @@ func parseManifest(text []byte) (manifest, error) {
 	}
 	for _, blob := range append(m.Layers, m.Config) {
 		digest := blob.Digest.String()
-		if len(blob.URLs) > 0 { // agents would download the blob from those URLs
+		if len(blob.URLs) > 0 { // reject it, or agents would download the blob from those URLs instead of the schedulers
 			return manifest{}, errors.New("it has a layer that is kept at another address")
 		}
 		if !job.ValidDigest(digest) || blob.Size <= 0 {
@@ -91,7 +91,7 @@ func parseManifest(text []byte) (manifest, error) {
 // manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if it's missing, and job.ErrInvalid if it's invalid.
 func (f *Folder) manifest(images, digest string) (manifest, error) {
 	if known, found := f.manifests.Load(f.path(images, digest)); found {
-		return known.(manifest), nil //nolint:forcetypeassert // the map has nothing else
+		return known.(manifest), nil //nolint:forcetypeassert // the map holds only manifests
 	}
 	if err := f.verify(images, digest, maxManifest); err != nil {
 		return manifest{}, err

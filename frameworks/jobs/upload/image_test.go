@@ -206,7 +206,7 @@ func TestDamagedLayerIsDeletedWhenItIsRead(t *testing.T) {
 			t.Error("the client has accepted the layer")
 		}
 		r.server.Close()                                                           // Close waits for the handlers
-		fails(t, r.SpreadImage(t.Context(), web.ClusterImage), "don't have image") // so the client pushes the image again
+		fails(t, r.SpreadImage(t.Context(), web.ClusterImage), "don't have image") // this error makes the client push the image again
 	}
 }
 
@@ -296,7 +296,7 @@ func TestOldVersionsMakeRoom(t *testing.T) {
 	r.sweepLeaves(1 + 8*3)
 	r.ImageQuota = r.Limits(images).Used
 	offer := func(files int64) error { return r.Check(images, "sha256:"+strings.Repeat("0", 64), files*minCharge) }
-	fails(t, offer(1), "don't fit") // recently used images stay, because a rollback may have just checked them
+	fails(t, offer(1), "don't fit") // recently used images aren't deleted, because a rollback in progress may rely on them
 	files, err := filepath.Glob(filepath.Join(r.dir(images), "*"))
 	must(t, err)
 	for _, file := range files {

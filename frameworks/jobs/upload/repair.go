@@ -74,7 +74,7 @@ type reference struct{ team, digest string }
 
 func (g *Group) allReferences(ctx context.Context) (all []reference) {
 	for team, state := range g.Store.States() {
-		some, _ := g.references(ctx, team, state) // the result includes manifests that are still missing
+		some, _ := g.references(ctx, team, state) // on error, the missing manifests are still listed, so Repair retries them
 		all = append(all, some...)
 	}
 	return all

@@ -110,7 +110,7 @@ func (c *defaultCluster) start(ctx context.Context) error {
 	cmd := c.command(context.WithoutCancel(ctx), "cluster", "init", "--dir", c.path(), "--foreground",
 		"--address", "127.0.0.1", "--resources", resourcesFor(c.tasks), "--output", "json")
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from the daemons, because c.stop still needs them
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach the daemons, because c.stop still needs them
 	out, err := cmd.StdoutPipe()
 	if err := cmp.Or(err, os.Chmod(c.dir, 0o755), cmd.Start()); err != nil {
 		return fmt.Errorf("%w (build the programs by `make programs`, or pass --bin)", err)

@@ -74,7 +74,7 @@ func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, contain
 		},
 	}
 	_, err = c.mezzo(ctx, append(c.asMember(), "run", "/bin/true")...)
-	if err != nil && strings.Contains(err.Error(), "members of a team run jobs") { // Mezzo 0.2 has 'mezzo run' only for administrators
+	if err != nil && strings.Contains(err.Error(), "members of a team run jobs") { // in Mezzo 0.2, only administrators can use 'mezzo run'
 		delete(ways, "mezzo_job")
 	}
 	names := slices.Sorted(maps.Keys(ways))

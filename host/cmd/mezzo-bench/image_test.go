@@ -40,7 +40,7 @@ func filesOf(t *testing.T, served string) map[string]int64 {
 	}
 }
 
-// A cold start is only cold if no earlier image had the same files.
+// Each generated image must have new files. Otherwise, cached files would speed up the cold start benchmark.
 func TestImagesAreNewAndHaveTheirSize(t *testing.T) {
 	t.Parallel()
 	c := &defaultCluster{dir: t.TempDir()}

@@ -101,7 +101,7 @@ func (p *replay) startMachines(ctx context.Context) error {
 }
 
 func (p *replay) run(ctx context.Context, s jobScheduler, teams []string) ([]figure, error) {
-	random := rand.New(rand.NewPCG(p.seed, 0)) //nolint:gosec // the seed must repeat the draw
+	random := rand.New(rand.NewPCG(p.seed, 0)) //nolint:gosec // the same seed must produce the same tasks
 	var drawn []*traceJob
 	for missing := totalGPUs(p.machines) * finalDemand / 100; missing > 0; {
 		size := p.tasks[random.IntN(len(p.tasks))]

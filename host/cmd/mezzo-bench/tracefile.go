@@ -39,7 +39,7 @@ func readTasks(path string) (tasks []traceSize, _ error) {
 		if gpus == 1 && (share == 0 || share > wholeGPU) || gpus > 1 && share != wholeGPU {
 			return nil, fmt.Errorf("read %s: row %d: gpu_milli is %d, but must be 1 to 1000 for one GPU, and 1000 for several", path, n+2, share)
 		}
-		tasks = append(tasks, traceSize{max(1, row[0]), max(1, row[1]), gpus * share}) // in a job, 0 would mean the default
+		tasks = append(tasks, traceSize{max(1, row[0]), max(1, row[1]), gpus * share}) // a job treats 0 CPUs or memory as the default
 	}
 	if totalGPUs(tasks) == 0 {
 		return nil, fmt.Errorf("read %s: no task asks for a GPU", path)

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// servicePort is the machine's port for the service that is updated.
+// servicePort is the host port of the service that the benchmark updates.
 const servicePort = 31000
 
 func newUpdate(r *report, bin *string) *cobra.Command {
@@ -69,7 +69,7 @@ func (c *defaultCluster) compareUpdates(ctx context.Context, size imageSize, rou
 	}, nil
 }
 
-// webService is a job that serves the number of its version from a volume.
+// webService is a job that writes its version number to a volume, and serves that file over HTTP.
 type webService struct {
 	jobs    jobScheduler
 	version int
@@ -102,7 +102,7 @@ func (s *webService) update(ctx context.Context, image string) (downtime, length
 func (s *webService) watch(ctx context.Context) (downtime, length float64, err error) {
 	began := time.Now()
 	for answered := began; err == nil; err = backoff.Sleep(ctx, 10*time.Millisecond) {
-		attempt, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // a lost packet is sent again only after a second
+		attempt, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // retry early, because TCP takes a second to resend a lost SYN
 		version, failure := get(attempt, fmt.Sprint("127.0.0.1:", servicePort), "/")
 		cancel()
 		if failure != nil {

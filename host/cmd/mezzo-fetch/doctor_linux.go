@@ -44,7 +44,7 @@ func tryNamespaces(folder string) error {
 		Cloneflags:  unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
 		UidMappings: ids, GidMappings: ids,
 	}}
-	if _, err := child.StdinPipe(); err != nil { // the child waits for a job until this process ends
+	if _, err := child.StdinPipe(); err != nil { // the child blocks reading this pipe, which keeps its namespaces alive
 		return err
 	}
 	if err := child.Start(); err != nil {

@@ -56,7 +56,7 @@ func workOnPlugin(ctx context.Context) error {
 		return err
 	}
 	if j.Push != "" {
-		job.Sources.StallTimeout = time.Hour // a registry sends nothing during an upload
+		job.Sources.StallTimeout = time.Hour // a registry sends nothing during a push, which would look like a stall
 	}
 	tag, err := pull.OpenArtifact(ctx, job)
 	if err == nil && os.Geteuid() == 0 {

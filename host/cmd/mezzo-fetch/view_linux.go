@@ -96,7 +96,7 @@ func enterNetwork(job *fetcher.Job) error {
 	if err != nil {
 		return err
 	}
-	defer namespace.Close() //nolint:errcheck // it only names the network
+	defer namespace.Close() //nolint:errcheck // the file is only a namespace handle, so a Close error is harmless
 	if err := unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	tokenVariable = "MEZZO_JOIN_TOKEN" //nolint:gosec // it's only the name
+	tokenVariable = "MEZZO_JOIN_TOKEN" //nolint:gosec // this is the variable's name, not a secret
 	// maxTokenFile limits the size of a token file. Real tokens are far smaller.
 	maxTokenFile = 64 << 10
 )
@@ -40,7 +40,7 @@ func newClusterJoin(o *cli.Options) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		token, err := readJoinToken(cmd.InOrStdin(), strings.Join(a, ""), *file) // a pasted token may be broken into words
+		token, err := readJoinToken(cmd.InOrStdin(), strings.Join(a, ""), *file) // pasting may split a token into several arguments
 		if err != nil {
 			return err
 		}

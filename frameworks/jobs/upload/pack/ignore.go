@@ -68,7 +68,7 @@ func (i *ignorer) enter(local, name string) error {
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join(local, file))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // continuing could upload secrets
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // skipping an unreadable ignore file could upload secrets
 			return fmt.Errorf("find out which files to leave out: %w", err)
 		}
 		text = bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))

@@ -137,8 +137,8 @@ func (l *listing) addLink(name string) error {
 	if inside, err := filepath.Rel(l.root, end); err != nil || !filepath.IsLocal(inside) {
 		return fmt.Errorf("the link %s leads out of the folder, to %s; replace it with a copy, or list it in %s", name, to, ownIgnoreFile)
 	}
-	if filepath.IsAbs(to) || !filepath.IsLocal(filepath.Join(path.Dir(name), to)) { // the folder's path differs on the agent
-		to, _ = filepath.Rel(filepath.Dir(link), end) // both are absolute
+	if filepath.IsAbs(to) || !filepath.IsLocal(filepath.Join(path.Dir(name), to)) { // the target depends on the folder's path
+		to, _ = filepath.Rel(filepath.Dir(link), end) // rewrite it to work on the agent; Rel can't fail, because both paths are absolute
 	}
 	l.entries = append(l.entries, entry{Header: tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: filepath.ToSlash(to), Mode: 0o777}})
 	return nil

@@ -37,7 +37,7 @@ their saved login then has the new one. Browser sessions and open streams that b
 		if name == d.caller {
 			err = d.setOwnHash(cmd.Context(), secret.hash)
 		}
-		if name != d.caller || len(args) > 0 && leader.IsStatus(err, http.StatusForbidden) { // an administrator may have signed in another way
+		if name != d.caller || len(args) > 0 && leader.IsStatus(err, http.StatusForbidden) { // an admin may be signed in without the old secret
 			err = d.setHash(cmd.Context(), name, secret.hash)
 		}
 		if errors.Is(err, leader.ErrUncertain) {

@@ -62,7 +62,7 @@ func askSecret(ctx context.Context, question string) (string, error) {
 		return "", fmt.Errorf("hide the secret while you type it: %w", err)
 	}
 	defer fmt.Fprintln(cli.Messages(ctx))
-	defer term.RestoreTerminal(os.Stdin.Fd(), state) //nolint:errcheck // the terminal is gone
+	defer term.RestoreTerminal(os.Stdin.Fd(), state) //nolint:errcheck // it fails only if the terminal is gone
 	return ask(ctx, question)
 }
 

@@ -57,7 +57,7 @@ func handshake(ctx context.Context, address, ca string) error {
 	}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err == nil {
-		_ = conn.Close() // nothing was sent
+		_ = conn.Close() // no data was sent, so a Close error is harmless
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func confirm(ctx context.Context, address string, ca *x509.Certificate) error {
 	return errors.New("you haven't accepted the CA, so no secret was sent")
 }
 
-// readCA returns only the certificates in a file, because the file may also contain a private key.
+// readCA returns a file's certificates. It drops everything else, because the file may also contain a private key.
 func readCA(path string) (string, error) {
 	text, err := readText(path)
 	if err != nil {

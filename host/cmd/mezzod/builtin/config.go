@@ -77,7 +77,7 @@ func New(dir string, out io.Writer) (*Cluster, error) {
 }
 
 func defaultDir() (string, error) {
-	if os.Geteuid() == 0 { // tasks of other users couldn't reach their sandboxes in root's home
+	if os.Geteuid() == 0 { // avoid root's home, where tasks that run as other users couldn't reach their sandboxes
 		return "/var/lib/mezzo-local", nil
 	}
 	if state := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(state) {
@@ -111,7 +111,7 @@ func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 	}
 	mode := fs.FileMode(0o700)
 	if os.Geteuid() == 0 {
-		mode = 0o711 // tasks of other users must reach their sandboxes
+		mode = 0o711 // tasks that run as other users must be able to reach their sandboxes
 	}
 	if err := ownfolder.Make("the cluster's folder", c.Dir, mode); err != nil {
 		return nil, fmt.Errorf("%w; --data chooses another", err)
@@ -120,7 +120,7 @@ func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	text, _ := configs.Files.ReadFile("local.hcl")
-	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // drop the header, which only fits a Git checkout
+	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // drop the header, which assumes a Git checkout
 	file, diags := hclwrite.ParseConfig(append([]byte(header), text...), "local.hcl", hcl.InitialPos)
 	if diags.HasErrors() {
 		return nil, diags

@@ -132,7 +132,7 @@ func (c *containerTrial) try(ctx context.Context) (found []Finding) {
 	if err != nil {
 		return notTried(err)
 	}
-	defer stop() //nolint:errcheck // nothing is lost
+	defer stop() //nolint:errcheck // the registry is temporary, so an error from stopping it is harmless
 	plan := c.plan(ctx)
 	var peer instance
 	if isOnNetwork(c.agent) && c.hasPeers && c.hasWireGuard(ctx) {
@@ -189,7 +189,7 @@ func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	return plan
 }
 
-// job returns the probe's job. It's a service that runs once, because only services have volumes that are deleted with the job.
+// job returns the probe's job. It runs only once, but is a service, because only a service's volumes can be deleted with the job.
 func (c *containerTrial) job(image string, plan probe.Plan) object {
 	task := object{"image": image, "cpus": 0.01, "mem": 64, "env": object{probe.PlanVariable: string(encode(plan))},
 		"networks": []string{"host"}}

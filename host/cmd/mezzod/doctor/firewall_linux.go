@@ -20,7 +20,7 @@ func checkDaemonPorts(ctx context.Context, file string, s *config.Settings) []Fi
 	var needs network.Needs
 	listens := func(address string, ports *[]int) {
 		host, text, _ := net.SplitHostPort(address)
-		port, _ := strconv.Atoi(text) // a Unix socket has no port
+		port, _ := strconv.Atoi(text) // port is 0 for a Unix socket, which is skipped
 		if own := network.AddressOf(ctx, host); port > 0 && !own.IsLoopback() {
 			needs.Address, *ports = own, append(*ports, port)
 		}
@@ -62,7 +62,7 @@ func checkClusterPorts(ctx context.Context, s *config.Settings, c *clusterSettin
 	if len(needs.Services) == 0 {
 		needs.Services = []int{defaultJobsPort}
 	}
-	if port, err := strconv.Atoi(text); err == nil && s.Master == nil { // `mezzo local` has no other machines
+	if port, err := strconv.Atoi(text); err == nil && s.Master == nil { // `mezzo local` runs on one machine, so it needs no tunnel port
 		needs.UDP = []int{port}
 	}
 	return checkFirewalls(ctx, s.Agent.PluginDir, needs)

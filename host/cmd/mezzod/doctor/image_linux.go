@@ -117,7 +117,7 @@ func storedImages(workDir string) (ofTrials, others []string) {
 		var image struct{ Name string }
 		text, _ := os.ReadFile(file)
 		switch {
-		case json.Unmarshal(text, &image) != nil: // the image was just removed
+		case json.Unmarshal(text, &image) != nil: // skip it: the image was probably removed after the Glob
 		case strings.HasPrefix(image.Name, "127.0.0.1:") && strings.Contains(image.Name, imageName+"@"):
 			ofTrials = append(ofTrials, image.Name)
 		default:

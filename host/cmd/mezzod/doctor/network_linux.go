@@ -35,7 +35,7 @@ func (m machine) checkClusterNetwork(ctx context.Context, s *config.Settings, c 
 	if lacks.NFTables != "" {
 		found = append(found, failure("modprobe nf_tables", "%s", lacks.NFTables))
 	}
-	if lacks.WireGuard != "" && s.Master == nil { // `mezzo local` has no other machines
+	if lacks.WireGuard != "" && s.Master == nil { // `mezzo local` runs on one machine, so it doesn't need WireGuard
 		found = append(found, warning(m.install("wireguard-go"), "containers can't reach those on other machines: %s", lacks.WireGuard))
 	}
 	found = append(found, checkRange(s.Agent.WorkDir)...)

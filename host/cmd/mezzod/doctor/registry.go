@@ -49,7 +49,7 @@ func registriesOf(i *config.Images, more []string) []string {
 		text, _ = os.ReadFile(string(text))
 	}
 	var logins struct{ Auths, CredHelpers map[string]any }
-	_ = json.Unmarshal(text, &logins) // a pull reports an invalid file
+	_ = json.Unmarshal(text, &logins) // if the file is invalid, image pulls report the error
 	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(logins.Auths)), maps.Keys(logins.CredHelpers))
 	for n, name := range names {
 		names[n], _, _ = strings.Cut(endpoint.Canonical(name), "/")

@@ -22,7 +22,7 @@ type Cluster struct {
 	Master     Daemon
 	Agents     []Daemon
 	Schedulers []group.Member
-	// Teams are the shared teams. Limited lists the roles whose quota has a limit.
+	// Teams is the cluster's shared teams document. Limited lists the roles whose quota has a limit.
 	Teams   team.Document
 	Limited []string
 	Tokens  []bootstrap.TokenStatus
