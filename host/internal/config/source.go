@@ -63,7 +63,7 @@ func (p *Plugin) checkSource() (diags hcl.Diagnostics) {
 // SourceOf returns a plugin's source, or nil if its program is local.
 func (s *Settings) SourceOf(p Plugin) (*artifact.Source, error) {
 	if p.Source == "" {
-		return nil, nil //nolint:nilnil // as documented
+		return nil, nil //nolint:nilnil // a nil source means that the program is local
 	}
 	place, err := artifact.ParsePlace(p.Source)
 	if err != nil {

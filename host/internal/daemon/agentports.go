@@ -41,8 +41,8 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Local: local, Welcome: w})
 }
 
-// likelyIP predicts which address the agent will advertise in place of a loopback address. Checks on recovered tasks
-// need that address before a master answers. A UDP dial gets it from the routing table without sending any packets.
+// likelyIP predicts which address the agent will advertise in place of a loopback address. Recovered tasks' checks need that
+// address before a master has answered. A UDP dial gets the address from the routing table without sending any packets.
 func (a *agentDaemon) likelyIP(configured string) string {
 	if configured != "localhost" && !net.ParseIP(configured).IsLoopback() {
 		return configured

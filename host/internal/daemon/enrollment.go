@@ -31,7 +31,7 @@ func (m *masterDaemon) openEnrollment() error {
 	return tlsconfig.NewRenewer(m.conf, m.documents, m.Log).Prepare()
 }
 
-// enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the list of certificates needs a login.
+// enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the route that lists certificates needs a login.
 func (m *masterDaemon) enrollmentRoutes() []endpoint.Route {
 	registrar := &join.Registrar{Authority: m.joined, Audit: m.audit, Masters: func() []string {
 		if all := m.members.HTTPAddresses(); len(all) > 0 {

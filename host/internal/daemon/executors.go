@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
-// executorService is the agent's executor API with its Unix sockets.
 type executorService struct {
 	api     *executorapi.API
 	socket  string // the shared socket's path, or "" if sockets are off; relayedContainers substitutes each principal's own socket
@@ -32,7 +31,7 @@ func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
 func (a *agentDaemon) executorRoute() endpoint.Route {
 	return a.executors.api.Route(func() bool {
 		guarded, known := a.Authenticates()
-		if !known { // executors must be able to reconnect without a master
+		if !known { // no master has answered yet; use the saved setting, so that executors can still reconnect
 			guarded = a.durable.Guarded()
 		}
 		return guarded && a.conf.AuthenticateHTTPExecutors

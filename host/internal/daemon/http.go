@@ -21,7 +21,7 @@ import (
 // drainTime is how long a stopping daemon waits for its last messages and traces to be sent.
 const drainTime = 2 * time.Second
 
-// newGate returns a daemon's admission gate. Pass a connection count that doesn't exceed the limit of any of the daemon's listeners.
+// newGate returns a daemon's admission gate. connections must not exceed the lowest connection limit among the daemon's listeners.
 func newGate(connections int) *admit.Gate {
 	c := admit.Defaults()
 	c.Open = listener.Requests(connections)

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 )
 
-// joinRoutes returns the routes that machines with a join token call. There are none unless the master has join_key_file.
+// joinRoutes returns the routes that a machine calls to join with a token. There are none unless join_key_file is set.
 func (m *masterDaemon) joinRoutes() []endpoint.Route {
 	if m.joined == nil {
 		return nil

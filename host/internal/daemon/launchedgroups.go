@@ -112,7 +112,7 @@ type groupSets map[string]map[string]bool
 func groupsOnNetwork(s *master.State, only string) groupSets {
 	found, now := groupSets{}, time.Now()
 	for f := range s.Frameworks() {
-		worthDecoding := func(agent string, encoded []byte) bool { // most tasks can be skipped
+		worthDecoding := func(agent string, encoded []byte) bool { // a cheap filter, so that most tasks needn't be decoded
 			return (only == "" || agent == only) && bytes.Contains(encoded, []byte(clusterNetwork)) &&
 				(!found[agent][containersOf+f.Principal] || bytes.Contains(encoded, []byte(frontDoorLabel)))
 		}

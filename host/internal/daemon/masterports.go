@@ -53,7 +53,6 @@ func (p allocatorPort) Answer(generation uint64, answers []allocator.Answer) {
 	}
 }
 
-// allocatorClient connects the allocator's driver to the master.
 type allocatorClient struct{ epoch *epoch }
 
 func (c allocatorClient) Pause(ctx context.Context) error {
@@ -100,7 +99,7 @@ func (h linkHandler) Queue(conn string, msg *linkv1.ToMaster) int {
 	ev := master.ReadAgentMessage(master.ConnID(conn), h.epoch.number, msg)
 	switch msg.GetBody().(type) {
 	case *linkv1.ToMaster_Update, *linkv1.ToMaster_OperationUpdate, *linkv1.ToMaster_ExecutorExited, *linkv1.ToMaster_Message:
-		// These use the bulk queue, because one tenant can make all agents send them at once.
+		// These messages use the bulk queue, because one tenant can make all agents send them at once.
 		_ = h.epoch.loop.EnqueueBulk(h.epoch.ctx, ev) // fails only if the epoch has ended
 	default:
 		h.enqueue(ev)

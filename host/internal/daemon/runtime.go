@@ -65,7 +65,7 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 	if !loadsRuntime(a.conf.Launcher) {
 		return nil
 	}
-	self, _ := os.Executable() // newContainerizer reports the error
+	self, _ := os.Executable() // if this fails, newContainerizer reports the same error
 	s := plugin.Spec{Kind: kind.Isolator, Name: runtime.GOOS, BuiltIn: true, Binary: runtimeProgram(filepath.Dir(self), a.conf)}
 	for slices.ContainsFunc(a.Settings.Of(kind.Isolator), func(p config.Plugin) bool { return p.Name == s.Name }) {
 		s.Name += "-built-in" // a configured isolator already uses this name
@@ -80,7 +80,7 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 }
 
 func offersPort53(conf *config.Agent) bool {
-	offered, _ := resource.Parse(conf.Resources, conf.DefaultRole) // the inventory reports the error
+	offered, _ := resource.Parse(conf.Resources, conf.DefaultRole) // invalid resources are reported when the agent builds its inventory
 	dns := resource.Ranges{{Begin: 53, End: 53}}
 	return !offered.Filter(func(r resource.Resource) bool { return r.Name == "ports" && r.Ranges.Contains(dns) }).IsEmpty()
 }

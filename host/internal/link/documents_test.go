@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// library is a leading master with documents. It registers each agent under the ID in its Hello, except "stranger".
+// library is a fake leader that serves shared documents. It registers each agent under the ID in its Hello, except "stranger".
 type library struct {
 	*replica.Replica
 
@@ -213,7 +213,7 @@ func TestAgentGetsOnlyItsDocuments(t *testing.T) {
 	holds(t, b.Replica)
 }
 
-// After a restore, versions go back, and the same version can have other data.
+// After a backup is restored, version numbers go backward, so the same version number can refer to different data.
 func TestReturningAgentGetsOnlyWhatDiffers(t *testing.T) {
 	t.Parallel()
 	l, b, large := newLibrary(t, true), newBorrower("a1"), strings.Repeat("x", document.MaxSize)

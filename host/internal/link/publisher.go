@@ -15,8 +15,8 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible is a copy of the documents that agents may read. Each replica numbers its own states, so there are two
-	// marks. p.copied is the mark that p.source had at the last refresh, and p.latest is the current mark of p.visible.
+	// visible is a copy of the documents that agents may read. A mark identifies a point in one replica's history, so each
+	// replica needs its own: p.copied is the mark of p.source at the last refresh, and p.latest is the current mark of p.visible.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
@@ -78,7 +78,7 @@ func (p *publisher) refresh() <-chan struct{} {
 		if d.Audience == document.Cluster {
 			u.Put, p.revisions[d.Key] = append(u.Put, d), d.Revision()
 		} else {
-			u.Removed = append(u.Removed, d.Key) // agents may still have the document, if its audience has changed
+			u.Removed = append(u.Removed, d.Key) // the document may have been visible before, so agents must delete their copy
 		}
 	}
 	for _, key := range u.Removed {
@@ -93,7 +93,7 @@ func (p *publisher) refresh() <-chan struct{} {
 // answer returns a subscription's first update, and the position that the agent reaches with that update. The update
 // has only what differs from the agent's copy.
 func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position) {
-	p.refresh() // an agent must not go back to versions that the source has already replaced
+	p.refresh() // catch up with p.source first, or the agent could get older versions than it already has
 	known := make(map[document.Key]*linkv1.KnownDocument, len(r.GetKnown()))
 	for _, d := range r.GetKnown() {
 		known[document.Key{Owner: d.GetOwner(), Name: d.GetName()}] = d

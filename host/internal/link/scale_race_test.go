@@ -2,5 +2,5 @@
 
 package link
 
-// With the race detector, each operation on a lock takes longer the more goroutines there are.
+// Use fewer agents with the race detector, because it makes lock operations slower as the number of goroutines grows.
 const returningAgents = 500

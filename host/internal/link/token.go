@@ -20,7 +20,7 @@ const (
 	tokenRate, tokenBurst = 100, 1000
 )
 
-// These errors of Client.Token are final. After any other error, the caller should try again.
+// If Client.Token returns one of these errors, retrying won't help. After any other error, the caller should try again.
 var (
 	// ErrTokenRefused means that the policies deny the audience, or that the master doesn't list the task as running on this agent.
 	ErrTokenRefused = errors.New("the master refused the identity token")

@@ -1,4 +1,4 @@
-// Package loop has what the state machines need to run in a loop: a type for time, and a budget for each step. The
+// Package loop provides what the state machines need to run in a loop: a type for time, and a budget for each step. The
 // budget limits the objects and bytes that a step may touch. Work that exceeds the budget continues in later steps, and
 // any event that must come after that work waits until the work is done.
 //

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// lendingMirror is what an allocator learns about loans and borrowed offers.
+// lendingMirror records what an allocator would learn about loans and borrowed offers.
 type lendingMirror struct {
 	// known holds the loans, keyed by agent, framework and loan name. Borrowed offers are stored under an empty name.
 	known map[[3]string]resource.Resources
@@ -195,7 +195,7 @@ func TestExecutorsDoNotMixTasks(t *testing.T) {
 func TestBorrowedResourcesCannotBeReserved(t *testing.T) {
 	t.Parallel()
 	b := newBorrower(t)
-	b.info.Role = new("team") //nolint:staticcheck // the only field without MULTI_ROLE
+	b.info.Role = new("team") //nolint:staticcheck // a framework without MULTI_ROLE must use this deprecated field
 	b.info.Id = nil
 	b.stream, b.id = b.subscribe(b.info)
 	p := allocator.Allocation{ID: 100, Framework: b.id, Role: "team", Agent: b.agent, Resources: parsed("cpus:1"), Borrowed: true}
@@ -204,7 +204,7 @@ func TestBorrowedResourcesCannotBeReserved(t *testing.T) {
 	offers := []string{b.m.offers.first("").ID, b.mustOffer(b.id, "team", b.agent, "cpus:1")}
 	reserve := func() *mesos.Offer_Operation {
 		r := wire.ToMesos(parsed("cpus:1"), wire.Format{})
-		r[0].Role, r[0].Reservation = new("team"), &mesos.Resource_ReservationInfo{} //nolint:staticcheck // the format without refinement
+		r[0].Role, r[0].Reservation = new("team"), &mesos.Resource_ReservationInfo{} //nolint:staticcheck // tests the old reservation format
 		return &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{Resources: r}}
 	}
 	b.call(b.id, b.stream, acceptingOps(offers, reserve(), reserve()))

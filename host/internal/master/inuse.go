@@ -27,7 +27,7 @@ func (m *Master) agentAdded(a *Agent) {
 	}
 }
 
-// reportUses tells the allocator about the uses that have changed in this step. It runs even if the step's budget is
+// reportUses tells the allocator about this step's changes in resource usage. It runs even if the step's budget is
 // used up, because each change was already counted against the budget.
 func (m *Master) reportUses() {
 	for _, ref := range m.changedUses {

@@ -28,7 +28,8 @@ func isLive(s mesos.TaskState) bool {
 	return !Terminal(s) && s != mesos.TaskState_TASK_UNREACHABLE && s != mesos.TaskState_TASK_UNKNOWN
 }
 
-// Entitles reports whether the executor gives its agent rights even without tasks. Only custom executors do. Others end with their tasks.
+// Entitles reports whether the executor gives its agent rights (see Task.Entitles) even when it has no tasks. Only custom
+// executors do, because other executors end with their tasks.
 func (e *Executor) Entitles() bool {
 	const commandField = 7 // only a custom executor has a command
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil

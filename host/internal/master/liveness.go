@@ -61,17 +61,17 @@ func (m *Master) giveUp(id string) {
 	case m.pings[id].missed < m.cfg.MaxMissedPings:
 		m.ping(a)
 	case m.isOutage():
-		m.hangUp(a) // give the agent as much time as any disconnected agent
+		m.hangUp(a) // disconnect the agent instead, so that it gets as much time to return as any other disconnected agent
 	default:
 		m.info("agent missed too many pings", slog.String("agent", id))
 		m.scheduleUnreachable(id)
 		if m.overdue.has(id) {
-			m.ping(a) // while the rate limit delays the marking, an answer can still cancel it
+			m.ping(a) // the rate limit has delayed marking the agent unreachable, so keep pinging: an answer can still prevent that
 		}
 	}
 }
 
-// awaitAgent gives an agent whose connection has ended some time to reregister.
+// awaitAgent starts the timer that limits how long a disconnected agent may take to reregister.
 func (m *Master) awaitAgent(id string) {
 	m.missingSince[id] = m.timerClock(TimerReregister)
 	m.setTimer(TimerReregister, id, m.timeToReregister(id))

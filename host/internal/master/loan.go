@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// loan is the unit that the master takes back: a borrowing command task, or a borrowing executor with all its tasks. It's immutable.
+// loan is a unit of borrowed resources that the master can take back. It covers either a borrowing command task, or a
+// borrowing executor with all its tasks. It's immutable.
 type loan struct {
 	agent, framework string
 	// name is the task's ID, or executorPrefix followed by the executor's ID.
@@ -47,7 +48,6 @@ func (l *loan) forAllocator() allocator.Borrowed {
 	return allocator.Borrowed{Framework: l.framework, Agent: l.agent, Task: l.name, Resources: l.resources, Since: l.since}
 }
 
-// loanName returns the name of a borrowing task's loan.
 func (t *Task) loanName() string {
 	const executorField, idField, valueField = 5, 1, 1
 	if id := protofield.Find(t.Encoded, executorField, idField, valueField); len(id) > 0 {
@@ -61,7 +61,7 @@ func (m *Master) lend(agent, framework, name string, since time.Time, more loanS
 	l := loan{agent: agent, framework: framework, name: name, since: since}
 	if old := m.loans.get(l.key()); old != nil {
 		l = *old
-		if since.Before(l.since) { // an agent reports an executor before its tasks, but only the tasks have a start time
+		if since.Before(l.since) { // keep the earliest time: agents report an executor before its tasks, but only tasks have a start time
 			l.since = since
 		}
 	} else {

@@ -15,7 +15,7 @@ func (r *rig) wantOffered(want bool, framework, agent, when string) {
 	}
 }
 
-// An agent is offered only while it neither refuses tasks nor is deactivated.
+// An agent's resources aren't offered while the agent refuses tasks or is deactivated.
 func TestRefusingAgentIsNotOffered(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -138,7 +138,7 @@ func (m *Master) dropRequestsOfOldRoles(f *Framework) {
 	}
 }
 
-// requestsSize estimates the memory that requests take. The allocator keeps a copy.
+// requestsSize estimates the memory that requests take, including the allocator's copy of them.
 func requestsSize(requests []allocator.Request) (size int) {
 	for _, r := range requests {
 		size += partOverhead + textWeight*len(r.Role)

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// demandMirror is what an allocator learns from Waiting and InUse updates. Every test that uses a rig checks it.
+// demandMirror records what an allocator would learn from Waiting and InUse updates. Every test that uses a rig checks it.
 type demandMirror struct {
 	waiting map[string][]allocator.Request
 	inUse   map[useRef]resource.Resources

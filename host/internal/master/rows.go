@@ -15,7 +15,7 @@ type rows[T any] struct {
 // fanout is the number of items in a block. It's chosen so that a block takes 128 bytes.
 const fanout = 15
 
-// block is a node of a radix tree. Only the generation that made it may modify it.
+// block is a node of a radix tree. It may be modified only in the generation that created it, because snapshots may share older blocks.
 type block[E any] struct {
 	generation uint64
 	items      [fanout]E
@@ -73,7 +73,7 @@ func (r *editedRows[T]) get(key string) *T {
 func (r *editedRows[T]) set(key string, v *T) (old *T, replaced bool) {
 	slot, replaced := r.slotOf[key]
 	if !replaced {
-		slot = uint32(len(r.slotOf) + 1) //nolint:gosec // memory runs out first
+		slot = uint32(len(r.slotOf) + 1) //nolint:gosec // memory would run out before this overflows
 		if n := len(r.free); n > 0 {
 			slot, r.free = r.free[n-1], r.free[:n-1]
 		}

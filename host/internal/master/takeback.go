@@ -151,7 +151,7 @@ func (m *Master) killIfOverdue(t *Task) {
 func (m *Master) shutDownBorrower(l *loan) {
 	id := strings.TrimPrefix(l.name, executorPrefix)
 	if t := m.tasks.get(taskKey(l.framework, id)); t != nil && t.Agent == l.agent && t.borrowing == notBorrowing && !t.freed {
-		return // on the agent, a command task is its own executor, so the shutdown could hit that task
+		return // an ordinary task has the same ID; a command task is its own executor, so the shutdown could kill that task
 	}
 	if a := m.agents.get(l.agent); a != nil && a.ready {
 		m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{

@@ -26,7 +26,7 @@ func (b *borrower) ask(generation uint64, names ...string) {
 	}}})
 }
 
-// wantOrders checks the master's kills, and the executors that it has shut down, on the agent's connection.
+// wantOrders checks which borrowing tasks the master has told the agent to kill, and which executors to shut down.
 func (b *borrower) wantOrders(want ...string) {
 	b.t.Helper()
 	var got []string

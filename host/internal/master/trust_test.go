@@ -10,7 +10,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// An agent without the capability would run the task as root on the machine.
+// An agent without the ImageUsers capability would run the task as root on the machine, so the master must reject the task.
 func TestUserNamespaceNeedsTheAgentsCapability(t *testing.T) {
 	t.Parallel()
 	for capability, launched := range map[string]bool{linkv1.Executors: false, linkv1.ImageUsers: true} {
@@ -33,7 +33,7 @@ func TestUserNamespaceNeedsTheAgentsCapability(t *testing.T) {
 	}
 }
 
-// An agent without the capability would fail with a DNS error.
+// An agent without the ClusterImages capability would fail to pull the image with a DNS error, so the master must reject the task.
 func TestClusterImageNeedsTheAgentsCapability(t *testing.T) {
 	t.Parallel()
 	for capability, launched := range map[string]bool{linkv1.Executors: false, linkv1.ClusterImages: true} {

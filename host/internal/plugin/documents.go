@@ -68,14 +68,14 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents filters out the documents that are only for masters. An agent's replica holds them only if a master shares that replica.
+// forAgents filters out the documents that are only for masters. An agent's replica has such documents only if a master uses it too.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {
 		switch {
 		case d.Audience == document.Cluster:
 			visible.Put = append(visible.Put, d)
-		case !u.Complete: // the plugin may still have the document, if its audience has changed
+		case !u.Complete: // the document may have been visible before, so the plugin must delete its copy
 			visible.Removed = append(visible.Removed, d.Key)
 		}
 	}

@@ -106,7 +106,7 @@ func named(s Spec, name string) Spec {
 }
 
 // A plugin first gets its own documents, and after that only their changes. An authorizer also gets the teams. A plugin that
-// runs only on agents gets no master-only documents. A plugin with the same name as the host gets no documents at all.
+// runs only on agents gets no master-only documents. A plugin named "mezzo", the owner of the host's documents, gets none at all.
 func TestDocumentsOfPlugins(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -221,7 +221,7 @@ func TestDocumentsRejectedAtReload(t *testing.T) {
 	}
 }
 
-// In a host that a master and an agent share, each kind of plugin has the rights of its own daemon.
+// When a master and an agent share a Host, each plugin gets only the write rights of the daemon that it belongs to.
 func TestDocumentWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

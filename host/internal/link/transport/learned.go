@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// MastersKey names the shared document with the Masters. Agents keep it on disk, so they find their cluster even if all
-// masters in their configuration have been replaced.
+// MastersKey names the shared document that holds the masters' addresses. Agents keep it on disk, so they find their
+// cluster even if all masters in their configuration have been replaced.
 var MastersKey = document.Key{Owner: document.Host, Name: "masters"}
 
 // Masters has the addresses of a cluster's current masters.

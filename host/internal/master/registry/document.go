@@ -50,7 +50,7 @@ func (d Documents) Written(id string) uint64 {
 // SkipVersions raises the version counter to at least the current Unix time in milliseconds. Call it if the registry
 // has lost its latest changes, so that no later write reuses one of the lost versions.
 func (d *Documents) SkipVersions(now time.Time) {
-	const unseenWrites = 1 << 24 // in case the clock is behind
+	const unseenWrites = 1 << 24 // skip at least this many versions, in case the clock is behind
 	if d.Version > 0 {
 		d.Version = max(d.Version+unseenWrites, uint64(max(0, now.UnixMilli()))) //nolint:gosec // not negative
 		d.Writes = nil

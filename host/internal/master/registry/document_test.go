@@ -77,7 +77,7 @@ func TestOldWritesAreForgotten(t *testing.T) {
 	}
 }
 
-// Release 0.1.0 reads up to format 4.
+// Release 0.1.0 can't read formats above 4, so the registry must stay at format 4 until the first document is written.
 func TestOnlyDocumentsNeedFormat5(t *testing.T) {
 	t.Parallel()
 	s := registry.NewState()

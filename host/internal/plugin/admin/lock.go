@@ -96,7 +96,8 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
 		return plugin.Inspect(ctx, plugin.Options{}, spec) // Inspect explains what is wrong with the file
 	}
-	if info.Mode()&0o005 != 0o005 || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0 { // the dynamic user can't run it, or it's setuid/gid
+	// Run a copy of the program if the dynamic user can't execute the original, or if the original is setuid or setgid.
+	if info.Mode()&0o005 != 0o005 || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0 {
 		dir, err := os.MkdirTemp("", "mezzo-lock-")
 		if err != nil {
 			return nil, err

@@ -38,8 +38,8 @@ func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, erro
 	return specs, nil
 }
 
-// setSource sets a spec's source, if the plugin has one. It adds the daemons' caches, so that commands such as `mezzo
-// config validate` can use programs that a daemon has already downloaded.
+// setSource sets a spec's source, if the plugin has one. It adds the daemons' download caches to the source, so that commands such as
+// `mezzo config validate` can use programs that a daemon has already downloaded.
 func setSource(spec *plugin.Spec, s *config.Settings, p config.Plugin) (err error) {
 	if spec.Source, err = s.SourceOf(p); spec.Source == nil {
 		return err

@@ -39,7 +39,7 @@ func (p *API) VersionRoute(guard Guard) endpoint.Route {
 		if err = endpoint.AccessError(err); err != nil {
 			entry.Denied, entry.Told = err.Error(), endpoint.IsForbidden(err)
 		}
-		p.Audit.Record(r.Context(), entry) // record the change first, because the agent may not survive it
+		p.Audit.Record(r.Context(), entry) // write the audit entry first, because the version change might bring the agent down
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (p *API) runVersion(w http.ResponseWriter, r *http.Request, v auth.PluginVe
 	if err != nil {
 		return endpoint.Errorf(http.StatusNotFound, "%v", err)
 	}
-	admit.From(r.Context()).Pause() // a download can take minutes
+	admit.From(r.Context()).Pause() // let the admission gate admit other requests, because a download can take minutes
 	if err := found.RunVersion(r.Context(), v.Version, why); err != nil {
 		return endpoint.Errorf(http.StatusConflict, "%v", err)
 	}

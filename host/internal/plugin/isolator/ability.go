@@ -14,7 +14,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// Can reports whether the plugin has a launcher ability. If the plugin is down, the answer comes from its last process.
+// Can reports whether the plugin has declared the given ability. If the plugin is down, Can uses what its last process declared.
 func (i *Isolator) Can(a contract.Ability) bool {
 	d := i.plugin.Description()
 	return d != nil && slices.Contains(d.Capabilities, string(a))
@@ -79,7 +79,7 @@ func (i *Isolator) wrapStream(method string, err error) error {
 	return i.plugin.Wrap(err)
 }
 
-// Inspect returns a running container's /etc/passwd and /etc/group, and the memo that it was launched with.
+// Inspect returns a running container's /etc/passwd and /etc/group, and the agent's own data (Memo) from the launch request.
 func (i *Isolator) Inspect(ctx context.Context, r contract.InspectRequest) (contract.Inspection, error) {
 	response, err := i.runtime.Inspect(ctx, isolatorconv.InspectRequestToProto(r))
 	return isolatorconv.InspectionFromProto(response.GetInspection()), i.plugin.Wrap(err)

@@ -129,7 +129,7 @@ func (s *Store) checkAllRead(ctx context.Context, format int) error {
 // keepSharing copies changes to the replica. It runs in its own goroutine, so that Raft doesn't wait for the replica's disk writes.
 func (s *Store) keepSharing() {
 	for {
-		_ = s.share() // share stops the master on error
+		_ = s.share() // on error, share itself stops the master
 		select {
 		case <-s.fsm.shareable:
 		case <-s.ctx.Done():
@@ -161,7 +161,7 @@ func (s *Store) share() error {
 
 // shareAsLeader is like share, but updates the replica even if the replica is ahead. The registry must have all committed changes.
 func (s *Store) shareAsLeader(version uint64) error {
-	if version < s.leastVersion() { // the master was recovered before it had copied the whole registry
+	if version < s.leastVersion() { // happens if this master was recovered before it had copied the whole registry
 		if err := s.setLeastVersion(version); err != nil {
 			return err
 		}

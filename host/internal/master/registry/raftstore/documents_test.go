@@ -94,7 +94,7 @@ func TestEpochBeginsWithCurrentReplica(t *testing.T) {
 	}
 }
 
-// A removed user must not come back while a master loads an old snapshot, replays its log, or copies the leader's.
+// A removed user must not come back while a master loads an old snapshot, replays its log, or copies the leader's log.
 func TestReplicaNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	all := newNodes(t, 2).run()
