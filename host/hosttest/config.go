@@ -5,7 +5,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// Configurations and certificates.
+// Aliases that let tests load configurations and create certificates.
 //
 //nolint:revive // the originals have the comments
 type (
@@ -15,7 +15,7 @@ type (
 	ConfigTLS          = config.TLS
 )
 
-// Configurations and certificates.
+// Aliases that let tests load configurations and create certificates.
 var (
 	InitCA             = certificate.Init
 	ConfigBlocks       = config.Blocks

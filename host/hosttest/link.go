@@ -5,7 +5,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// The link, for tests that pose as agents.
+// Aliases for the agent-to-master protocol, so that tests can act as agents.
 //
 //nolint:revive // the originals have the comments
 type (
@@ -36,14 +36,14 @@ type (
 	Welcome                   = linkv1.Welcome
 )
 
-// The link, for tests that pose as agents.
+// Aliases for the agent-to-master protocol, so that tests can act as agents.
 const (
 	MaxFramework = linkv1.MaxFramework
 	MaxMessage   = linkv1.MaxMessage
 	MaxPrompt    = linkv1.MaxPrompt
 )
 
-// The link, for tests that pose as agents.
+// Aliases for the agent-to-master protocol, so that tests can act as agents.
 var (
 	ErrTokenRefused = link.ErrTokenRefused
 	NewLinkClient   = link.NewClient

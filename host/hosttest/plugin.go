@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
 )
 
-// The plugin host, for the tests on Windows.
+// Aliases that let the Windows tests start and manage plugins.
 //
 //nolint:revive // the originals have the comments
 type (
@@ -21,13 +21,13 @@ type (
 	IsolatorIsolator = isolator.Isolator
 )
 
-// The plugin host, for the tests on Windows.
+// Aliases that let the Windows tests start and manage plugins.
 const (
 	PluginStrict = plugin.Strict
 	PluginReady  = plugin.Ready
 )
 
-// The plugin host, for the tests on Windows.
+// Aliases that let the Windows tests start and manage plugins.
 var (
 	NewPluginHost = plugin.New
 	NewAuthorizer = authorizer.New

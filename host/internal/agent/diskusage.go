@@ -14,7 +14,7 @@ type DiskUsed struct {
 
 func (DiskUsed) event() {}
 
-// diskUsed shortens the time that sandboxes are kept as the disk fills up. The time reaches zero when only GCDiskHeadroom is free.
+// diskUsed reduces the maximum age of sandboxes as the disk fills up. That age reaches zero when only GCDiskHeadroom is free.
 func (a *Agent) diskUsed(share float64) {
 	a.view.maxAge = time.Duration(float64(a.cfg.GCDelay) * max(0, 1-a.cfg.GCDiskHeadroom-share))
 	for _, principal := range sortedKeys(a.sandboxes) {

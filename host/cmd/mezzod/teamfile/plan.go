@@ -51,7 +51,7 @@ type Key struct {
 	New string `json:"new,omitempty"`
 }
 
-// Plan says what applying a file does.
+// Plan describes the changes that applying a teams file would make.
 type Plan struct {
 	Changes []Change `json:"changes"`
 	// Unnamed lists the existing teams that the file doesn't mention. These teams are kept.
@@ -232,7 +232,7 @@ func (p *Plan) AddsNeighbor() bool {
 	return len(p.Teams.Teams) > 1 && slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Kind == "team" && c.Action == Add })
 }
 
-// Title says what the change is about, such as "add team web".
+// Title returns a short summary of the change, such as "add team web".
 func (c Change) Title() string {
 	switch c.Kind {
 	case "cluster":

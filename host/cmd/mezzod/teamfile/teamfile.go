@@ -1,5 +1,5 @@
-// Package teamfile reads and writes teams.hcl, and works out what applying it changes. It talks to no daemon, and only the command line
-// imports it.
+// Package teamfile reads and writes teams.hcl, and computes the changes that applying the file would make. It doesn't
+// contact any daemon, and only the CLI imports it.
 package teamfile
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// File is what a teams.hcl declares.
+// File holds the parsed contents of a teams.hcl file.
 type File struct {
 	// Admins, AdminGroups and Monitors are nil if the file omits them. The cluster then keeps its current lists.
 	Admins, AdminGroups, Monitors []string
@@ -160,7 +160,7 @@ func (p *parser) readTeam(name string, block *hcl.Block) {
 // withDefaults sets each key that the team's block omits to its default value. It doesn't fill in the ID.
 func withDefaults(name string, t team.Team, has func(key string) bool) team.Team {
 	usual := team.New(name)
-	usual.ID, usual.Limits = "", nil // see limitsOf
+	usual.ID, usual.Limits = "", nil // Cluster.limitsOf picks the default limits later
 	if len(t.Roles) > 0 {
 		usual.Role = t.Roles[0]
 	}

@@ -23,7 +23,7 @@ type ManagedVolumes interface {
 	ImportVolume(ctx context.Context, v VolumeRef, size uint64, archive io.Reader) (volume.Imported, error)
 }
 
-// ManagedVolume describes a volume, as the agent's API does. Sizes are 0 if there is no limit, or if they aren't known.
+// ManagedVolume describes a volume in the agent's API. Sizes are 0 if there is no limit, or if they aren't known.
 type ManagedVolume struct {
 	Driver    string `json:"driver"`
 	Name      string `json:"name"`

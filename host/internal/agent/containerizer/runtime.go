@@ -16,7 +16,7 @@ type Able interface {
 
 // Replaceable is a Launcher in another process, which can be down or get replaced.
 type Replaceable interface {
-	// Down returns why the launcher is down, or nil.
+	// Down returns the reason that the launcher is down, or nil if it's up.
 	Down() error
 	// Pin keeps the process from being replaced until release is called. Use the returned context for calls until then.
 	Pin(ctx context.Context) (_ context.Context, release func())
@@ -32,7 +32,7 @@ func (p InProcess) Can(a isolator.Ability) bool { return slices.Contains(p, a) }
 // Launches returns true.
 func (InProcess) Launches() bool { return true }
 
-// Bug formats an error for a response that breaks the contract. Unlike a plugin's Bug method, it doesn't count the violation.
+// Bug formats an error for a response that violates the isolator API. Unlike a plugin's Bug method, it doesn't count the violation.
 func (InProcess) Bug(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
 // Prepare is never called for the built-in runtime.

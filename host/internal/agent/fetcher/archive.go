@@ -180,7 +180,7 @@ func (u *unpacker) admit(name string) (string, error) {
 
 func (u *unpacker) folder(name string, mode os.FileMode, changed time.Time) error {
 	if name == "." {
-		return nil // the sandbox itself keeps its mode
+		return nil // an archive must not change the mode of the sandbox itself
 	}
 	if err := u.box.folder(name); err != nil {
 		return err

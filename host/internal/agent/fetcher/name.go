@@ -19,10 +19,10 @@ func addEscapedName(r Request, u URI) {
 	if escaped = path.Base(escaped); escaped == name || !strings.Contains(escaped, "%") || !strings.Contains(u.Value, "://") {
 		return
 	}
-	link := func(name, escaped string) { // never replaces a file
+	link := func(name, escaped string) { // Link fails rather than replace an existing file
 		if err := r.Sandbox.Link(name, escaped); err == nil {
 			logf(r.Log, "Linked '%s' to '%s'", escaped, name)
-		} else if !errors.Is(err, fs.ErrNotExist) { // the archive may have been removed
+		} else if !errors.Is(err, fs.ErrNotExist) { // a missing file is normal: the archive may have been removed
 			logf(r.Log, "Not linking '%s': %v", escaped, err)
 		}
 	}

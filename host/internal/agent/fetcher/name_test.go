@@ -25,7 +25,7 @@ func TestEscapedNames(t *testing.T) {
 		_, _ = io.WriteString(packed, "plain")
 		_ = packed.Close()
 	})
-	long := strings.Repeat("é", 100) // too long for a name when it's escaped
+	long := strings.Repeat("é", 100) // once escaped, this is too long for a file name
 	for name, c := range map[string]struct {
 		uris []fetcher.URI
 		want map[string]string

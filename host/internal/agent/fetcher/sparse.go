@@ -22,7 +22,7 @@ func isSparse(h *tar.Header) bool {
 	return marked && runtime.GOOS != "windows"
 }
 
-// writeTo writes the blocks that aren't all zeros. Only those blocks count against the limit on bytes.
+// writeTo writes the blocks that aren't all zeros. Only those blocks count against the size limit.
 func (s sparse) writeTo(file *os.File, room *room) error {
 	const blockSize, bufferSize = 4 << 10, 256 << 10
 	if err := room.takeSparse(s.size); err != nil {

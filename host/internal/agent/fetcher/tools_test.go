@@ -30,7 +30,7 @@ func shell(t *testing.T, dir, script string) string {
 	return string(out)
 }
 
-// The fetcher makes the same files of an archive as GNU tar and unzip do.
+// The fetcher extracts the same files from an archive as GNU tar and unzip do.
 func TestSameAsTarAndUnzip(t *testing.T) {
 	t.Parallel()
 	const files = `mkdir -p app/conf app/empty; echo ok >app/conf/x; printf '#!/bin/sh\n' >app/run; chmod 750 app/run; `

@@ -36,7 +36,7 @@ func unpackUpload(box *sandbox, folder string, source io.Reader) error {
 	for r := tar.NewReader(whole.bound(content)); ; {
 		header, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			_, err = io.Copy(io.Discard, source) // the digest is checked at the end
+			_, err = io.Copy(io.Discard, source) // read the rest, because the digest is only checked at EOF
 			return errors.Join(err, u.finish())
 		} else if err != nil {
 			return err

@@ -46,7 +46,7 @@ func (u *unpacker) zipEntry(entry *zip.File) error {
 	}
 	defer content.Close() //nolint:errcheck // only read from
 	if mode&os.ModeSymlink == 0 {
-		return u.file(name, content, mode, entry.Modified) // pipes become files too, because `zip - -` stores its input as one
+		return u.file(name, content, mode, entry.Modified) // pipe entries become files too, because `zip - -` stores stdin as a pipe
 	}
 	const longest = 4096
 	to, err := io.ReadAll(io.LimitReader(content, longest))

@@ -188,12 +188,12 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 // fetcher can see the machine's files, so it must never run with IDs that an image has chosen.
 func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
-		last := firstID + initproto.UserIDs - 1 // images avoid ID 65535, so this ID owns no team's files in host paths
+		last := firstID + initproto.UserIDs - 1 // images don't use ID 65535, so no team's files in host paths belong to it
 		return &fetcher.Owner{UID: last, GID: last}, nil
 	}
 	owner, err := l.resolve(ctx, s.User)
 	if (s.Image != nil || s.Idle) && (isUnknownUser(err) || err != nil && s.Trust == containerizer.AsRoot) {
-		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the user may exist in this container's image, or a nested one's
+		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the user may exist only in an image, possibly a nested container's
 	}
 	return owner, err
 }

@@ -15,7 +15,7 @@ type capabilitySets struct {
 // setsOf converts capability names to bits.
 func setsOf(c *isolator.Capabilities) (*capabilitySets, error) {
 	if c == nil {
-		return nil, nil //nolint:nilnil // nil means that no isolator sets them
+		return nil, nil //nolint:nilnil // nil means that no isolator sets capabilities
 	}
 	out := &capabilitySets{}
 	for _, set := range []struct {

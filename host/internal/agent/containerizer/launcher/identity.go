@@ -51,7 +51,7 @@ func (l *Launcher) identity(ctx context.Context, c *container, name string) (*is
 	r, i := c.recorded(), c.runBy()
 	enterer, ok := as[isolator.Enterer](i, isolator.CanEnter)
 	if !ok || !l.config.SwitchUser || r.User != nil && cmp.Or(name, *r.User) == *r.User {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means the container's own user
 	}
 	var n memo
 	seen, err := enterer.Inspect(ctx, isolator.InspectRequest{Container: c.forIsolator(l.config.Instance, i)})
@@ -62,14 +62,14 @@ func (l *Launcher) identity(ctx context.Context, c *container, name string) (*is
 		return nil, i.explain(ctx, "inspect the container", err)
 	}
 	if name = cmp.Or(name, n.User); name == n.User && !n.ImageUser {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means the container's own user
 	}
 	found, err := l.findVisitor(ctx, c, &n, seen, name)
 	if err != nil {
 		return nil, err
 	}
 	id := &isolator.Identity{
-		UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), //nolint:gosec // ids
+		UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), //nolint:gosec // IDs fit in 32 bits
 		Home: cmp.Or(found.home, r.Heritage.Inside), FormerHome: n.Home, NoNewPrivileges: n.NoNewPrivs, NoUserNamespaces: n.NoUserNamespaces,
 	}
 	if found.ids != nil {

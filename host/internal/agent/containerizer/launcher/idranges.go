@@ -124,7 +124,7 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 	used := map[uint32]bool{}
 	for _, accounts := range []map[int]string{users, groups} {
 		for id := range accounts {
-			used[uint32(id)/initproto.UserIDs*initproto.UserIDs] = true //nolint:gosec // an ID
+			used[uint32(id)/initproto.UserIDs*initproto.UserIDs] = true //nolint:gosec // IDs fit in 32 bits
 		}
 	}
 	return used, nil

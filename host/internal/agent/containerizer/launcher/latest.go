@@ -40,7 +40,7 @@ func UnlinkLatest(sandbox string) error {
 	if to, _ := os.Readlink(link); to == own {
 		if err := os.Rename(link, draft); errors.Is(err, fs.ErrNotExist) {
 			return nil
-		} else if err != nil { // a new name needs space, and the disk may be full
+		} else if err != nil { // renaming can fail on a full disk, so delete the link directly
 			return os.Remove(link)
 		}
 	}
@@ -49,7 +49,7 @@ func UnlinkLatest(sandbox string) error {
 		return nil
 	}
 	if err == nil && to != own {
-		_ = os.Symlink(to, link) // fails if an even newer run has made a link
+		_ = os.Symlink(to, link) // put the link back, unless an even newer run has created its own
 	}
 	return os.Remove(draft)
 }

@@ -44,7 +44,7 @@ func (l *Launcher) offerPorts() error {
 	if err != nil {
 		return err
 	}
-	_ = os.Remove(path) // left by an agent that was killed
+	_ = os.Remove(path) // a killed agent may have left its socket behind
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
 	if err != nil {
 		done()
@@ -64,7 +64,7 @@ func (l *Launcher) offerPorts() error {
 				_ = pause.Wait(l.ctx)
 				continue
 			}
-			_, _, _ = conn.WriteMsgUnix([]byte{0}, rights, nil) // it fails if the runtime has ended
+			_, _, _ = conn.WriteMsgUnix([]byte{0}, rights, nil) // an error just means that the runtime has exited
 			_ = conn.Close()
 		}
 	})

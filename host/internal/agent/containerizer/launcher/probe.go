@@ -75,7 +75,7 @@ func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Pr
 		request.Scheme, request.Address, request.Path, request.Network = schemeOf(p), addressOf(ctx, p, r.Networks), p.Path, c.network()
 	}
 	request.Container = c.forIsolator(l.config.Instance, i)
-	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // in version 1, each command looked up the user itself
+	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // version 1 guests need a user lookup for each command
 		request.Identity, err = l.identity(ctx, c, "")
 	}
 	if checker, ok := as[isolator.Checker](i, ability); err != nil {
@@ -143,7 +143,7 @@ func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 		_ = bound.Close()
 		return ip, true
 	}
-	routed, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 1))) // this sends nothing
+	routed, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 1))) // dialing UDP only picks a route
 	if err != nil {
 		return netip.Addr{}, false
 	}

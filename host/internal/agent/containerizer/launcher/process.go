@@ -102,7 +102,7 @@ func (p *process) send(s isolator.SignalRequest) error {
 	i, target := p.runtime, p.c
 	if p.session != nil {
 		if target, s.Exec = p.c.parent, p.c.id; !i.can(isolator.CanEnter) {
-			p.close() // any signal cancels Exec, and the runtime then kills the command
+			p.close() // the runtime can't signal a session, so cancel Exec, which kills the command
 			return nil
 		}
 	}
@@ -115,7 +115,7 @@ func (p *process) send(s isolator.SignalRequest) error {
 				return nil
 			}
 		}
-		if ctx.Err() != nil { // the ID may have been reused by now
+		if ctx.Err() != nil { // don't send the signal: another container may have the same ID by now
 			return ctx.Err()
 		}
 		return i.Launcher.Signal(ctx, request)
@@ -170,7 +170,7 @@ func (p *process) waitOnce() (status isolator.ExitStatus, err error) {
 	}
 	here := p.pid != 0 && p.c.record.Boot == p.launcher.boot
 	if here && i.builtIn {
-		awaitExit(ctx, p.pid, p.begun) // a pending Wait per container would use memory on both sides
+		awaitExit(ctx, p.pid, p.begun) // wait here first: pending Wait calls use memory in both the agent and the runtime
 	}
 	err = i.call(ctx, func(ctx context.Context) (err error) {
 		status, err = i.Launcher.Wait(ctx, isolator.WaitRequest{Container: p.c.forIsolator(p.launcher.config.Instance, i)})

@@ -34,7 +34,7 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 		if err != nil {
 			return nil, fmt.Errorf("recover container %q: %w", point.ID, err)
 		}
-		_ = l.chargeRecord(c, len(point.Record), false) // can't fail
+		_ = l.chargeRecord(c, len(point.Record), false) // can't fail when optional is false
 		found = append(found, c)
 	}
 	l.mu.Lock()
@@ -116,7 +116,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	} else if err != nil {
 		l.config.Logger.Error("container runtime is down; no container can start or end until it's back", "error", err)
 		l.spawn(func() { l.recoverIsolator(i) })
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // a runtime that is down reports no states
 	}
 	l.chargeRecovered(i)
 	close(i.ready)
@@ -128,7 +128,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	l.spawn(func() { orphans.Wait(); close(cleaned) })
 	select {
 	case <-cleaned:
-	case <-ctx.Done(): // the runtime may be down by now
+	case <-ctx.Done(): // stop waiting, because the cleanup can't finish if the runtime has gone down
 	}
 	states := make(map[string]*isolator.State, len(all))
 	for n := range all {
@@ -171,7 +171,7 @@ func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Reco
 	case state.Exit != nil:
 		exited := l.noteExit(c, *state.Exit)
 		r.State, r.WaitStatus, r.Known = containerizer.Ended, exited.WaitStatus, exited.Known
-		c.end() // the agent may dismiss the container as soon as Recover returns
+		c.end() // do this now, because the agent may dismiss the container as soon as Recover returns
 		l.watch(c, l.isolatorsOf(c))
 		l.spawn(func() { l.ended(c, exited) })
 	default:

@@ -43,7 +43,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	if i.can(isolator.CanDiscover) {
 		r.Spec.Env, r.Resolver = jobproto.TakeResolver(r.Spec.Env, r.Spec.Image, l.config.Masters, l.config.OffersPort53)
 	}
-	if i.builtIn { // these can be large, and the built-in runtime doesn't need them
+	if i.builtIn { // labels and image settings can be large, so omit what the built-in runtime doesn't need
 		r.Spec.Labels, r.Spec.Image = nil, onlyVariables(m.image)
 	}
 	if i.can(isolator.CanKeepSecrets) {
@@ -137,7 +137,7 @@ func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merge
 			has.drop(setFileCaps)
 		}
 		out.Capabilities, out.NoRoot, out.Traces = has.named(), has.NoRoot, m.traces(has)
-		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // instead, shrink the bounding set so that root gains no more capabilities
+		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // emulate NoRoot: shrink the bounding set so that root gains no capabilities
 			out.Capabilities.Bounding, out.NoRoot = out.Capabilities.Effective, false
 		}
 	}

@@ -49,7 +49,7 @@ func as[T any](i *isolatorState, a isolator.Ability) (T, bool) {
 	return t, ok && i.can(a)
 }
 
-// down returns why a runtime's plugin is down, or nil.
+// down returns the reason that a runtime's plugin is down, or nil if it's up.
 func (i *isolatorState) down() error {
 	if r, ok := i.Launcher.(containerizer.Replaceable); ok {
 		return r.Down()

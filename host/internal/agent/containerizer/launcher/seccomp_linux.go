@@ -36,7 +36,7 @@ func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilityS
 	if m.owner == nil || asked.Bounding != nil || m.Capabilities != nil {
 		return has.Bounding
 	}
-	usual, _ := kernel.CapabilityBits(docker.DefaultCapabilities) // all of them are known
+	usual, _ := kernel.CapabilityBits(docker.DefaultCapabilities) // can't fail: Docker's default names are all valid
 	return has.Bounding & (has.Effective | usual)
 }
 

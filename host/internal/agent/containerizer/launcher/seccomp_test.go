@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// A task's profile is a file in the site's folder.
+// A task's seccomp profile name must refer to a file in the operator's profile folder.
 func TestProfileNames(t *testing.T) {
 	t.Parallel()
 	for name, says := range map[string]string{"../x": "must be that of a file", "missing": "no such file", "x/y": "must be that of a file"} {

@@ -45,7 +45,7 @@ func (*Launcher) newStream(input bool) (*stream, error) {
 		if cancel(); !taken {
 			closeFiles(ours)
 		}
-		go func() { // a slow client doesn't delay the session's end
+		go func() { // finish in the background, so that a slow client can't delay the session's end
 			defer closeFiles(theirs)
 			if !input {
 				copying.Wait()
@@ -123,7 +123,7 @@ func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use f
 			own, _ := os.Open(name) // the only way to interrupt ConnectNamedPipe is to connect
 			closeFiles(own)
 		})
-		_ = windows.ConnectNamedPipe(h, nil) // it also fails if the client connected first
+		_ = windows.ConnectNamedPipe(h, nil) // ignore the error: the call fails even if the client simply connected first
 		stop()
 		f := os.NewFile(uintptr(h), name)
 		defer f.Close()

@@ -101,7 +101,7 @@ func (l *Launcher) awaitToken(ctx context.Context, c *container, audience string
 		if err == nil || sdk.CodeOf(err) == sdk.FailedPrecondition {
 			return token, err
 		}
-		if reason == nil || ctx.Err() == nil { // a canceled attempt's error is less useful
+		if reason == nil || ctx.Err() == nil { // an earlier error is more useful than a canceled attempt's, so keep it
 			reason = err
 		}
 		if pause.Wait(ctx) != nil {
@@ -125,7 +125,7 @@ func (l *Launcher) askForToken(ctx context.Context, c *container, audience strin
 
 // spread returns a time a little before t, so that tasks which started together don't renew their tokens together.
 func spread(t time.Time) time.Time {
-	return t.Add(-rand.N(max(time.Until(t)/10, 1))) //nolint:gosec // it's no secret
+	return t.Add(-rand.N(max(time.Until(t)/10, 1))) //nolint:gosec // jitter doesn't need secure randomness
 }
 
 // keepTokensValid renews the tokens of a running container in the background, until it ends.

@@ -54,7 +54,7 @@ func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *contai
 	if m.mapped, err = m.ownUsers(l.config.Privileges, *s, i.can(isolator.CanMapUsers) && i.can(isolator.CanMountVolumes)); !m.mapped {
 		return err
 	}
-	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // volume sources are resolved too
+	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // volume sources have their symlinks resolved, so do the same here
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (a attachment) checkClosed() error {
 }
 
 // lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, a task
-// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened for a task that has it.
+// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so lowPorts opens the ports for such a task instead.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true

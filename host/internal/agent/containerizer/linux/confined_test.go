@@ -223,8 +223,8 @@ func TestVolumesOfTheImageStayWritable(t *testing.T) {
 	}
 }
 
-// mezzo-init changes to the working directory as the machine's root. That must not get the command past a folder that
-// the command itself can't enter.
+// mezzo-init enters the working directory while it's still the machine's root. Even so, the command must not be able to
+// start below a folder that the command itself can't enter.
 func TestConfinedRootStartsBehindNoClosedFolder(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package linux is the containerizer for agents that run as root on Linux: package launcher, with the plugin isolator-linux as its runtime.
+// Package linux is the containerizer for Linux agents that run as root. It uses package launcher, with isolator-linux as the runtime.
 package linux
 
 import (

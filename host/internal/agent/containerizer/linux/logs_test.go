@@ -55,7 +55,7 @@ func TestOutputOfDestroyedContainers(t *testing.T) {
 	t.Parallel()
 	r := withNames(t)
 	r.launch(r.group("group"))
-	// The command notes the last line that it has written.
+	// After printing each number, the command also appends it to the file "written".
 	const command = `n=0; while :; do n=$((n+1)); echo $n; echo $n >>written; done`
 	for n := range 10 {
 		s := r.shell(fmt.Sprint("own", n), command)

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// pausing is an isolator that holds launches between Launch and Start.
+// pausing is an isolator that pauses each launch between the Launch and Start calls.
 type pausing struct {
 	*recorder
 	arrived, resume chan struct{}

@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
-// agent is a launcher with its own process of isolator-linux.
+// agent is a launcher with its own isolator-linux process.
 type agent struct {
 	*launcher.Launcher
 	plugins *plugin.Host

@@ -19,7 +19,7 @@ import (
 const worker = `trap 'echo $1 signaled; stop=1' TERM; echo $1 ready
 until [ "$stop" ] && [ -e go ]; do (trap '' TERM; exec sleep 0.02); done 2>/dev/null; echo $1 done`
 
-// withWorker writes worker to a file first.
+// withWorker returns a script that saves the worker script as the file "worker", and then runs command.
 func withWorker(command string) string { return "cat >worker <<'END'\n" + worker + "\nEND\n" + command }
 
 func (r *rig) stopTask(id string, told bool) {

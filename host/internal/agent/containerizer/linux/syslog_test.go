@@ -13,7 +13,7 @@ import (
 )
 
 func TestTaskReachesSyslog(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
-	const folder, socket = "/run/systemd", "/run/systemd/journal/dev-log" // where /dev/log leads
+	const folder, socket = "/run/systemd", "/run/systemd/journal/dev-log" // /dev/log is a symlink to this socket
 	if err := errors.Join(os.MkdirAll(folder, 0o755), syscall.Mount("none", folder, "tmpfs", 0, "mode=755")); err != nil {
 		t.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func withRanges(t *testing.T, first uint32) *rig {
 	return r
 }
 
-// ofTeam returns a principal's container, whose root is in a user namespace.
+// ofTeam returns the spec of a principal's container, which runs as root in a user namespace.
 func (r *rig) ofTeam(id, principal, command string) containerizer.Spec {
 	s := r.inImage(id, "plain", "root", inNamespace, command)
 	s.Principal = principal
@@ -120,7 +120,7 @@ func TestConfinedRootSetsNoBitsInForeignVolumes(t *testing.T) {
 	r.expect(s, "1")
 }
 
-// Like NFS, ramfs has no ID-mapped mounts.
+// This test uses ramfs in place of NFS, because neither supports ID-mapped mounts.
 func TestFileSystemWithoutMappedIDs(t *testing.T) { //nolint:paralleltest // it changes the mounts that other tests compare
 	r := withRegistry(t, func(c *launcher.Config) { c.ChownVolumes = true })
 	r.addImage(t, "app", v1.Config{User: "app"})
