@@ -134,7 +134,7 @@ func TestPullGivesUp(t *testing.T) {
 	}
 }
 
-// Pauses double, and none is shorter than the registry asks for.
+// The pause between retries doubles each time, and is never shorter than the registry's Retry-After.
 func TestPauses(t *testing.T) {
 	t.Parallel()
 	const first = 20 * time.Millisecond

@@ -152,7 +152,7 @@ func (s *Service) call(ctx context.Context, container string, f func(context.Con
 	defer cancel(nil)
 	defer context.AfterFunc(open.ctx, func() { cancel(errNotOpen) })()
 	err := s.containers.Do(ctx, container, 1, func() error {
-		if ctx.Err() != nil { // the container may have been released while this call was waiting
+		if ctx.Err() != nil { // don't run a canceled call: the agent may have released the container while the call waited
 			return ctx.Err()
 		}
 		return f(ctx, open)

@@ -74,7 +74,7 @@ func TestCertsDir(t *testing.T) {
 	}
 }
 
-// An object store is checked even if its registry is on this machine, and can be listed as insecure by itself.
+// An object store's certificate is verified even if the registry is on this machine. Listing the store as insecure skips the check.
 func TestSelfSignedStore(t *testing.T) {
 	t.Parallel()
 	h, store := newHub(t), httptest.NewUnstartedServer(nil)

@@ -42,7 +42,7 @@ func (l Login) trust() *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if l.CA != "" {
 		c.RootCAs = x509.NewCertPool()
-		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // if the CA is damaged, no server is trusted
+		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // ignoring a failure is safe: an empty pool trusts no server
 	}
 	return c
 }

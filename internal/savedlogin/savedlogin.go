@@ -22,7 +22,7 @@ const FolderVariable = "MEZZO_CONFIG_DIR"
 const (
 	// Each login has its own file, so commands that save different logins at once need no lock.
 	extension = ".json"
-	// currentFile has the name of the login that commands use by default.
+	// currentFile is the file that stores the name of the login that commands use by default.
 	currentFile = "current"
 
 	maxName        = 100
@@ -47,7 +47,7 @@ type Login struct {
 
 	Principal string `json:"principal,omitempty"`
 	Secret    string `json:"secret,omitempty"`
-	// SignOn replaces Secret after a single sign-on.
+	// SignOn holds the tokens if the user logged in with single sign-on. It's then used instead of Secret.
 	SignOn *user.SignOn `json:"sign_on,omitempty"`
 }
 
@@ -128,7 +128,7 @@ func Load(name string) (Login, error) {
 		return l, fmt.Errorf("%w is named %q; 'mezzo login list' shows yours", ErrNotSaved, name)
 	case err != nil:
 		return l, fmt.Errorf("read the saved login: %w", err)
-	case json.Unmarshal([]byte(text), &l) != nil || len(l.Masters) == 0: // the decoder's error could quote the secret
+	case json.Unmarshal([]byte(text), &l) != nil || len(l.Masters) == 0: // don't return the decoder's error: it could quote the secret
 		return l, fmt.Errorf("the saved login in %s is damaged; run 'mezzo logout %s', and log in again", path, name)
 	}
 	return l, nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// renewBefore is how much time a token has left when it's renewed.
+	// renewBefore is how long before its expiration a token is renewed.
 	renewBefore = time.Minute
 	// renewTime is the timeout for a renewal, and renewPause is the delay before a retry.
 	renewTime, renewPause = 20 * time.Second, 10 * time.Second
@@ -44,7 +44,7 @@ func (t *token) get() (string, error) {
 }
 
 func (t *token) renew() error {
-	if saved, ok := t.login.reload(); ok && saved.SignOn != nil { // another command may have used up the refresh token
+	if saved, ok := t.login.reload(); ok && saved.SignOn != nil { // another command may have saved new tokens, making ours stale
 		t.login = saved
 	}
 	old := *t.login.SignOn

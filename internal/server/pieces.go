@@ -29,12 +29,12 @@ type Pieces struct {
 // Run is like the package-level Run. If the handler returns an error, its buffered output is dropped.
 func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
 	return Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
-		out := &pieceWriter{Writer: gated.(*Writer), Pieces: p} //nolint:forcetypeassert // Run passes nothing else
+		out := &pieceWriter{Writer: gated.(*Writer), Pieces: p} //nolint:forcetypeassert // Run always passes a *Writer
 		if err := next(out, r); err != nil {
 			return err
 		}
 		out.Kept = 0
-		ticket.Pause() // don't queue again after the last piece
+		ticket.Pause() // give up the seats now, so that writing the last piece doesn't queue for a new one
 		_ = out.sendCollected()
 		return nil
 	})
@@ -95,7 +95,7 @@ func (w *pieceWriter) wait(size int, write func() error) error {
 	}
 	control := http.NewResponseController(w.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(w.Stall))
-	if w.stop != nil && w.Context().Err() != nil { // don't undo InterruptWrites
+	if w.stop != nil && w.Context().Err() != nil { // restore the deadline from InterruptWrites, which we just overwrote
 		_ = control.SetWriteDeadline(LastWrite(w.Context()))
 	}
 	held, booked := w.Kept+int64(size), make(chan error, 1)

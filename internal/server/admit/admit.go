@@ -2,9 +2,10 @@
 //
 // A request belongs to a class and a principal, and has a cost in bytes. It needs two things to run:
 //
-//   - Seats, which stand for CPU time. Each class has its own, so no class can starve another. A principal that is alone gets all seats of a
-//     class. When others come, each gets an equal share at once, without waiting for the lent seats to come back.
-//   - Room in the ledger, which counts the bytes of all requests in flight. When it's full, the principal that has the most is shed first.
+//   - Seats, which stand for CPU time. Each class has its own, so no class can starve another. A lone principal can use all of a class's
+//     seats. When other principals arrive, each gets an equal share right away, even if the first one still holds those seats.
+//   - Room in the ledger, which counts the bytes of all requests in flight. When it's full, the gate sheds (cancels) requests, starting
+//     with those of the principal that holds the most bytes.
 //
 // A request that can't run waits in its principal's queue, and is refused after MaxWait. The package imports only the standard library.
 package admit

@@ -164,7 +164,7 @@ func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
 	free := c.taken+t.width <= seats || c.taken == 0
 	ownShare := t.class != Strangers && (f.seats == 0 || f.seats+t.width <= seats/c.active)
-	if !t.request && c.taken >= 2*seats { // thousands of agents can send at once, each with its own certificate
+	if !t.request && c.taken >= 2*seats { // thousands of agents can send at once, and each is a principal that would get a share
 		ownShare = false
 	}
 	if !free && !ownShare || !g.makeRoom(t, g.config.Memory/4) {
@@ -188,7 +188,7 @@ func (g *Gate) dispatch() {
 func (g *Gate) startNext(c *class) bool {
 	var fewest *flow
 	for e := c.waiting.Front(); e != nil; e = e.Next() {
-		f := e.Value.(*flow) //nolint:forcetypeassert // it has nothing else
+		f := e.Value.(*flow) //nolint:forcetypeassert // the list holds only *flow values
 		if t := f.next(); (fewest == nil || f.seats < fewest.seats) && (t.cost == 0 || g.fits(t.cost)) {
 			if fewest = f; f.seats == 0 {
 				break
@@ -239,7 +239,7 @@ func (c *class) setActive(f *flow, active bool) {
 // next returns the request that should start next, usually the oldest. A large request may be a slow upload, so while
 // one is running, the flow's small requests go ahead of its large ones.
 //
-//nolint:forcetypeassert // the queue has nothing else
+//nolint:forcetypeassert // the queue holds only *Ticket values
 func (f *flow) next() *Ticket {
 	for e := f.queue.Front(); e != nil && f.wide > 0; e = e.Next() {
 		if t := e.Value.(*Ticket); t.width == 1 {

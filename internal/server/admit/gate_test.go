@@ -196,7 +196,7 @@ func TestMostOpenGivesWay(t *testing.T) {
 	})
 }
 
-//nolint:paralleltest // it changes the process's limit
+//nolint:paralleltest // it changes the process's memory limit
 func TestLedgerShrinksNearMemoryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stream := try(t, New(small()), Streams, "a", 0)
@@ -212,7 +212,7 @@ func TestLedgerShrinksNearMemoryLimit(t *testing.T) {
 	})
 }
 
-// Requests make random calls. Every request must end, and leave nothing behind in the gate.
+// Requests use the gate in random ways. Every request must end, and leave nothing behind in the gate.
 func TestRandomRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -107,14 +107,13 @@ func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 // newest returns the account's ticket with the highest amount. In a tie, the newest ticket wins.
 func (a *account) newest(amount func(*Ticket) int64) (most *Ticket) {
 	for e := a.tickets.Back(); e != nil; e = e.Prev() {
-		if t := e.Value.(*Ticket); most == nil || amount(t) > amount(most) { //nolint:forcetypeassert // it has nothing else
+		if t := e.Value.(*Ticket); most == nil || amount(t) > amount(most) { //nolint:forcetypeassert // the list holds only tickets
 			most = t
 		}
 	}
 	return most
 }
 
-// fits reports whether the ledger has room for more bytes.
 func (g *Gate) fits(bytes int64) bool {
 	least := g.config.Memory / 8
 	if g.bytes+bytes <= least {
@@ -130,5 +129,5 @@ func (g *Gate) fits(bytes int64) bool {
 func headroom() int64 {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	return min(debug.SetMemoryLimit(-1), math.MaxInt64/2) - int64(live[0].Value.Uint64()) //nolint:gosec // it fits
+	return min(debug.SetMemoryLimit(-1), math.MaxInt64/2) - int64(live[0].Value.Uint64()) //nolint:gosec // a heap size fits in an int64
 }

@@ -87,7 +87,7 @@ func (s *series) open() (files []*os.File, _ error) {
 		switch f, err := os.Open(filepath.Join(folder, e.Name())); {
 		case err == nil:
 			files = append(files, f)
-		case !errors.Is(err, fs.ErrNotExist): // old files are deleted in the background
+		case !errors.Is(err, fs.ErrNotExist): // a missing file is fine: old files are deleted in the background
 			return files, err
 		}
 	}
@@ -96,7 +96,7 @@ func (s *series) open() (files []*os.File, _ error) {
 
 func closeAll(files []*os.File) {
 	for _, f := range files {
-		_ = f.Close() // it was only read
+		_ = f.Close() // the file was only read, so a Close error loses no data
 	}
 }
 
@@ -131,7 +131,7 @@ type search struct {
 func (s *search) latest(ctx context.Context, files []*os.File) (found []Record, _ error) {
 	for _, f := range slices.Backward(files) {
 		info, err := f.Stat()
-		if len(found) > s.Limit || err == nil && info.ModTime().Add(time.Minute).Before(s.Since) { // modification times are coarse
+		if len(found) > s.Limit || err == nil && info.ModTime().Add(time.Minute).Before(s.Since) { // add a minute: mtimes are imprecise
 			break
 		}
 		more, err := s.scan(ctx, f, s.Limit+1-len(found))

@@ -63,7 +63,7 @@ func Open(dataDir string, size int64, daemon Daemon, log *slog.Logger) *Auditor 
 		return series{out: &lumberjack.Logger{Filename: path, MaxSize: int(size / MinSize), MaxBackups: filesEach - 1}}
 	}
 	t := &trail{daemon: daemon, log: log, share: int(size / sharesInSize), regular: newSeries("records"), overflow: newSeries("overflow")}
-	t.shares, _ = lru.New[string, *rate.Limiter](maxShares) // the size is valid
+	t.shares, _ = lru.New[string, *rate.Limiter](maxShares) // can't fail, because the size is positive
 	return &Auditor{log: log, trail: t}
 }
 
@@ -87,7 +87,7 @@ func (t *trail) add(r Record) {
 		return
 	}
 	if r.LostBefore = t.lost; t.lost > 0 {
-		line, _ = json.Marshal(r) // likewise
+		line, _ = json.Marshal(r) // can't fail, as above
 	}
 	err := t.seriesFor(r, len(line)).write(line)
 	switch {

@@ -134,7 +134,7 @@ func TestLostRecordsAreCounted(t *testing.T) {
 	}
 }
 
-// Files outlive releases, so this line must always be readable.
+// Audit files remain after an upgrade, so every future release must be able to read this record.
 func TestStoredFormat(t *testing.T) {
 	t.Parallel()
 	const line = `{"time":"2026-01-02T03:04:05Z","daemon":"agent","daemon_name":"S0","principal":"alice","address":"10.0.0.1:2","action":"A",` +

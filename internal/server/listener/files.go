@@ -30,7 +30,7 @@ func MasterHTTPConnections(configured int) int {
 	return min(cmp.Or(configured, HTTPConnections()), OpenFiles()*3/4)
 }
 
-// RaftConnections returns how many file descriptors a master reserves for raft_listen. Most are headroom for unauthenticated peers.
+// RaftConnections returns how many file descriptors a master reserves for raft_listen, mostly for peers that aren't authenticated yet.
 func RaftConnections(files int) int { return min(files/16, mostRaft) }
 
 // AgentConnections returns a master's limit on agent connections. Agents get the file descriptors that aren't set aside

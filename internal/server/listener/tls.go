@@ -53,7 +53,7 @@ func FollowTLS(log *slog.Logger, load func() (*TLS, error), files ...string) (*T
 	return t, nil
 }
 
-// Handshake secures a connection, which must have a deadline.
+// Handshake performs the TLS handshake on a connection. The caller must set the connection's deadline first.
 func (t *TLS) Handshake(raw net.Conn) (*tls.Conn, error) {
 	secure := tls.Server(raw, t.Config)
 	if err := t.handshake(secure); err != nil {
@@ -69,7 +69,7 @@ func (t *TLS) handshake(c *tls.Conn) error {
 		_, _ = io.WriteString(other.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		err = errors.New("client sent an HTTP request to an HTTPS server")
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // health checks connect and leave
+	if err != nil && !errors.Is(err, io.EOF) { // don't log health checks, which connect and then hang up
 		t.failed(c.RemoteAddr().String(), nameShown(err), err.Error())
 	}
 	return err
@@ -143,7 +143,7 @@ func (c secureConn) ConnectionState() tls.ConnectionState {
 	_ = c.SetDeadline(time.Time{})
 	state := c.Conn.ConnectionState()
 	if c.tls.Chains != nil && len(state.PeerCertificates) > 0 {
-		state.VerifiedChains, _ = c.tls.Chains(state.PeerCertificates) // without chains, the client is a stranger
+		state.VerifiedChains, _ = c.tls.Chains(state.PeerCertificates) // after an error, the certificate counts as unverified
 	}
 	return state
 }

@@ -47,7 +47,7 @@ func (Gate) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (g Gate) Collect(ch chan<- prometheus.Metric) {
 	send := func(desc *prometheus.Desc, kind prometheus.ValueType, value float64, labels ...string) {
-		if m, err := prometheus.NewConstMetric(desc, kind, value, labels...); err == nil { // a name may not be UTF-8
+		if m, err := prometheus.NewConstMetric(desc, kind, value, labels...); err == nil { // fails if a principal's name isn't UTF-8
 			ch <- m
 		}
 	}

@@ -127,7 +127,7 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 	return answer, nil
 }
 
-// askLeader sends a request to a master, and returns the leader's answer. A follower of version 0.1.0 answers an
+// askLeader sends a request to a master, and returns the leader's answer. A follower that runs 0.1.0 answers an
 // unknown path with 404 instead of redirecting. So after a follower's 404, askLeader asks the leader directly.
 func (c *Checker) askLeader(ctx context.Context, credentials string, request leader.Request) ([]byte, error) {
 	response, err := c.sendAs(ctx, credentials, request)
@@ -142,7 +142,7 @@ func (c *Checker) askLeader(ctx context.Context, credentials string, request lea
 	if unknown != nil || master.Host == response.Request.URL.Host {
 		return nil, err
 	}
-	if response, err = c.Masters.Send(ctx, master, request); err != nil { // sendAs has added the credentials
+	if response, err = c.Masters.Send(ctx, master, request); err != nil { // sendAs already put the credentials in request.Header
 		return nil, err
 	}
 	return leader.Read(response)

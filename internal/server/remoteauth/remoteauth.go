@@ -65,13 +65,13 @@ type Checker struct {
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
 	logins      loginsWatch
-	rechecking  turn.Lines   // by principal
+	rechecking  turn.Lines   // allows one recheck per principal at a time
 	outages     atomic.Int64 // how many rechecks have found that no master answers
 }
 
 // New returns a Checker with an empty cache.
 func New(config Config) *Checker {
-	identities, _ := lru.New[[sha256.Size]byte, Identity](maxIdentities) // the size is valid
+	identities, _ := lru.New[[sha256.Size]byte, Identity](maxIdentities) // can't fail, because the size is positive
 	return &Checker{Config: config, identities: identities, passwords: password.NewGuard(maxIdentities), logins: loginsWatch{masters: config.Masters}}
 }
 
@@ -142,7 +142,7 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 		return Identity{}, err
 	}
 	defer stranger.Done()
-	if now := c.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request just checked them
+	if now := c.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request verified them while we waited
 		return now, nil
 	}
 	who, err := c.askMaster(ctx, credentials, 8*time.Second)
@@ -165,7 +165,7 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 		return Identity{}, context.Cause(ctx)
 	}
 	defer done()
-	known := c.recall(credentials) // another request may have asked meanwhile
+	known := c.recall(credentials) // another request may have rechecked the credentials while we waited
 	switch {
 	case !known.valid():
 		return Identity{}, errForgotten
@@ -181,14 +181,14 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 		c.outages.Add(1)
 		return c.remember(credentials, known)
 	}
-	c.forget(credentials) // a master is up, and may just be slow to reject the credentials
+	c.forget(credentials) // this isn't an outage, so don't trust the cache: the master may just be slow to reject the credentials
 	return Identity{}, errForgotten
 }
 
 // outage reports whether all masters are unavailable. It sends no credentials, so that nobody can fake an outage by
 // keeping an authenticator busy.
 func (c *Checker) outage(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // see askMaster
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // a client mustn't fake an outage by hanging up
 	defer cancel()
 	return !c.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: leaderSessionPath})
 }
@@ -214,7 +214,7 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 		}
 		return who, server.NewError(http.StatusUnauthorized, who.Problem)
 	}
-	if !c.Remember(who) { // otherwise, anybody with an account at the identity provider could evict the credentials that matter
+	if !c.Remember(who) { // if everyone were cached, any account at the identity provider could evict real users' entries
 		c.identities.Remove(key)
 		return who, nil
 	}

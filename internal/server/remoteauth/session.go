@@ -111,7 +111,7 @@ func (c *Checker) sendAs(ctx context.Context, credentials string, request leader
 
 // Serve proxies a request under /auth to the master.
 func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
-	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
+	if r.URL.Path != path.Clean(r.URL.Path) { // otherwise, an escaped ".." could reach the master's other endpoints
 		return server.NewError(http.StatusNotFound, "not found")
 	}
 	if r.Method == http.MethodDelete {
@@ -147,7 +147,7 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
 	w.WriteHeader(answer.StatusCode)
-	_, _ = w.Write(body) // the status has already been sent
+	_, _ = w.Write(body) // too late to report an error: the status has already been sent
 	return nil
 }
 

@@ -60,7 +60,7 @@ func (v *Value[T]) Get() T {
 
 func (v *Value[T]) look() {
 	v.looked = time.Now()
-	now := checksum(v.files) // before load, so that a change in between is noticed the next time
+	now := checksum(v.files) // hash before loading, so that the next check notices a change made during the load
 	if now == v.seen {
 		return
 	}

@@ -82,6 +82,6 @@ func OnOwnStack(f func()) {
 		f()
 	}()
 	if problem := <-ended; problem != nil {
-		panic(problem) // the HTTP server closes the connection
+		panic(problem) // the HTTP server recovers from this, and closes the connection
 	}
 }

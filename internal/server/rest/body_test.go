@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Errors quote parts of a request, such as an unknown field, and copy that text several times.
+// Error messages quote parts of a request, such as an unknown field, so escapedSize must allow for the length of the quoted text.
 func TestEscapedSizeCoversQuotedText(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"\x7f", "\u0080", "\u2028", "\ue000", "\U000f0000", "\xff"} {

@@ -23,7 +23,7 @@ func Forward(w http.ResponseWriter, r *http.Request, target *url.URL, peers http
 			p.Out.Header.Set(forwardedHeader, "1")
 			p.Out.Header[addressHeader] = p.In.Header[addressHeader]
 			p.Out.Header.Del("Origin")                                   // we've checked Origin, and it wouldn't match the leader's address
-			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
+			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // restore it: the proxy drops any field listed in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {
 			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
-// Without credentials, a request would wait at the leader in the same line as other clients' sign-ins.
+// Forward keeps Authorization even if Connection lists it. Otherwise, the leader would queue the request with other clients' sign-ins.
 func TestLeaderGetsTheCredentials(t *testing.T) {
 	t.Parallel()
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) }))
@@ -23,7 +23,7 @@ func TestLeaderGetsTheCredentials(t *testing.T) {
 	}
 }
 
-// Without TLS, a browser says where a request is from only in Origin, which doesn't match the leader's address.
+// Without TLS, Origin is the only header that says where a browser's request is from. It names the follower, so Forward must remove it.
 func TestFollowersForwardRequestsOfPages(t *testing.T) {
 	t.Parallel()
 	leading := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -24,7 +24,7 @@ func NewError(status int, text string) error { return server.NewError(status, te
 // Limit enforces the default request limits, using this API's error format. For the second argument, see server.AllowHalfClose.
 func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	limits := server.DefaultLimits()
-	limits.Body = math.MaxInt64 // ReadBody has a lower limit
+	limits.Body = math.MaxInt64 // ReadBody enforces its own limit, which is below the default
 	limits.ManyFields = fmt.Sprintf("a request's header can have %d fields", server.MaxFields)
 	limits.ManyParams = fmt.Sprintf("a request's query can have %d parameters", server.MaxParams)
 	next = server.Limit(next, limits, http.Error)

@@ -36,7 +36,7 @@ func (l Limit) Decompress(r *bufio.Reader) (io.Reader, error) {
 
 func (l Limit) zstd(r *bufio.Reader) (io.Reader, error) {
 	var h zstd.Header
-	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if not, the decoder will report the error
+	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if the header is invalid, the decoder reports that later
 		if h.SingleSegment {
 			h.WindowSize = h.FrameContentSize
 		}
@@ -45,7 +45,7 @@ func (l Limit) zstd(r *bufio.Reader) (io.Reader, error) {
 			return nil, err
 		}
 	}
-	debug.FreeOSMemory()       // release the previous window
+	debug.FreeOSMemory()       // free the window buffer of any earlier decoder
 	window := uint64(l.Room()) //nolint:gosec // never negative
 	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window), zstd.WithDecoderMaxMemory(window))
 }

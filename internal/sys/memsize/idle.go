@@ -35,7 +35,7 @@ func (w *watcher) look() {
 	metrics.Read(samples)
 	allocated, live := samples[0].Value.Uint64(), samples[1].Value.Uint64()
 	if allocated-w.atLook < little && allocated-w.atReturn > max(worthwhile, live/2) {
-		runtime.GC() // a sync.Pool keeps its buffers through one collection
+		runtime.GC() // FreeOSMemory collects too, but it takes two collections to empty a sync.Pool
 		debug.FreeOSMemory()
 		w.atReturn = allocated
 	}

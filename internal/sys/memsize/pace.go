@@ -41,10 +41,10 @@ func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	afterEachCollection(ctx, func() {
 		samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/gogc:percent"}}
 		metrics.Read(samples)
-		live := int64(samples[0].Value.Uint64() + samples[1].Value.Uint64()) //nolint:gosec // it fits
+		live := int64(samples[0].Value.Uint64() + samples[1].Value.Uint64()) //nolint:gosec // a heap size fits in an int64
 		percent := p.percent(live, inFlight(), debug.SetMemoryLimit(-1))
 		if uint64(percent) != samples[2].Value.Uint64() { //nolint:gosec // it's positive
-			debug.SetGCPercent(int(percent)) // this stops the world
+			debug.SetGCPercent(int(percent)) // this stops the world, so call it only when the value changes
 		}
 	})
 }
@@ -66,7 +66,7 @@ func (p Pacing) percent(live, inFlight, limit int64) int64 {
 }
 
 func afterEachCollection(ctx context.Context, do func()) {
-	garbage := new(*byte) // a pointer-free object could share a tiny allocation with a live one
+	garbage := new(*byte) // use a pointer type: Go may pack a tiny pointer-free object with a live one, and never run its cleanup
 	runtime.AddCleanup(garbage, func(struct{}) {
 		if ctx.Err() == nil {
 			afterEachCollection(ctx, do)

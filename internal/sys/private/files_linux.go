@@ -14,7 +14,7 @@ import (
 var ownFolders = [...]string{
 	// Programs expect to write here.
 	"/tmp", "/var/tmp", "/run/lock", "/var/lib/php/sessions",
-	// These hold core dumps, which the crashed program's user is allowed to read.
+	// These hold core dumps. If they were shared, a task could read the dumps of other tasks that run as the same user.
 	"/var/crash", "/var/lib/apport/coredump", "/var/lib/systemd/coredump", "/var/spool/abrt",
 }
 
@@ -77,7 +77,7 @@ func (v *view) hold(fd int, err error) (string, error) {
 
 func (v *view) close() {
 	for _, fd := range v.opened {
-		_ = unix.Close(fd) // it's only an O_PATH descriptor
+		_ = unix.Close(fd) // nothing is written through an O_PATH descriptor, so a Close error is harmless
 	}
 }
 

@@ -1,4 +1,4 @@
 package proc
 
-// BootID returns an empty id: job objects don't survive a restart of the machine.
+// BootID returns "". Windows needs no boot ID, because job objects don't survive a reboot and so can't be mistaken for new ones.
 func BootID() (string, error) { return "", nil }

@@ -55,11 +55,11 @@ func Fork(path string, args, env []string, files []uintptr, flags uintptr, cgrou
 func Find(pid int, start uint64, _ string) (*Process, error) {
 	p, err := Open(pid)
 	if errors.Is(err, os.ErrProcessDone) {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means that the process has ended
 	}
 	if err == nil && p.Start != start { // the pid has been reused
 		p.Close()
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means that the process has ended
 	}
 	return p, err
 }
@@ -112,7 +112,7 @@ func pollable(pidfd int) (*os.File, error) {
 	return os.NewFile(uintptr(pidfd), "pidfd"), nil
 }
 
-// Signal sends a signal. It's no error if the process has ended.
+// Signal sends a signal. It returns nil if the process has already ended.
 func (p *Process) Signal(s syscall.Signal) error {
 	raw, err := p.pidfd.SyscallConn()
 	if err != nil {
@@ -163,14 +163,14 @@ func (p *Process) Ended() bool {
 func Runs(pid int, start uint64) bool {
 	p, err := Find(pid, start, "")
 	if p == nil {
-		return err != nil // if that can't be found out, assume it's running
+		return err != nil // if Find failed, assume that the process is running
 	}
 	p.Close()
 	return true
 }
 
 func pidfdReadable(fd uintptr) bool {
-	list := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor
+	list := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor fits in an int32
 	n, err := unix.Poll(list, 0)
 	return err == nil && n == 1
 }
@@ -182,7 +182,7 @@ func StartTime(pid int) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer unix.Close(fd) //nolint:errcheck // only read
+	defer unix.Close(fd) //nolint:errcheck // the file is only read, so a Close error loses no data
 	var line [1024]byte
 	n, err := unix.Read(fd, line[:])
 	if err != nil {
@@ -204,7 +204,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 	}
 	var found []*Process
 	for _, p := range all {
-		if !runsAsSelf(p.PID) { // a task's process could block these reads, or pose as a mezzo-init
+		if !runsAsSelf(p.PID) { // another user's task could block the /proc reads below, or pose as a mezzo-init
 			continue
 		}
 		// Read the start time before the command line, so that Find notices if the PID is reused in between.
