@@ -28,7 +28,7 @@ func openNetwork(c *initclient.Container, at isolator.NetworkProcess) (*os.File,
 		folder, at.Path = namespaceFolder(c), c.JoinedNetwork
 	}
 	namespace, err := proc.OpenUnpolled(cmp.Or(at.Path, folder+"/ns/net"), os.O_RDONLY, 0)
-	if err == nil && (c != nil && !c.Alive() || c == nil && !proc.Runs(at.PID, at.Started)) { // the pid may have been reused
+	if err == nil && (c != nil && !c.Alive() || c == nil && !proc.Runs(at.PID, at.Started)) { // an ended process's pid may have been reused
 		return nil, errors.Join(os.ErrProcessDone, namespace.Close())
 	}
 	return namespace, err
@@ -76,7 +76,7 @@ func inNetwork(namespace *os.File, f func() error) error {
 			err = f()
 			if stuck := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); stuck != nil {
 				done <- stuck
-				return // the thread is still locked, so it ends too
+				return // the thread is still locked, so Go ends it instead of reusing it in the wrong namespace
 			}
 		}
 		goruntime.UnlockOSThread()

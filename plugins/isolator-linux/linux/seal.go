@@ -38,7 +38,7 @@ func openOnOwnMount(path string, flags int, fill func(top int) error) (int, erro
 	if err != nil {
 		return -1, err
 	}
-	defer unix.Close(fs) //nolint:errcheck // the open file keeps the file system
+	defer unix.Close(fs) //nolint:errcheck // nothing is written to this descriptor, and the open file keeps the file system alive
 	if err := unix.FsconfigCreate(fs); err != nil {
 		return -1, err
 	}

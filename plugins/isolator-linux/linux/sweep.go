@@ -78,14 +78,14 @@ func (s *system) emptyNamespace(first *proc.Process) error {
 		return err
 	}
 	defer namespace.Close() //nolint:errcheck // only read
-	if first.Ended() {      // the pid may have been reused
+	if first.Ended() {      // if it has ended, its pid may have been reused, and this could be another process's namespace
 		return nil
 	}
 	null, err := s.runtime.OpenNull()
 	if err != nil {
 		return err
 	}
-	defer null.Close() //nolint:errcheck // mezzo-init has its copy
+	defer null.Close() //nolint:errcheck // mezzo-init has its own copy of the descriptor
 	files := []uintptr{namespace.Fd(), null.Fd(), null.Fd()}
 	p, err := proc.Fork(s.runtime.InitPath, []string{initclient.InitName, initproto.SweepArg}, initclient.InitEnv, files, 0, "")
 	if err != nil {

@@ -84,7 +84,7 @@ func canMapIDs(path string, mapping *os.File) bool {
 	if err != nil {
 		return false
 	}
-	defer unix.Close(tree) //nolint:errcheck // it only names the mount
+	defer unix.Close(tree) //nolint:errcheck // the descriptor is only a handle, so a Close error is harmless
 	return unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(mapping.Fd())}) == nil
 }
 
@@ -97,7 +97,7 @@ func (i *Isolator) Inspect(ctx context.Context, r isolator.InspectRequest) (isol
 	withUsers := found
 	if err := i.Look(ctx, r.Container.ID, func() error { return i.readUsers(r.Container.ID, &withUsers) }); err != nil {
 		found.Unreadable = err.Error()
-		return found, nil //nolint:nilerr // only a user that has to come from the lists needs them
+		return found, nil //nolint:nilerr // the error only matters if a user has to be looked up in /etc/passwd or /etc/group
 	}
 	return withUsers, nil
 }
@@ -115,7 +115,7 @@ func (i *Isolator) readUsers(id string, into *isolator.Inspection) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(top) //nolint:errcheck // it only names the folder
+	defer unix.Close(top) //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	for path, text := range map[string]*[]byte{"/etc/passwd": &into.Passwd, "/etc/group": &into.Group} {
 		if *text, err = readInRoot(top, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -134,7 +134,7 @@ func readInRoot(top int, path string) ([]byte, error) {
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
-	defer unix.Close(found) //nolint:errcheck // it only names the file
+	defer unix.Close(found) //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	var s unix.Stat_t
 	if err := unix.Fstat(found, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > maxUserList {
 		return nil, fmt.Errorf("%s is not a file of at most %d KiB", path, maxUserList>>10)

@@ -108,13 +108,13 @@ func (c *copier) do(f func()) {
 		return
 	}
 	done := make(chan struct{})
-	_, _ = descriptor(c.wake).Write([]byte{0}) // the other end stays open
+	_, _ = descriptor(c.wake).Write([]byte{0}) // this can't fail, because the pipe's read end stays open
 	c.work <- func() { f(); close(done) }
 	<-done
 }
 
-// run copies output until mezzo-init exits. The last argument is a file descriptor, and run's thread accesses files as
-// that file's owner. The loop allocates nothing, because the garbage collector is off.
+// run copies output until mezzo-init exits. Its thread accesses files as the user who owns the file descriptor named
+// "owned". The loop allocates nothing, because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()

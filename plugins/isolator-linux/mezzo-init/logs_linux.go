@@ -36,13 +36,13 @@ func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
 	defer folder.close()
 	err = s.divert(plan.Rotation, sandbox, [2]int{1, 2}, func(stream int) (r, w int, err error) {
 		r, w, err = namedPipe(int(folder), strconv.Itoa(stream))
-		_ = unix.Fchown(w, plan.MachineID(plan.UID), plan.MachineID(plan.GID)) // for entrypoints that chown it
+		_ = unix.Fchown(w, plan.MachineID(plan.UID), plan.MachineID(plan.GID)) // some entrypoints chown their stdout and stderr
 		return r, w, err
 	})
 	if err != nil {
 		return err
 	}
-	fixed, err := copyFrom(int(folder), "", initproto.Mount{Flags: unix.MS_RDONLY}) // or the container could redirect descriptorPath's paths
+	fixed, err := copyFrom(int(folder), "", initproto.Mount{Flags: unix.MS_RDONLY}) // so the container can't redirect /proc/self/fd/N
 	if err != nil {
 		return err
 	}

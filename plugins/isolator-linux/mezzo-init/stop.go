@@ -16,7 +16,7 @@ import (
 type grace struct {
 	mu     sync.Mutex
 	stop   *stopping.Stop // nil until the grace period begins
-	late   bool           // the command has ended, or everything is to be killed
+	late   bool           // true once the command has ended or cut has been called; a grace period can't begin after that
 	killed chan struct{}  // made by begin, and closed by cut
 }
 

@@ -45,7 +45,7 @@ func connect(t *testing.T) *ssh.Client {
 	t.Setenv("SHELL", "/bin/sh")
 	t.Chdir(t.TempDir())
 	address := listen(t, func(conn net.Conn) { _ = serve(conn) })
-	client, err := ssh.Dial("tcp", address, &ssh.ClientConfig{HostKeyCallback: ssh.InsecureIgnoreHostKey()}) //nolint:gosec // as users do
+	client, err := ssh.Dial("tcp", address, &ssh.ClientConfig{HostKeyCallback: ssh.InsecureIgnoreHostKey()}) //nolint:gosec // a random key
 	check(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	return client

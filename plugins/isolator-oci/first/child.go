@@ -93,7 +93,7 @@ func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io
 type onlyWriter struct{ io.Writer }
 
 func (c *child) give(pipe *os.File, stream int) {
-	_ = pipe.Chmod(0o666) // for processes that change their user
+	_ = pipe.Chmod(0o666) // so that a process that switches users can still reopen the pipe
 	c.streams[stream], c.theirs = pipe.Fd(), append(c.theirs, pipe)
 }
 
@@ -122,7 +122,7 @@ func (c *child) connectTerminal(size *isolator.Terminal, input Socket, stdout io
 	c.out.copy(stdout, master)
 	if input != nil {
 		go func() {
-			_, _ = io.Copy(onlyWriter{master}, input) // until the command ends
+			_, _ = io.Copy(onlyWriter{master}, input) // the copy stops when the input or the command ends
 			_, _ = master.WriteString(EndOfFile)
 		}()
 	}
@@ -133,7 +133,7 @@ func (c *child) resize(size *isolator.Terminal) {
 	if c.terminal == nil || size == nil {
 		return
 	}
-	_ = control(c.terminal, func(fd int) error { // the command may have ended
+	_ = control(c.terminal, func(fd int) error { // ignore errors, because the command may have ended
 		return unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: uint16(size.Rows), Col: uint16(size.Columns)}) //nolint:gosec // they have 16 bits
 	})
 }

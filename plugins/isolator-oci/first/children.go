@@ -72,9 +72,9 @@ func (all *children) reap() (left bool) {
 		if pid <= 0 {
 			return !errors.Is(err, syscall.ECHILD)
 		}
-		if c := all.running[pid]; c != nil && !status.Stopped() { // a child stops if it has asked to be traced
+		if c := all.running[pid]; c != nil && !status.Stopped() { // wait4 also reports a traced child that has only stopped
 			if delete(all.running, pid); c.visiting {
-				_ = syscall.Kill(-pid, syscall.SIGKILL) // the rest of its process group
+				_ = syscall.Kill(-pid, syscall.SIGKILL) // kill the rest of the command's process group
 			}
 			c.ended <- status
 		}
@@ -145,7 +145,7 @@ func (all *children) visit(v Visit, files []Socket, failed error) {
 		return
 	}
 	all.start(c, v.Program, stderr)
-	_ = caller.Send(Answer{}) // if the caller is gone, Receive fails
+	_ = caller.Send(Answer{}) // if the caller is gone, Receive fails below and the command is killed
 	go func() {
 		for {
 			var m Message

@@ -54,8 +54,8 @@ type Visit struct {
 	Program Program
 	Input   bool
 	Size    *isolator.Terminal
-	Check   bool // the output goes to the container's stderr
-	Quiet   bool // a check's output is discarded
+	Check   bool // true for a check, whose output goes to the container's stderr
+	Quiet   bool // true if a check's output should be discarded
 }
 
 // Answer reports a visit's progress.

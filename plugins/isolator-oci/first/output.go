@@ -24,7 +24,7 @@ type output struct {
 
 // open replaces stdout and stderr with pipes, and starts copying from the pipes to the original files.
 func (o *output) open(limit isolator.Rotation, sandbox string) error {
-	folder := -1 // without a folder, full files are truncated
+	folder := -1 // if the sandbox can't be opened, a log file that reaches its size limit is truncated instead of rotated
 	if limit.Size > 0 {
 		folder, _ = unix.Open(sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	}
@@ -65,12 +65,12 @@ func (o *output) copy(to io.Writer, from *os.File) {
 
 // divert replaces a file descriptor with a pipe. It returns the pipe's read end, and a duplicate of the original file descriptor.
 func divert(stream int) (from *os.File, to int, _ error) {
-	const high = 100 // the command's limit on open files applies to this process, too, so the low numbers must stay free
+	const high = 100 // the lowest descriptor to use; the command's open-file limit applies to this process too, so keep low numbers free
 	var ends [2]int
 	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
 		return nil, 0, err
 	}
-	_ = syscall.Fchmod(ends[1], 0o666)     // for processes that change their user; not every runtime needs it
+	_ = syscall.Fchmod(ends[1], 0o666)     // so that a process that switches users can reopen the pipe; not every runtime needs this
 	_ = syscall.SetNonblock(ends[0], true) // so that waiting needs no thread
 	pipe, pipeErr := unix.FcntlInt(uintptr(ends[0]), unix.F_DUPFD_CLOEXEC, high)
 	file, fileErr := unix.FcntlInt(uintptr(stream), unix.F_DUPFD_CLOEXEC, high)

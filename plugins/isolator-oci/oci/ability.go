@@ -78,7 +78,7 @@ func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	if !r.Grace || m.Signal == syscall.SIGKILL {
 		return i.Keeper.Signal(ctx, r)
 	}
-	const patience = time.Second // if the command hasn't started, the holder forwards the signal later
+	const patience = time.Second // a timeout is OK: if the command hasn't started, the holder forwards the signal later
 	brief, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	_, err := i.ask(brief, r.Container, request{Tell: &m})

@@ -28,7 +28,7 @@ func start(t *testing.T, i *Isolator, r isolator.LaunchRequest) {
 	}
 }
 
-// entered returns the output of a session.
+// entered runs a command line in the container as a session, and returns its output.
 func entered(t *testing.T, i *Isolator, c isolator.Container, who *isolator.Identity, line string) (string, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "out")

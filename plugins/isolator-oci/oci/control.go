@@ -39,7 +39,7 @@ type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`
 	Heritage   *heritage            `json:",omitempty"`
-	Unhandled  string               `json:",omitempty"` // the signal of a Replace request that no process handles
+	Unhandled  string               `json:",omitempty"` // for a Replace request: the first signal that no process handles
 }
 
 // atShortPath calls the given function with an alias of path that's short enough for a Unix socket address.
@@ -48,7 +48,7 @@ func atShortPath[T any](path string, use func(string) (T, error)) (none T, err e
 	if err != nil {
 		return none, err
 	}
-	defer folder.Close() //nolint:errcheck // it only names the folder
+	defer folder.Close() //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	return use(fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), filepath.Base(path)))
 }
 
@@ -127,7 +127,7 @@ func (c *Container) listen() error {
 			if socket, err := listener.AcceptUnix(); err == nil {
 				go c.serve(&first.Conn{Socket: socket})
 			} else {
-				time.Sleep(100 * time.Millisecond) // out of file descriptors
+				time.Sleep(100 * time.Millisecond) // the process is probably out of file descriptors, so wait and retry
 			}
 		}
 	}()

@@ -29,7 +29,7 @@ func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]is
 type networkKind int
 
 const (
-	inheritedNetwork networkKind = iota // the machine's network, or the parent container's if no isolator set that up
+	inheritedNetwork networkKind = iota // the machine's network, or a parent container's network that no isolator set up
 	emptyNetwork                        // a new namespace with no connectivity
 	joinedNetwork                       // a namespace that an isolator set up
 )
@@ -96,7 +96,7 @@ func (c *Container) replaceFiles(r isolator.ReplaceFilesRequest) (unhandled stri
 	if err != nil {
 		return "", err
 	}
-	defer unix.Close(proc) //nolint:errcheck // it only names the folder
+	defer unix.Close(proc) //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	target := replace.Container{Proc: proc, First: strconv.Itoa(c.first), Sandbox: c.Command.Sandbox, Owner: int(c.Root.UID)}
 	if r.Identity != nil {
 		target.Owner = int(r.Identity.UID)

@@ -22,5 +22,5 @@ func TestHookReadsItsInput(t *testing.T) {
 		t.Error(err)
 	}
 	_ = input.Close()
-	_ = hook.Wait() // there is no container to move
+	_ = hook.Wait() // ignore the result, because the hook has no container to move
 }

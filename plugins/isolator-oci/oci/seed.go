@@ -36,7 +36,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, 
 		return volume
 	}
 	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
-	if !fills && !isFile(volume.Source) { // this reader started before the container that fills the volume, so use the seed
+	if !fills && !isFile(volume.Source) { // another container fills the volume and hasn't yet, so mount the seed file
 		return from
 	}
 	from.Source = filepath.Dir(from.Source)
@@ -54,7 +54,7 @@ func (r *root) fillFromSeed(volume int, s seed, user fill.User) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(folder) //nolint:errcheck // it only names the folder
+	defer unix.Close(folder) //nolint:errcheck // the descriptor is only a handle, so a Close error is harmless
 	user.Syncs = s.Syncs
 	if user.IsRoot {
 		user.UID, user.GID = r.ownerAt(s.Folder.Destination)

@@ -83,7 +83,7 @@ func sameRights(a, b *specs.Process) bool {
 
 // visitAs runs a visit whose rights differ from the container's. It has the runtime start another first process with those rights.
 func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
-	if v.Check && !v.Quiet { // run it as a session, because a runtime would chown its own stderr to the user
+	if v.Check && !v.Quiet { // run the check like a session, because the runtime would chown an inherited stderr to the check's user
 		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
 		if v.Check, v.Quiet = false, err != nil; err == nil {
 			defer first.Close(log)
@@ -129,26 +129,26 @@ func (c *Container) firstInside() uint64 {
 
 // exec runs the runtime's exec command. It tolerates a lost exit status, because Wait may reap the runtime's process first.
 func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfilter.Calls) error {
-	const patience = 10 * time.Second // the runtime reads /etc/passwd, which the container can replace with a pipe
+	const patience = 10 * time.Second // the runtime can hang reading /etc/passwd, which the container can replace with a pipe
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	description, err := os.CreateTemp(c.Folder, "process-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(description.Name()) //nolint:errcheck // or Cleanup does
+	defer os.Remove(description.Name()) //nolint:errcheck // if this fails, Cleanup removes the file
 	if err := errors.Join(json.NewEncoder(description).Encode(process), description.Close()); err != nil {
 		return err
 	}
 	_ = os.Truncate(c.Runtime.Log, 0)  // the log may not exist
-	pid := description.Name() + ".pid" // some versions of runsc can't detach without it
-	defer os.Remove(pid)               //nolint:errcheck // as above
+	pid := description.Name() + ".pid" // some versions of runsc can't detach without a PID file
+	defer os.Remove(pid)               //nolint:errcheck // if this fails, Cleanup removes the file
 	cmd := c.Runtime.command(ctx, "exec", "--detach", "--pid-file", pid, "--process", description.Name(), c.Runtime.ID)
 	cmd.Path, cmd.Stdin = "/proc/self/exe", stdin
 	cmd.Args = append([]string{"isolator-oci", restrictArgument, c.score, strconv.Itoa(int(forbidden))}, cmd.Args...)
 	done := make(chan error)
 	go func() { done <- cmd.Run() }()
-	for { // the runtime's cgroups have no limits, and exec calls no hook; see moveEarly
+	for { // exec doesn't run moveEarly's hook, so keep moving processes from the runtime's unlimited cgroups into the container's
 		select {
 		case <-time.After(5 * time.Millisecond):
 			_ = c.Runtime.move(c.Cgroups) // the final call below reports any error
@@ -182,7 +182,7 @@ func readList(root *os.File, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer found.Close() //nolint:errcheck // it only names the file
+	defer found.Close() //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	var fs unix.Statfs_t
 	info, err := found.Stat()
 	//nolint:unconvert // the type depends on the architecture

@@ -98,7 +98,7 @@ func (r *root) fill(at string, m isolator.Mount) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(volume) //nolint:errcheck // it only names the folder
+	defer unix.Close(volume) //nolint:errcheck // the descriptor is only a handle, so a Close error is harmless
 	user := fill.User{UID: int(r.UID), GID: int(r.GID), IsRoot: r.UID == 0, Trusted: r.KeepOwners}
 	if seed, found := r.Seeds[m.Destination]; found {
 		return r.fillFromSeed(volume, seed, user)
@@ -143,7 +143,7 @@ func (r *root) open(m isolator.Mount) (int, error) {
 		if err != nil {
 			return -1, err
 		}
-		defer unix.Close(source) //nolint:errcheck // it only names the source
+		defer unix.Close(source) //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 		return copyTree(source, "", m.Options)
 	}
 	source, err := pathrs.OpenInRoot(r.Sandbox, below)
@@ -153,7 +153,7 @@ func (r *root) open(m isolator.Mount) (int, error) {
 	if err != nil {
 		return -1, err
 	}
-	defer source.Close() //nolint:errcheck // it only names the source
+	defer source.Close() //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	return copyTree(int(source.Fd()), "", m.Options)
 }
 
@@ -163,7 +163,7 @@ func (r *root) makeInSandbox(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer top.Close() //nolint:errcheck // it only names the folder
+	defer top.Close() //nolint:errcheck // an O_PATH handle, so a Close error is harmless
 	for i := 1; i <= len(path); i++ {
 		if i < len(path) && path[i] != '/' {
 			continue

@@ -144,7 +144,7 @@ func (s *start) startInit(job winjob.Job, command *winjob.Process) (*winjob.Proc
 	for _, f := range s.kept {
 		keeper.Handles = append(keeper.Handles, handleOf(f))
 	}
-	if s.desktop.Handle != 0 { // unless mezzo-init holds it, the desktop may be gone when the command starts a child
+	if s.desktop.Handle != 0 { // mezzo-init keeps the desktop open, or it could be gone by the time the command starts a child
 		keeper.Desktop, keeper.Handles = s.desktop.Name, append(keeper.Handles, s.desktop.Handle)
 	}
 	p, err := keeper.Start()

@@ -191,7 +191,7 @@ func (c *container) restore(handle []byte) error {
 		keeper.Close()
 	}
 	if err == nil {
-		job.End() // nobody reads the output any more
+		job.End() // mezzo-init is gone, so nothing reads the job's output anymore
 	}
 	job.Close()
 	return err
@@ -269,7 +269,7 @@ func (r *Runtime) Wait(ctx context.Context, request isolator.WaitRequest) (isola
 	c, err := r.find(request.Container.ID)
 	if err == nil && c.init != nil {
 		if _, err = c.init.Wait(ctx); err == nil {
-			c.job.End() // in case somebody has killed mezzo-init
+			c.job.End() // mezzo-init may have been killed before it could end the job
 		}
 	}
 	if err != nil {
@@ -306,7 +306,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 		return err
 	case s == syscall.SIGKILL:
 		c.killed.Store(true)
-		_ = initclient.AppendStatus(c.status, initproto.Killed) // a session has no status file
+		_ = initclient.AppendStatus(c.status, initproto.Killed) // ignore errors, because a session has no status file
 		return c.job.Kill()
 	case c.Heritage.Idle:
 		return c.job.Kill()
@@ -354,7 +354,7 @@ func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) 
 func (r *Runtime) Update(_ context.Context, request isolator.UpdateRequest) error {
 	c, err := r.running(request.Container.ID)
 	if err != nil {
-		return nil //nolint:nilerr // it has ended
+		return nil //nolint:nilerr // the container has ended, so there's nothing to update
 	}
 	return final(c.limit(request.Resources, request.Limits))
 }

@@ -19,7 +19,7 @@ import (
 
 // lookUp finds a program as cmd.exe does: in the working directory, and then in the command's own PATH.
 func lookUp(program, dir string, env []string) (string, error) {
-	if program == "cmd" { // the shell is always the system's
+	if program == "cmd" { // always use the system's cmd.exe, never one from the working directory or PATH
 		system, err := windows.GetSystemDirectory()
 		return filepath.Join(system, "cmd.exe"), err
 	}
@@ -72,7 +72,7 @@ func closeFiles(all ...*os.File) {
 
 // storeNote puts an encoded initclient.Note into shared memory. The memory exists as long as any process holds a handle to it.
 func storeNote(text string) (*os.File, error) {
-	data := []byte(text + "\n") // never empty
+	data := []byte(text + "\n") // add a newline, because shared memory can't have size 0
 	memory, err := windows.CreateFileMapping(windows.InvalidHandle, nil, windows.PAGE_READWRITE, 0, uint32(len(data)), nil)
 	if err != nil {
 		return nil, fmt.Errorf("keep the container's environment: %w", err)

@@ -83,7 +83,7 @@ func readHeaders(file string) (map[string]string, error) {
 		}
 		name, value, found := strings.Cut(line, ":")
 		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
-			return nil, fmt.Errorf("line %d of %s must have the form Name: value", n+1, file) // the line may be a secret
+			return nil, fmt.Errorf("line %d of %s must have the form Name: value", n+1, file) // don't quote the line: it may be a secret
 		}
 		headers[name] = strings.TrimSpace(value)
 	}

@@ -28,7 +28,7 @@ func (l *Logger) records(ctx context.Context, b batch) []sdklog.Record {
 	out := sdklog.NewLoggerProvider(sdklog.WithResource(l.source(b.container)), sdklog.WithProcessor(made)).Logger("mezzo")
 	for n, line := range b.lines {
 		var r log.Record
-		at := b.time.Add(time.Duration(n)) // stores sort by time, and some drop equal lines with equal times
+		at := b.time.Add(time.Duration(n)) // add 1 ns per line: log stores sort by time, and some drop identical lines with the same time
 		r.SetTimestamp(at)
 		r.SetObservedTimestamp(at)
 		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line, "\uFFFD"))) // the protocol allows only UTF-8

@@ -29,7 +29,7 @@ func withStatus(ctx context.Context, status *int) context.Context {
 // RoundTrip sends a request. During a pause that the receiver asked for, it fails without sending.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if until := t.pausedUntil(); time.Now().Before(until) {
-		_ = r.Body.Close() // it's in memory
+		_ = r.Body.Close() // the body is in memory, so Close can't fail
 		return nil, fmt.Errorf("the receiver has asked for a pause until %s", until.Format(time.TimeOnly))
 	}
 	response, err := t.next.RoundTrip(r)

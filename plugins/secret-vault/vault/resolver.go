@@ -136,7 +136,7 @@ func valueOf(fields map[string]any, key string) ([]byte, error) {
 	text, isText := field.(string)
 	value := []byte(text)
 	if !isText {
-		value, _ = json.Marshal(field) // it was decoded from JSON
+		value, _ = json.Marshal(field) // this can't fail, because the field was decoded from JSON
 	}
 	if len(value) > secret.MaxValue {
 		return nil, sdk.Errorf(sdk.ResourceExhausted, "the field has %d bytes; the limit is %d", len(value), secret.MaxValue)

@@ -48,7 +48,7 @@ func reply(status int, body string) http.HandlerFunc {
 }
 
 func hang(_ http.ResponseWriter, r *http.Request) {
-	_, _ = io.Copy(io.Discard, r.Body) // only then does the server notice that the client has left
+	_, _ = io.Copy(io.Discard, r.Body) // the server only notices that the client has left after the body has been read
 	<-r.Context().Done()
 }
 

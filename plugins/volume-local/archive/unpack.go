@@ -137,7 +137,7 @@ func (u *unpacker) openFolder(name string) (*os.File, error) {
 	}
 	folder, err = openBelow(above, path.Base(name), unix.O_PATH|unix.O_DIRECTORY)
 	if err == nil {
-		_ = os.Chmod(pathOf(folder), 0o755) //nolint:gosec // whatever the umask is
+		_ = os.Chmod(pathOf(folder), 0o755) //nolint:gosec // set the standard folder mode, regardless of the umask
 	}
 	return folder, err
 }
@@ -216,7 +216,7 @@ func setMetadata(folder *os.File, name string, h *tar.Header) error {
 // setRights sets the mode and the extended attributes of an entry that isn't a symbolic link.
 func setRights(entry string, h *tar.Header) error {
 	for _, inherited := range []string{accessACL, defaultACL} {
-		_ = unix.Removexattr(entry, inherited) // an entry inherits ACLs only if its folder has a default ACL
+		_ = unix.Removexattr(entry, inherited) // drop ACLs inherited from the folder; this can fail if there are none
 	}
 	if err := unix.Chmod(entry, uint32(h.Mode&0o7777)); err != nil { //nolint:gosec // 12 bits
 		return err

@@ -36,7 +36,7 @@ func openBelow(folder *os.File, path string, flags uint64) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil //nolint:gosec // a descriptor
 }
 
-func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // it's small
+func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // a file descriptor fits in an int
 
 // pathOf returns a path to an open file that works even if the file is renamed or deleted.
 func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descriptor(f)) }
@@ -137,7 +137,7 @@ func (w *writer) describe(entry *os.File, path string) (*tar.Header, error) {
 		}
 		h.Typeflag, h.Linkname = tar.TypeSymlink, string(w.buffer[:n])
 	default:
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // a nil header means that the entry is left out
 	}
 	if h.Typeflag != tar.TypeDir && s.Nlink > 1 {
 		w.linked[s.Ino] = path

@@ -311,7 +311,7 @@ func BenchmarkPause(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			defer v.Unmount(b.Context(), volume.UnmountRequest{Volume: "data"}) //nolint:errcheck // the disk goes, too
+			defer v.Unmount(b.Context(), volume.UnmountRequest{Volume: "data"}) //nolint:errcheck // the whole disk is removed anyway
 			shell(b, data.Path, "head -c 1G /dev/urandom >table; sync table")
 			var frozen, blocked time.Duration
 			for b.Loop() {

@@ -116,7 +116,7 @@ func (v *Volumes) move(from, name string) error {
 	if err := os.Rename(from, filepath.Join(v.folder, name)); err != nil {
 		return err
 	}
-	return errors.Join(atomicfile.SyncDir(v.folder), atomicfile.SyncDir(filepath.Dir(v.folder))) // the folder may be new, too
+	return errors.Join(atomicfile.SyncDir(v.folder), atomicfile.SyncDir(filepath.Dir(v.folder))) // v.folder itself may be new
 }
 
 // headroom returns how many bytes must stay free when a volume is copied, so that the other volumes on the disk keep working.

@@ -33,7 +33,7 @@ func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused tim
 		return 0, fmt.Errorf("freeze the volume: %w", err)
 	}
 	err = do()
-	if thawing := thaw(top); thawing != nil { // if somebody else has thawed it, the copy is worthless
+	if thawing := thaw(top); thawing != nil { // this fails if something else thawed the volume early, so the copy may be inconsistent
 		err = errors.Join(err, fmt.Errorf("thaw the volume: %w", thawing))
 	}
 	return time.Since(began), err
@@ -48,9 +48,9 @@ func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 		return nil, err
 	}
 	const script = `trap '' HUP INT TERM; read -r _ || exec "$0" --unfreeze /proc/self/fd/3`
-	guard := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", script, fsfreeze.Path) //nolint:gosec // a program of the machine
+	guard := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", script, fsfreeze.Path) //nolint:gosec // the script is a constant
 	guard.ExtraFiles = []*os.File{top}
-	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // the agent kills a plugin's process group
+	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // leave the plugin's process group, which the agent kills
 	input, err := guard.StdinPipe()
 	if err != nil {
 		return nil, err

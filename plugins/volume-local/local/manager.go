@@ -124,7 +124,7 @@ func (v *Volumes) remove(ctx context.Context, r volume.DeleteVolumeRequest) erro
 		return err
 	}
 	if !info.IsDir() {
-		return os.Remove(path) // this also works on a full disk
+		return os.Remove(path) // an image is a single file, so it needs no rename, which could fail on a full disk
 	}
 	trash := v.newDraft()
 	if err := os.Rename(path, trash); err != nil {
@@ -148,7 +148,7 @@ func (v *Volumes) RenameVolume(ctx context.Context, r volume.RenameVolumeRequest
 
 func (v *Volumes) rename(ctx context.Context, r volume.RenameVolumeRequest) error {
 	if _, err := find(filepath.Join(v.folder, r.To), r.ID); err == nil && r.ID != "" {
-		return atomicfile.SyncDir(v.folder) // an earlier call may have ended before this step
+		return atomicfile.SyncDir(v.folder) // an earlier call renamed the volume, but may have ended before syncing
 	}
 	path := filepath.Join(v.folder, r.Volume)
 	info, err := find(path, r.ID)

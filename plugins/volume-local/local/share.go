@@ -80,7 +80,7 @@ func (v *Volumes) mountPoints() map[string]string {
 	return points
 }
 
-// shareOf returns how much a payer's volumes can take, given how much the other payers' volumes have taken.
+// shareOf returns how many bytes a payer's volumes may use, given how much data the other payers' volumes hold.
 func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
@@ -172,9 +172,9 @@ func divide(room int64, claims []*claim) {
 func (c *claim) withhold() error {
 	top, err := unix.Open(filepath.Join(c.at, contents), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil //nolint:nilerr // it isn't mounted
+		return nil //nolint:nilerr // the volume isn't mounted, so there's nothing to limit
 	}
-	defer unix.Close(top) //nolint:errcheck // it only keeps the device from going to another volume
+	defer unix.Close(top) //nolint:errcheck // an O_PATH handle, held only so that the loop device isn't reused for another volume
 	var folder unix.Stat_t
 	var fs unix.Statfs_t
 	if err := cmp.Or(unix.Fstat(top, &folder), unix.Fstatfs(top, &fs)); err != nil {
