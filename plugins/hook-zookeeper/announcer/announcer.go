@@ -165,7 +165,7 @@ func (s *session) announce(c call) error {
 		return err
 	}
 	var last record
-	_ = json.Unmarshal(data, &last) // Mesos leaves the parent node empty
+	_ = json.Unmarshal(data, &last) // ignore the error, because the parent node is empty if it's new or if only Mesos has used it
 	held := slices.IndexFunc(masters, func(m zookeeper.Master) bool { return m.ID == last.ID && m.ID != "" })
 	if last.Epoch > c.Epoch && (!s.outlasts(last, c) || held >= 0) {
 		return errFenced

@@ -38,7 +38,7 @@ func ForbidSetID() error {
 		program = append(append(program, unix.SockFilter{Code: equal, K: call, Jf: 4}), check(mode)...)
 	}
 	for call, mode := range opens {
-		const creates = unix.O_CREAT | unix.O_TMPFILE&^unix.O_DIRECTORY // otherwise, the mode may be garbage
+		const creates = unix.O_CREAT | unix.O_TMPFILE&^unix.O_DIRECTORY // without one of these flags, the mode argument may be garbage
 		program = append(program, unix.SockFilter{Code: equal, K: call, Jf: 6}, load(arguments+8*(mode-1)), unix.SockFilter{Code: anyBit, K: creates, Jf: 3})
 		program = append(program, check(mode)...)
 	}

@@ -22,7 +22,7 @@ import (
 type User struct {
 	UID, GID int  // the user's IDs on the machine
 	IsRoot   bool // the user is root inside the container
-	Trusted  bool // the image is trusted to choose owners: its files keep theirs, but a seed's files don't
+	Trusted  bool // the image is trusted, so its files keep their owners when copied; a seed's files never do
 	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
@@ -36,7 +36,7 @@ const copied = draft + "/" + draft
 type filler struct {
 	uid, gid int  // the IDs of the command's user
 	isRoot   bool // the user is root inside the container
-	trusted  bool // the image is trusted to choose owners: its files keep theirs, but a seed's files don't
+	trusted  bool // the image is trusted, so its files keep their owners when copied; a seed's files never do
 	isSeed   bool // the files aren't the image's, so their owners mean nothing in the container
 	buffer   []byte
 	files    int
@@ -61,7 +61,7 @@ func (f *filler) fillEmpty(volume, folder int) error {
 	if err != nil {
 		return unlessRefused(err)
 	}
-	defer to.Close() //nolint:errcheck // it only names the folder
+	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
 	lock, err := lockIfUnfilled(to)
 	if lock == nil {
 		return unlessRefused(err)
@@ -72,7 +72,8 @@ func (f *filler) fillEmpty(volume, folder int) error {
 	}
 	from, _ := open(folder) // from is nil unless the descriptor refers to a folder
 	if from == nil {
-		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) { // sticky: made for an unknown user
+		// With nothing to copy, give the volume to the user if it's sticky (created for an unknown user) or the user can't write to it.
+		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) {
 			err = to.Chown(".", f.uid, f.gid)
 		}
 		return unlessRefused(err)
@@ -108,7 +109,7 @@ func lockIfUnfilled(volume *os.Root) (*os.File, error) {
 	return nil, folder.Close()
 }
 
-// waitForLock ignores errors, because not every file system has locks.
+// waitForLock takes an exclusive lock on a folder. It ignores errors, because not every file system has locks.
 func waitForLock(folder *os.File) {
 	for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
 		err = unix.Flock(int(folder.Fd()), unix.LOCK_EX)
@@ -165,7 +166,6 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 	return moveUp(to, top)
 }
 
-// moveUp moves the entries of the draft to the top of a volume.
 func moveUp(volume *os.Root, top int) error {
 	fd, err := unix.Openat(top, draft, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -178,14 +178,14 @@ func moveUp(volume *os.Root, top int) error {
 		return err
 	}
 	for _, name := range names {
-		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // NFS has no RENAME_NOREPLACE
+		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // never overwrite; NFS has no RENAME_NOREPLACE
 			continue
 		}
 		if err := unix.Renameat(fd, name, top, name); err != nil {
 			return err
 		}
 	}
-	_, _ = volume.Remove(copied), volume.Remove(draft) // anything else in them may belong to a task
+	_, _ = volume.Remove(copied), volume.Remove(draft) // not RemoveAll, because anything else in them may belong to a task
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	if to, err = to.OpenRoot(target); err != nil {
 		return err
 	}
-	defer to.Close() //nolint:errcheck // it only names the folder
+	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
 	entries, err := fs.ReadDir(from.FS(), ".")
 	for i := 0; err == nil && i < len(entries); i++ {
 		err = f.copyEntry(from, to, entries[i].Name())

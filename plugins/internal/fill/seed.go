@@ -76,7 +76,7 @@ func seed(volume, folder int, u User, replace replacer) error {
 	if err != nil {
 		return unlessRefused(err)
 	}
-	defer to.Close() //nolint:errcheck // it only names the folder
+	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
 	return unlessRefused(f.update(from, to, replace))
 }
 
@@ -95,10 +95,10 @@ func (f *filler) update(from, to *os.Root, replace replacer) error {
 	old, err := f.list(to, max(lastFiles.size, next.sum().size))
 	switch found := old.sum(); {
 	case err != nil:
-		return ErrChanged // it's too large, or a task is changing it right now
+		return ErrChanged // the volume is larger than expected, or a task is changing it right now
 	case found == next.sum():
 		return nil
-	case found != lastFiles && found != lastSeed: // the user may have deleted the leftovers
+	case found != lastFiles && found != lastSeed: // lastSeed also counts as unchanged, because the user may have deleted the leftover files
 		return ErrChanged
 	case next.bytes() == 0 && old.bytes() > 0:
 		return ErrEmpty
@@ -272,7 +272,7 @@ func (f *filler) hashFile(hash io.Writer, folder *os.Root, name string, info fs.
 	if !kind.IsRegular() {
 		return nil
 	}
-	file, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // a task may have just made it a pipe
+	file, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // don't block if a task has just replaced the file with a pipe
 	if err != nil {
 		return err
 	}

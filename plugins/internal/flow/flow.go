@@ -61,11 +61,11 @@ func deleteListed(request []byte, match func(Flow) bool) error {
 		if err != nil {
 			return fmt.Errorf("open a netlink socket: %w", err)
 		}
-		defer unix.Close(fd) //nolint:errcheck // the answers tell what has failed
+		defer unix.Close(fd) //nolint:errcheck // the kernel's replies report any failure
 		sockets[n] = fd
 	}
 	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
-	var failed error // keep going, so that one container's flow can't block the others
+	var failed error // the first error; keep deleting, so that one container's flow can't block the others
 	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, request, list, func(flow []byte) {
 		if parsed, ok := parse(flow); !ok || !match(parsed) {
 			return

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Callers that arrive during a pass all share the next pass. It includes their ports even if they stop waiting.
+// Callers that arrive during a sweep all share the next sweep. That sweep covers a caller's ports even if the caller stops waiting.
 func TestSweepsAreShared(t *testing.T) {
 	t.Parallel()
 	began, finish := make(chan struct{}, 10), make(chan struct{})

@@ -58,7 +58,7 @@ func (c *Changes) Make(s Sandbox, r isolator.ChangeMountRequest) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(tree) //nolint:errcheck // the mount stays
+	defer unix.Close(tree) //nolint:errcheck // closing the descriptor doesn't affect an attached mount
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 		if err != nil {
 			return err
 		}
-		defer unix.Close(sandbox) //nolint:errcheck // it only names the folder
+		defer unix.Close(sandbox) //nolint:errcheck // a directory handle has nothing to flush
 		// Check that this is the real sandbox. A task with an image can replace one of the sandbox's parent folders
 		// with a symlink, and so redirect this operation to the mounts that hide the agent's folders.
 		if err := unix.Fstat(sandbox, &found); err != nil || found.Dev != own.Dev || found.Ino != own.Ino {
@@ -126,7 +126,7 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 		if err != nil {
 			return err
 		}
-		defer unix.Close(folder) //nolint:errcheck // as above
+		defer unix.Close(folder) //nolint:errcheck // a directory handle has nothing to flush
 		return do(folder)
 	})
 }

@@ -30,7 +30,7 @@ func (c Container) overwriteHidden(path, content string) error {
 		return errNoneHidden
 	}
 	defer closeFD(hidden)
-	if !c.isSecretMount(info.Mnt_id) { // the hidden file could be a read-only volume from one of the machine's own ramfs mounts
+	if !c.isSecretMount(info.Mnt_id) { // don't overwrite a read-only volume that happens to come from one of the machine's ramfs mounts
 		return errNoneHidden
 	}
 	if err := unix.MountSetattr(hidden, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}); err != nil {

@@ -54,7 +54,7 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	// A process that blocks the signal will read it later, so blocking counts as handling. That doesn't apply to
 	// shells, which block signals while they fork.
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
-	// With a trap on EXIT, bash catches every fatal signal but still exits. So if a shell catches even SIGSEGV, try its children first.
+	// With an EXIT trap, bash catches every fatal signal but still exits. A SIGSEGV handler suggests such a trap, so try the children first.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {
 		for _, child := range n.childrenOf(pid) {
 			sent = n.send(child, pid) || sent

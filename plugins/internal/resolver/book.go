@@ -91,7 +91,7 @@ func (f *forwarder) openBook(c *container) {
 		b.given[g.Address] = g
 	}
 	if len(b.given) > 0 {
-		b.installed = nil // the last forwarder may have died between updating nftables and saving the book
+		b.installed = nil // force a rewrite, because the last forwarder may have died between updating nftables and saving the book
 	}
 	b.add(c)
 	go b.run()
@@ -103,7 +103,7 @@ func (b *addressBook) add(c *container) {
 	c.book, b.containers = b, append(b.containers, c)
 	b.asker.Store(b.containers[0])
 	b.unsaved = len(b.given) > 0
-	_ = b.serveDocker() // update retries on error
+	_ = b.serveDocker() // on error, b.update tries again
 	b.wake()
 }
 
@@ -119,7 +119,7 @@ func (b *addressBook) remove(c *container) {
 	clear(b.given)
 	b.watchServices()
 	b.docker.close()
-	_ = b.uninstall() // an error matters only in a pod, because other networks end with their container
+	_ = b.uninstall() // outside a pod, the table goes away with the container's network even if this fails
 	b.asker.Store(nil)
 	b.wake()
 }
@@ -156,7 +156,7 @@ func (b *addressBook) note(m *dns.Msg, server netip.AddrPort) {
 		}
 	}
 	if reused {
-		_ = b.install() // update retries on error
+		_ = b.install() // on error, b.update tries again
 	}
 }
 

@@ -45,7 +45,7 @@ func (c *container) isLocal(address net.IP) bool {
 	c.local.mu.Lock()
 	defer c.local.mu.Unlock()
 	if time.Since(c.local.read) >= subnetsAge {
-		if subnets, err := c.readLocalSubnets(); err == nil { // otherwise, links are changing, and the next query tries again
+		if subnets, err := c.readLocalSubnets(); err == nil { // on error, links are probably changing, so the next query tries again
 			c.local.subnets, c.local.read = subnets, time.Now()
 		}
 	}

@@ -40,7 +40,7 @@ func Main() {
 	if len(os.Args) != 2 || os.Args[0] != forwarderName {
 		return
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // only for ps
+	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // this only sets the name that ps shows
 	f := &forwarder{folder: os.Args[1], served: map[string]*container{}, queries: map[string]*semaphore.Weighted{}}
 	ctx, stop := context.WithCancel(context.Background())
 	f.running.Go(func() { f.adopt(ctx) })
@@ -152,7 +152,8 @@ func (c *container) open() (err error) {
 	}
 	c.network, err = openNetwork(c.Network)
 	var notFound error
-	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil { // after openNetwork, whose path may contain the pid
+	// Look for the process after openNetwork. The network's path may contain the pid, and this proves that the pid wasn't reused.
+	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil {
 		return notFound
 	}
 	if err != nil {

@@ -91,7 +91,7 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 	}
 	var r Record
 	if json.Unmarshal(text, &r) != nil {
-		return nil //nolint:nilerr // no forwarder serves such a container
+		return nil //nolint:nilerr // no forwarder can serve a container whose record is corrupt
 	}
 	isFormer := func(server netip.AddrPort) bool { return strconv.Itoa(int(server.Port())) == m.formerPort }
 	if !slices.ContainsFunc(r.Zone.Servers, isFormer) {
@@ -106,7 +106,7 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 }
 
 func endForwarders(folder string) error {
-	resolved, err := filepath.EvalSymlinks(folder) // some runtimes use the resolved path
+	resolved, err := filepath.EvalSymlinks(folder) // some runtimes start their forwarder with the resolved path
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,8 @@ func (b *addressBook) report(err error) {
 		return
 	}
 	folder := b.asker.Load().folder
-	line, _ := json.Marshal(problem{Container: filepath.Base(folder), Error: fmt.Sprintf("%.500s", err)}) // short writes don't interleave
+	// Truncate the error, because only short writes to a pipe are atomic.
+	line, _ := json.Marshal(problem{Container: filepath.Base(folder), Error: fmt.Sprintf("%.500s", err)})
 	pipe, err := unix.Open(problemPipe(filepath.Dir(folder)), unix.O_WRONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return // the plugin isn't running; the next update tries again
@@ -43,7 +44,6 @@ func (b *addressBook) report(err error) {
 	}
 }
 
-// logProblems logs what forwarders report, in the background.
 func (s *Service) logProblems() {
 	_ = unix.Mkfifo(problemPipe(s.Folder), 0o600)                 // it usually exists
 	pipe, err := os.OpenFile(problemPipe(s.Folder), os.O_RDWR, 0) // also open for writing, so that reads never hit EOF

@@ -44,7 +44,7 @@ func (c *container) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	m.SetRcode(query, m.Rcode).RecursionAvailable = true
 	if protocol == "tcp" {
 		size = dns.MaxMsgSize
-		defer time.AfterFunc(timeout, func() { _ = w.Close() }).Stop() // for clients that don't read
+		defer time.AfterFunc(timeout, func() { _ = w.Close() }).Stop() // disconnect a client that doesn't read the reply
 	} else if options := query.IsEdns0(); options != nil {
 		size = int(options.UDPSize())
 	}
@@ -107,7 +107,6 @@ func readConfig(path string) *dns.ClientConfig {
 // attempt asks one server. It returns nil if there is no reply.
 type attempt func(context.Context) *dns.Msg
 
-// askServers forwards a query to the container's usual DNS servers.
 func (c *container) askServers(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	var all []attempt
 	var unrouted atomic.Int64
@@ -129,7 +128,8 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 		}
 	}
 	m := first(ctx, serverPatience, certain, all)
-	if c.network != nil && int(unrouted.Load()) == len(all) { // no server is routable; answer NXDOMAIN, or musl wouldn't try the short name
+	// If the container has no route to any server, answer NXDOMAIN. Otherwise, musl wouldn't go on to try the short name.
+	if c.network != nil && int(unrouted.Load()) == len(all) {
 		return new(dns.Msg).SetRcode(query, dns.RcodeNameError)
 	}
 	if m != nil && borrowsNetwork {
@@ -138,7 +138,6 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	return m
 }
 
-// lookup is a query for the schedulers.
 type lookup struct {
 	name string
 	kind uint16
@@ -216,7 +215,7 @@ func (c *container) askSigned(ctx context.Context, protocol string, size uint16,
 	taskdns.Sign(query, c.Zone.Domain)
 	key := taskdns.Keys(func(string) string { return c.Zone.Key })
 	m, _ := c.exchange(ctx, from, protocol, server, query, key)
-	if m == nil || taskdns.Signature(m) == nil { // exchange checks a signature only if there is one
+	if m == nil || taskdns.Signature(m) == nil { // reject unsigned replies, which exchange lets through
 		return nil
 	}
 	return m

@@ -87,7 +87,7 @@ func writeTable(name string, routes map[netip.Addr]route) error {
 			return nil
 		}
 	}
-	conn.AddTable(table) // so that deleting it can't fail
+	conn.AddTable(table) // add the table first, because deleting a missing table would fail
 	conn.DelTable(table)
 	conn.AddTable(table)
 	var redirects, endings []nftables.SetElement
@@ -123,7 +123,7 @@ func redirectRules(successors, ended *nftables.Set) [][]expr.Any {
 	protocol := &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}
 	isTCP := &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_TCP}}
 	return [][]expr.Any{
-		{ // a connection that is older than the table looks new to the kernel, but must stay with its draining instance
+		{ // don't redirect TCP connections that predate the table: they look new to the kernel, but must stay with their draining instance
 			protocol, isTCP,
 			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: flagsOffset, Len: 1},
 			&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{flagSYN}, Xor: []byte{0}},

@@ -29,7 +29,7 @@ func (f *forwarder) keepMounts() {
 			for _, c := range f.served {
 				if c.MachineFiles && c.seen[n] != file.Ctim {
 					c.seen[n] = file.Ctim
-					go c.remount(path) //nolint:errcheck // see remount
+					go c.remount(path) //nolint:errcheck // failures are expected, for example if the container has ended
 				}
 			}
 			f.mu.Unlock()
@@ -47,7 +47,7 @@ func (c *container) remount(path string) error {
 	defer mounts.Close() //nolint:errcheck // only read
 	theirs, err := mounts.Stat()
 	if err != nil || c.process.Ended() || isFile("/proc/self/ns/mnt", theirs) || isFile("/proc/1/ns/mnt", theirs) {
-		return err // never cover the machine's own file
+		return err // never mount over the file in the machine's own mount namespace
 	}
 	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", c.Pid))
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *container) remount(path string) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(tree) //nolint:errcheck // the mount stays
+	defer unix.Close(tree) //nolint:errcheck // closing the descriptor doesn't affect an attached mount
 	attr := unix.MountAttr{Propagation: unix.MS_PRIVATE, Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV | unix.MOUNT_ATTR_NOEXEC}
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return err
@@ -82,7 +82,7 @@ func cover(path string, tree int, table []byte) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(target) //nolint:errcheck // it only names the file
+	defer unix.Close(target) //nolint:errcheck // an O_PATH descriptor has nothing to flush
 	var at unix.Statx_t
 	if err := unix.Statx(target, "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID, &at); err != nil {
 		return err

@@ -106,7 +106,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 		request = &isolator.Resolver{} // with no schedulers, the resolver only forwards to the usual servers
 	}
 	if request == nil || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // a nil Record means that the container gets no resolver
 	}
 	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Task: r.Spec.Task, MachineFiles: len(r.Plan.RootFS) == 0}
 	record.request, record.Zone = *request, Zone{Domain: request.Domain, Key: request.Key}
@@ -123,7 +123,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	}
 	usual, err := os.ReadFile(record.Usual)
 	if err != nil {
-		return nil, nil //nolint:nilerr,nilnil // there is no file to cover
+		return nil, nil //nolint:nilerr,nilnil // without a resolv.conf to replace, the container gets no resolver
 	}
 	record.MachineServers = netns.HasMachineServers(usual)
 	r.Plan.Mounts = slices.DeleteFunc(slices.Clone(r.Plan.Mounts), isResolvConf)

@@ -86,7 +86,6 @@ func firstAddress(members []taskdns.Member, wanted func(taskdns.Member) bool) ne
 	return netip.Addr{}
 }
 
-// follow updates the route from the job's roster.
 func (g *given) follow(r *roster) {
 	holders := r.byAddress[g.Address]
 	own := slices.IndexFunc(holders, func(m taskdns.Member) bool { return m.Instance == g.Instance })

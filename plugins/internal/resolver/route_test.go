@@ -56,7 +56,8 @@ func TestWhereAnAddressLeads(t *testing.T) {
 	}
 }
 
-// If the schedulers stop right after a DNS answer, the roster never lists the answer's instance. It must not count as ended.
+// If the schedulers stop right after a DNS answer, the roster never lists the instance in that answer.
+// That instance must not count as ended.
 func TestRosterOlderThanTheAnswerEndsNothing(t *testing.T) {
 	t.Parallel()
 	r := newRoster([]taskdns.Member{member(2, 0, taskdns.Ready)}, nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// maxStale is how many replies a container keeps. Each has up to taskdns.SmallDatagram bytes.
+// maxStale is how many replies are cached for each container. Each reply has up to taskdns.SmallDatagram bytes.
 const maxStale = 256
 
 // staleReplies caches the schedulers' latest replies to a container, to serve while no scheduler answers (RFC 8767).

@@ -162,7 +162,7 @@ func (w *watch) accept(m *dns.Msg) {
 	}
 }
 
-// replace stores a new roster. If it would exceed maxWatchedMembers, the watch is left without a roster, and so asks again.
+// replace stores a new roster. If that would exceed maxWatchedMembers, it clears the roster, so the next query asks for a full one.
 func (w *watch) replace(r taskdns.Roster) {
 	fits := w.all.reserve(w, len(r.Members))
 	w.overLimit.Store(!fits)

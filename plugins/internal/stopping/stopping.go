@@ -61,7 +61,7 @@ func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struc
 		select {
 		case <-killed:
 			return
-		case <-time.After(pause): // nothing tells a process that it has adopted an orphan
+		case <-time.After(pause): // poll, because the kernel doesn't notify a process when it adopts an orphan
 		}
 		if n%collectEvery == 0 {
 			runtime.GC() // mezzo-init runs with the GC off
@@ -94,7 +94,8 @@ func (s *Stop) collect(due, processes []int) []int {
 		}
 		if isShell(pid) {
 			children := Children(pid)
-			if hasSignal(pid, handled, s.signal) { // the shell's trap stops background jobs, but runs only after the foreground command ends
+			// A shell with a trap is left to stop its background jobs. Signal its foreground command, because the trap runs only after that ends.
+			if hasSignal(pid, handled, s.signal) {
 				children = slices.DeleteFunc(children, inBackground)
 			}
 			due = s.collect(due, children)

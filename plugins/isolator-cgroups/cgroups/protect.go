@@ -42,5 +42,5 @@ func sumProtection(folder string) error {
 			return err
 		}
 	}
-	return nil // the concurrent writer will recompute the sum
+	return nil // another writer keeps changing the values, and will compute the final sum
 }

@@ -94,7 +94,7 @@ func (b borrower) excess() int64 { return b.used - b.request }
 // is how many bytes earlier kills have yet to free. The result is how many bytes the newly killed containers were using.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
-	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime
+	lacking := -i.spareMemory(parent) - freeing // measure again, because a container may have ended in the meantime
 	for _, b := range borrowers {
 		if freed >= lacking {
 			break

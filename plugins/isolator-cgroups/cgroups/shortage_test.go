@@ -107,7 +107,7 @@ func TestShortageSparesRequests(t *testing.T) {
 	h.wantRunning()
 }
 
-// Like any new container, this one isn't watched yet. So only the test's own calls to freeMemory can kill it.
+// The test never calls Watch, as if the container had just started. So only the test's own calls to freeMemory can kill the container.
 func TestShortageWaitsForMemoryThatComesBack(t *testing.T) {
 	r := newBoundedFixture(t)
 	h := &holder{confined: r.borrowing("new", 50)}

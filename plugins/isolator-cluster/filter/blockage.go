@@ -72,7 +72,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace simulates the needed traffic in a chain. If a packet is dropped, trace calls the callback to get an opening to record it in.
+// trace simulates the needed traffic in a chain. It records each kind of dropped traffic in the opening that blame returns.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {

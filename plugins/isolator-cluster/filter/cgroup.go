@@ -43,7 +43,7 @@ func findCgroup(name string) (cgroup, error) {
 		}
 		level := uint32(strings.Count(name, "/") + 1) //nolint:gosec // it's small
 		found := cgroup{folder: filepath.Join(mount, name), path: name, level: level}
-		if err := os.MkdirAll(found.folder, 0o755); err != nil { //nolint:gosec // like all cgroups
+		if err := os.MkdirAll(found.folder, 0o755); err != nil { //nolint:gosec // 0755 is the usual mode for a cgroup
 			return cgroup{}, fmt.Errorf("create the tasks' cgroup: %w", err)
 		}
 		var info unix.Stat_t
@@ -67,7 +67,7 @@ func kernelKnowsCgroups() bool {
 // TaskCgroups returns the cgroups that a host-network task must join for the rules to recognize it. On a pure cgroup v2 machine
 // there are none, because isolator-cgroups already puts every task under TaskCgroup. This method doesn't need an open Filter.
 func (c Config) TaskCgroups() []string {
-	if tasks, _ := findCgroup(c.TaskCgroup); strings.HasPrefix(tasks.folder, hybridMount+"/") { // newLayout warns of errors
+	if tasks, _ := findCgroup(c.TaskCgroup); strings.HasPrefix(tasks.folder, hybridMount+"/") { // newLayout logs any error
 		return []string{tasks.folder}
 	}
 	return nil

@@ -29,14 +29,14 @@ const (
 
 // The sets and maps that are built from the containers.
 const (
-	vethSet     setName = "veths"      // each veth with its container's address
-	memberSet   setName = "members"    // each address with its group
-	exposedSet  setName = "exposed"    // each exposed port, with a group that may reach it
+	vethSet     setName = "veths"      // each veth, paired with its container's address
+	memberSet   setName = "members"    // each container's address, paired with its group
+	exposedSet  setName = "exposed"    // each exposed port, paired with a group that may reach it
 	publicSet   setName = "public"     // ports that are exposed to everybody
 	routedSet   setName = "routed"     // ports that front doors reach
 	doorPortSet setName = "door_ports" // the ports inside of front doors
 	portMap     setName = "ports"      // forwarded ports that other groups' tasks can't use
-	ownerSet    setName = "owners"     // each port in portMap, with its group
+	ownerSet    setName = "owners"     // each port in portMap, paired with the group that owns it
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use
 )
 

@@ -158,7 +158,7 @@ var (
 		OperationType: expr.PayloadWrite, SourceRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: sourceOffset, Len: 4,
 		CsumType: expr.CsumTypeInet, CsumOffset: checksumOffset,
 	}}
-	// redirect takes an address and a port from the clause before it.
+	// redirect sends a flow to the address and port that the previous clause loaded.
 	redirect = clause{&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: unix.NFT_REG32_01}}
 	clampMSS = clause{
 		&expr.Rt{Register: 1, Key: expr.RtTCPMSS},

@@ -101,7 +101,7 @@ func (f *Filter) Close() {
 func Destroy(instance string) error {
 	t := newTable(instance)
 	defer t.close()
-	if err := stopForwarding(instance); err != nil { // the table must stay as long as it guards the uplinks
+	if err := stopForwarding(instance); err != nil { // do this first: without the table, the machine would route for its neighbors
 		return err
 	}
 	return errors.Join(t.remove(), removePassage(instance))
