@@ -55,7 +55,7 @@ func TestDamageIsRepaired(t *testing.T) {
 	}
 }
 
-// Operators read the rules with nft, so it must understand them.
+// Operators inspect the rules with nft, so nft must be able to parse its own listing of them.
 func TestNftReadsWhatItLists(t *testing.T) {
 	a, _, _ := newMachines(t)
 	a.start("db", "10.112.1.1", nil, both(31000, 80)...)

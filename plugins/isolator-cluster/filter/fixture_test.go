@@ -165,7 +165,7 @@ func ask(conn net.Conn, err error, patience time.Duration) string {
 	}
 }
 
-// expect checks the beginning of the answer to a new flow.
+// expect opens a new flow to the address, and checks that the answer starts with want.
 func (s space) expect(network, address, want string) string {
 	s.t.Helper()
 	return s.expectWith(net.Dialer{}, network, address, want)
@@ -227,7 +227,7 @@ func viewOf(own, peer int) lease.View {
 	}
 }
 
-// newMachines returns two machines, and the outside, which is their router at 192.0.2.100. A veth stands in for WireGuard.
+// newMachines returns two machines and their router (outside, at 192.0.2.100). A veth stands in for WireGuard.
 func newMachines(t testing.TB) (a, b *machine, outside space) {
 	t.Helper()
 	outside = newSpace(t)
@@ -302,7 +302,7 @@ func (m *machine) remove(c container) {
 	m.ip("link del %s", VethName(m.instance, c.Address))
 }
 
-// asTask runs a function with this process in the tasks' cgroup, so its sockets are those of a task on the agent's network.
+// asTask runs f with this process in the tasks' cgroup, so the filter treats f's sockets like a host-network task's.
 func asTask(t *testing.T, f func()) {
 	t.Helper()
 	tasks, err := findCgroup(testCgroup)

@@ -35,7 +35,7 @@ type uplink struct {
 func forwardingOf(device string) string { return "/proc/sys/net/ipv4/conf/" + device + "/forwarding" }
 
 func readSetting(path string) string {
-	value, _ := os.ReadFile(path) //nolint:gosec // it's the kernel's, and missing only if its device has gone
+	value, _ := os.ReadFile(path) //nolint:gosec // the path is a sysctl file, which is missing only if its device is gone
 	return strings.TrimSpace(string(value))
 }
 
@@ -55,7 +55,7 @@ func listDevices() (uplinks []uplink, ours []string, _ error) {
 		switch {
 		case isOurDevice(a.Name):
 			ours = append(ours, a.Name)
-		case a.Flags&net.FlagLoopback != 0 || a.MasterIndex != 0: // a port's packets arrive at its bridge or bond
+		case a.Flags&net.FlagLoopback != 0 || a.MasterIndex != 0: // a bridge or bond receives its member devices' packets
 		case slices.Contains([]string{forwardingOff, forwardingByUs}, readSetting(forwardingOf(a.Name))):
 			uplinks = append(uplinks, uplink{a.Name, link.Type() == "bridge"})
 		}
@@ -78,7 +78,7 @@ func switchForwarding(device, from, to string) error {
 	return nil
 }
 
-// startForwarding turns on forwarding for the uplinks and our devices. Write the table first, because it guards the uplinks.
+// startForwarding turns on forwarding for the uplinks and our devices. Callers must first write the table that guards the uplinks.
 func (l layout) startForwarding(ours []string) (err error) {
 	for _, u := range l.uplinks {
 		err = errors.Join(err, StartForwarding(u.name))

@@ -19,7 +19,7 @@ func (f *Filter) newLayout(l *leases) (layout, error) {
 	}
 	for _, a := range addresses {
 		address, _ := netip.AddrFromSlice(a.IP.To4())
-		if made.addresses.Contains(address) && !isOurs(a) { // the rules would cut the machine off
+		if made.addresses.Contains(address) && !isOurs(a) { // the rules would block traffic to the machine's own address
 			return layout{}, fmt.Errorf("the network's range %s contains the address %s of %s: choose another range", made.addresses, address, a.Label)
 		}
 	}

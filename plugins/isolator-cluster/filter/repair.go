@@ -28,7 +28,7 @@ func subscribe() (*netlink.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watch nftables: %w", err)
 	}
-	_ = events.SetReadBuffer(bufferSize) // with a smaller buffer, check still finds a missing table
+	_ = events.SetReadBuffer(bufferSize) // on error, events may be lost, but check still detects a missing table
 	return events, nil
 }
 
@@ -68,7 +68,7 @@ func (f *Filter) watch(ctx context.Context, events *netlink.Conn, r *repairs) {
 	name := []byte(TableName(f.config.Instance) + "\x00")
 	for ctx.Err() == nil {
 		messages, err := events.Receive()
-		if err != nil { // announcements were lost
+		if err != nil { // events were lost, so the rules may have changed
 			r.request()
 			time.Sleep(repairPause)
 		}

@@ -112,7 +112,7 @@ func (l layout) redirectLocal() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(l.isTask(), accept),
-		rule(timeToLive.is(taskTTL), accept), // image pulls use this TTL
+		rule(timeToLive.is(taskTTL), accept), // image pulls with this TTL count as task traffic
 		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
 	}
 }
@@ -150,10 +150,10 @@ func (l layout) admit() []clause {
 // output keeps the machine's own processes from reaching the cluster's range, and sets taskTTL on host-network tasks' packets.
 func (l layout) output() []clause {
 	return []clause{
-		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also mark known flows, because the other agent may have forgotten them
+		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // on established flows too: the other agent may have forgotten them
 		rule(isKnown, accept),
 		rule(isRedirected, accept),
-		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // for awaitDoor; these are open to all anyway
+		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // lets awaitDoor connect; door ports are public anyway
 		rule(destination.within(l.addresses), goTo("refuse")),
 	}
 }

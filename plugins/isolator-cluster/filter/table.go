@@ -103,7 +103,7 @@ func (t *table) replace(ipv4, ipv6 []chain, all ...contents) error {
 
 func (t *table) update(removed, added contents) error {
 	for e := range removed {
-		removed[e] = "" // a removal has no value
+		removed[e] = "" // an element is deleted by its key alone
 	}
 	return t.transact(func() error {
 		return errors.Join(t.queueElements(removed, t.conn.SetDeleteElements), t.queueElements(added, t.conn.SetAddElements))
@@ -119,7 +119,7 @@ func (t *table) remove() error {
 
 func (t *table) queueRemoval() {
 	for _, table := range []*nftables.Table{t.ipv4, t.ipv6} {
-		t.conn.AddTable(table) // deleting a table that doesn't exist would fail
+		t.conn.AddTable(table) // add the table first, because deleting a missing table would fail
 		t.conn.DelTable(table)
 	}
 }

@@ -60,7 +60,7 @@ func TestTasksAreKnownAtAnyAddress(t *testing.T) {
 	}
 }
 
-// An NFS server trusts the ports below 1024, and offered ports belong to other tasks.
+// Outgoing flows get ephemeral source ports, because NFS servers trust ports below 1024, and offered ports belong to other tasks.
 func TestContainersLeaveFromOrdinaryPorts(t *testing.T) {
 	a, _, outside := newMachines(t)
 	outside.serve("outside", 80)
@@ -78,7 +78,7 @@ func TestContainersLeaveFromOrdinaryPorts(t *testing.T) {
 	for n := range 20 {
 		expect(web, 31000+n, "192.0.2.100", "192.0.2.1")
 		expect(web, 40000+n, "192.0.2.100", "192.0.2.1")
-		expect(twin, 40000+n, "192.0.2.100", "192.0.2.1") // the port is taken
+		expect(twin, 40000+n, "192.0.2.100", "192.0.2.1") // web has just used this source port
 	}
 	a.ip("addr add 198.51.100.1/24 dev eth0")
 	eventually(t, "the second subnet gets its own address", func() bool {

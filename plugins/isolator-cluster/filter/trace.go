@@ -111,7 +111,7 @@ func (t *tracer) act(table *nftables.Table, e expr.Any, p packet) (_ verdict, fi
 	case *expr.Target:
 		return dropped, e.Name == "REJECT"
 	case *expr.Verdict:
-		switch e.Kind { //nolint:exhaustive // rules have no others
+		switch e.Kind { //nolint:exhaustive // the other verdicts don't appear in rules
 		case expr.VerdictAccept:
 			return accepted, true
 		case expr.VerdictDrop:

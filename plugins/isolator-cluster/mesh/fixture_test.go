@@ -37,7 +37,7 @@ import (
 
 var shop = lease.Group{Principal: "shop"}
 
-// cluster has the masters' real plugin, and a router in a network namespace. Machine N is behind the router, at 10.7.N.1.
+// cluster runs the real master-side plugin, and a router in a network namespace. Machine N is behind the router, at 10.7.N.1.
 type cluster struct {
 	t      *testing.T
 	store  *plugintest.Store
@@ -176,7 +176,7 @@ func (a *agent) do(f func() error) {
 	a.must(netns.Do(a.net, f))
 }
 
-// Write gives the mesh only an agent's rights.
+// Write stores the mesh's changes. It rejects any change that an agent isn't allowed to make.
 func (a *agent) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
 	if err := (document.Rights{Entry: document.AgentEntry(a.id)}).Check("cluster", changes...); err != nil {
 		return 0, err
@@ -191,14 +191,14 @@ func (a *agent) Write(ctx context.Context, changes ...document.Change) (uint64, 
 	return a.store.Write(ctx, append(changes, witness)...)
 }
 
-// start starts a new process of the plugin, on an agent that has registered.
+// start simulates starting the plugin on an agent that has registered with the masters.
 func (a *agent) start() *agent {
 	a.startAlone()
 	a.UpdateRights(document.Rights{Entry: document.AgentEntry(a.id)})
 	return a
 }
 
-// startAlone starts a new process that has the documents, and no right to write.
+// startAlone simulates starting the plugin without a master: it receives the documents, but may not write any.
 func (a *agent) startAlone() {
 	host := sdk.Host{Instance: "cluster", DataDir: a.dir, Logger: slog.New(slog.NewTextHandler(a.t.Output(), nil)).With("agent", a.id), Documents: a}
 	var err error
@@ -229,7 +229,7 @@ func (a *agent) reboot() {
 	a.powerOff()
 	a.do(func() error { return deleteLink("eth0") })
 	old := a.net
-	a.t.Cleanup(func() { a.net = old }) // for the first machine's cleanup
+	a.t.Cleanup(func() { a.net = old }) // cleanups registered before the reboot need the old namespace
 	a.net = namespace(a.t)
 	a.t.Cleanup(a.powerOff)
 	a.plug()
@@ -280,7 +280,7 @@ func (a *agent) awaitCall(from, to netip.Addr) {
 	a.eventually(func() error { return a.call(from, to) })
 }
 
-// device returns nil if the agent has no WireGuard device.
+// device returns the agent's WireGuard device, or nil if there is none.
 func (a *agent) device() (link netlink.Link) {
 	a.do(func() error {
 		link, _ = netlink.LinkByName(Device(a.instance))
@@ -295,7 +295,7 @@ func (a *agent) kernelHasWireGuard() bool {
 	}) == nil
 }
 
-// userspace returns the ID of the wireguard-go that the agent has started, or 0.
+// userspace returns the PID of the agent's wireguard-go process, or 0 if there is none.
 func (a *agent) userspace() (pid int) {
 	paths, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range paths {

@@ -38,7 +38,7 @@ func newIdentity(dir, agentID string) (identity, error) {
 		return identity{}, err
 	}
 	id := identity{AgentID: agentID, PrivateKey: key[:]}
-	data, _ := json.Marshal(id) // only plain values
+	data, _ := json.Marshal(id) // marshaling plain values can't fail
 	if err := atomicfile.Write(filepath.Join(dir, identityFile), data, 0o600); err != nil {
 		return identity{}, fmt.Errorf("save the WireGuard key: %w", err)
 	}

@@ -54,12 +54,12 @@ type Mesh struct {
 
 	// These fields describe the machine's state. advanced is closed and replaced when view or obstacle changes.
 	view     lease.View
-	obstacle error // why no container can be connected
+	obstacle error // the error that keeps containers from being connected, or nil
 	advanced chan struct{}
 
 	// These fields make up the agent's request to the masters.
-	self     lease.Request // without wants and findings
-	selfID   string        // the agent ID that the key belongs to
+	self     lease.Request // the request, except for its wants and findings
+	selfID   string        // the agent ID that the WireGuard key belongs to
 	wants    map[lease.Group]*want
 	retried  time.Time          // when askAgain last changed the request
 	findings map[string]finding // by topic
@@ -152,7 +152,7 @@ func (m *Mesh) take(d document.Document) {
 		m.generation++
 	} else if d.Name == lease.NetworkName {
 		m.network = lease.Network{}
-		_ = json.Unmarshal(d.Data, &m.network) // without a range, the mesh waits for the masters
+		_ = json.Unmarshal(d.Data, &m.network) // on error, the mesh waits for the masters to send a valid range
 		m.generation++
 	}
 }

@@ -40,7 +40,7 @@ func peersComeAndGo(c *cluster) {
 	onThird := third.container(shop)
 	third.awaitCall(onThird, onA)
 
-	// A key is accepted only for its own agent's blocks.
+	// WireGuard accepts an agent's packets only if their source is in that agent's blocks.
 	stolen := onB.Next()
 	third.do(func() error { return addAddress("lo", stolen.String()+"/32") })
 	var sink net.PacketConn

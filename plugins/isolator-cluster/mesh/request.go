@@ -44,7 +44,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	defer m.ask(g, needed+needed/4)()
-	m.askAgain(g) // in case the request already includes this want
+	m.askAgain(g) // ask causes no write if the request already includes this want
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
 	for {
@@ -73,7 +73,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 func (m *Mesh) askAgain(g lease.Group) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if lacksProof(m.view.Own, g) && time.Since(m.retried) > retryInterval/2 { // many launches can be waiting
+	if lacksProof(m.view.Own, g) && time.Since(m.retried) > retryInterval/2 { // rate-limit the waiting launches' retries
 		m.retried = time.Now()
 		m.self.Attempt++
 		m.publish.send()
@@ -188,7 +188,7 @@ func (m *Mesh) encodeRequest() []byte {
 	slices.SortFunc(r.Wants, func(a, b lease.Want) int {
 		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Kind, b.Kind))
 	})
-	data, _ := json.Marshal(r) // only plain values
+	data, _ := json.Marshal(r) // marshaling plain values can't fail
 	if len(data) > maxRequest {
 		// The request is too large because many teams are starting at once. Drop the wants that are already met, and
 		// leave any that still don't fit for a later request.

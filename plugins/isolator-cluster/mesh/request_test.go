@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-func TestAgentAsksUntilTheLeaderKnowsItsTask(t *testing.T) { //nolint:paralleltest // newCluster does it
+func TestAgentAsksUntilTheLeaderKnowsItsTask(t *testing.T) { //nolint:paralleltest // newCluster calls t.Parallel
 	a := newCluster(t, "10.64.0.0/12").machine(1)
 	a.unreconciled.Store(3)
 	a.start()
@@ -39,7 +39,7 @@ func (a *agent) vouch(launched string) {
 	a.store.Put(document.Key{Owner: "cluster", Name: lease.LaunchedName(a.id)}, []byte(launched))
 }
 
-func TestWithdrawnBlocksAreCutOffUntilTheNextTask(t *testing.T) { //nolint:paralleltest // newCluster does it
+func TestWithdrawnBlocksAreCutOffUntilTheNextTask(t *testing.T) { //nolint:paralleltest // newCluster calls t.Parallel
 	a, b, onA, onB := pair(newCluster(t, "10.64.0.0/12"))
 	staying := b.container(lease.Group{Principal: "later"})
 	b.awaitCall(staying, onA)
@@ -62,7 +62,7 @@ func TestWithdrawnBlocksAreCutOffUntilTheNextTask(t *testing.T) { //nolint:paral
 	a.awaitCall(onA, onB)
 }
 
-func TestPeersLearnAllAddressesOfAMachine(t *testing.T) { //nolint:paralleltest // newCluster does it
+func TestPeersLearnAllAddressesOfAMachine(t *testing.T) { //nolint:paralleltest // newCluster calls t.Parallel
 	a, b, _, _ := pair(newCluster(t, "10.64.0.0/12"))
 	b.do(func() error { return addAddress("eth0", "198.51.100.7/24") })
 	a.eventually(func() error {

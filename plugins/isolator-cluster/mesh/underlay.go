@@ -169,7 +169,7 @@ func dump[T any](list func() ([]T, error)) (all []T, err error) {
 			return all, err
 		}
 	}
-	return all, nil // the next pass sees what this one has missed
+	return all, nil // the list may be incomplete, but the reconciler's next pass lists again
 }
 
 func addrOf(ip net.IP) netip.Addr {

@@ -130,7 +130,7 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 	c := r.Container
 	address, ok := i.addresses.of(c.ID)
 	if !ok {
-		return i.forget(c) // it's on another network, or its record was damaged
+		return i.forget(c) // the container is on another network, or its record was damaged
 	}
 	if err := i.disconnect(c, address); err != nil {
 		return explain("disconnect from", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 )
 
-// firewall waits for the mesh's first view before it opens the filter. Until then, the previous plugin process's rules
+// firewall wraps the filter, and opens it only once the mesh's first view arrives. Until then, the previous plugin process's rules
 // stay in place. If the cluster has no network, no view ever arrives, so the machine gets no rules.
 type firewall struct {
 	mu     sync.RWMutex

@@ -65,7 +65,7 @@ func (s store) load(c isolator.Container) (*record, error) {
 	file := filepath.Join(s.folder(c), recordName)
 	b, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil //nolint:nilnil // documented
+		return nil, nil //nolint:nilnil // nil means that there is no record
 	}
 	if err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func (v veth) create(path string, mtu int) error {
 	if err != nil {
 		return err
 	}
-	defer namespace.Close() //nolint:errcheck // nothing is written through it
+	defer namespace.Close() //nolint:errcheck // the file is only a namespace handle, so a Close error is harmless
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.HardwareAddr = v.name, mtu, hardwareAddress(gateway)
 	attrs.NumTxQueues, attrs.NumRxQueues = 1, 1 // by default, the kernel allocates a queue for each CPU, and uses one
@@ -139,7 +139,7 @@ func (e end) start() error {
 	}
 	for _, route := range e.routes {
 		route.LinkIndex = index
-		if err := kernel.RouteAppend(&route); err != nil { // all veths have a route for the gateway
+		if err := kernel.RouteAppend(&route); err != nil { // append, because every veth adds a route for the gateway
 			return fmt.Errorf("add route %s: %w", route, err)
 		}
 	}

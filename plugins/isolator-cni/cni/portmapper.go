@@ -65,7 +65,7 @@ func portMapperChain(config []byte) ([]*libcni.PluginConfig, string, error) {
 	}
 	var chain []*libcni.PluginConfig
 	for _, plugin := range []any{mapper.Delegate, portmap} {
-		text, _ := json.Marshal(plugin) // it came from JSON
+		text, _ := json.Marshal(plugin) // can't fail: the values are plain JSON data
 		p, err := libcni.NetworkPluginConfFromBytes(text)
 		if err != nil {
 			return nil, "", fmt.Errorf("delegate: %w", err)

@@ -95,7 +95,7 @@ func (e *evictor) step(ctx context.Context) {
 		}
 		users := e.survey(ctx, s.kind, folder)
 		now := e.supplies(folder)[s.kind]
-		if !now.short() || now.free > s.free+s.least() { // something is being deleted
+		if !now.short() || now.free > s.free+s.least() { // enough was freed during the survey, so don't evict yet
 			continue
 		}
 		worst := choose(now, users)
@@ -185,7 +185,7 @@ func (e *evictor) evict(ctx context.Context, s supply, u *user) {
 	close(u.eviction)
 	select {
 	case <-u.cleaned:
-	case <-time.After(5 * settleTime): // another task may be writing, too
+	case <-time.After(5 * settleTime): // stop waiting, because another task may also be filling the disk
 	}
 	_ = backoff.Sleep(ctx, settleTime)
 }

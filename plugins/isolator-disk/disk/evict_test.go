@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// smallDisk is an isolator on a disk of 100 MiB, of which it keeps 8 MiB free. The test runs the evictor's steps.
+// smallDisk is an evictor that keeps 8 MiB free on a 100 MiB disk. It only runs when the test calls step.
 type smallDisk struct {
 	*evictor
 	t    *testing.T

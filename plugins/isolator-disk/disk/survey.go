@@ -52,7 +52,7 @@ func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []
 		walks.Go(func() { e.measureUser(ctx, kind, u) })
 	}
 	scanned := make(chan struct{})
-	go func() { // a file on a network file system can block this forever
+	go func() { // use a goroutine, because a file on a network file system can block addDeleted forever
 		defer close(scanned)
 		e.addDeleted(ctx, kind, folder, byID)
 	}()
@@ -107,7 +107,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	for _, folder := range folders {
 		n, err := e.meters[kind].measureFolder(ctx, tenant, folder, math.MaxUint64)
 		u.used.Add(n)
-		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // otherwise, a task could hide its files
+		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // or a task could hide files in deep folders
 			u.used.Add(unmeasurable)
 		}
 	}

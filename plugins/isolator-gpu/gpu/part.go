@@ -80,7 +80,7 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 // apportion returns one part's share of a GPU's usage. The driver measures only the whole GPU, so each part is charged
 // in proportion to its fraction. The sum argument is the total of all parts' fractions.
 func (p part) apportion(u isolator.GPUUsage, sum float64) isolator.GPUUsage {
-	share := p.Fraction / max(sum, p.Fraction) // the sum lacks a part that has just been cleaned up
+	share := p.Fraction / max(sum, p.Fraction) // sum leaves out p if p was just cleaned up, so cap the share at 1
 	if u.Utilization != nil {
 		u.Utilization = new(*u.Utilization * share)
 	}

@@ -24,7 +24,7 @@ func (m *measured) Check(uuid string) (isolator.GPUUsage, error) {
 	return isolator.GPUUsage{Utilization: new(0.8), MemUsedBytes: new(uint64(400)), MemTotalBytes: new(uint64(1000))}, err
 }
 
-// machine plays the agent for a plugin with one GPU.
+// machine simulates the agent's calls to a plugin that has one GPU.
 type machine struct {
 	*Isolator
 

@@ -40,7 +40,7 @@ func TestQueryHasRoomForTheAnswer(t *testing.T) {
 		}
 	}
 	limitDevices(t, folder)
-	runtime.LockOSThread() // the thread ends with the test, and takes the filter along
+	runtime.LockOSThread() // the thread exits with the test, so its seccomp filter can't affect other tests
 	if err := refuseShortAttributes(); err != nil {
 		t.Fatal(err)
 	}

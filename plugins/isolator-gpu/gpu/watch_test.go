@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// breakable is a driver whose checks return an error from some point on.
+// breakable is a driver whose checks fail once err is set.
 type breakable struct {
 	Driver
 

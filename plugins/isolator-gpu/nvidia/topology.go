@@ -49,7 +49,7 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 		for _, links := range from.Links {
 			for _, link := range links {
 				// The library doesn't export its link types, but their numbers grow with closeness: first PCIe paths, then NVLink counts.
-				closeness := int(link.Type) //nolint:gosec // there are 24
+				closeness := int(link.Type) //nolint:gosec // there are only 24 link types
 				if strings.Contains(link.Type.String(), "NVLINK") {
 					closeness *= nvlinkWeight
 				}

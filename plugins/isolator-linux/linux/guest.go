@@ -105,7 +105,7 @@ func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, r
 		if err != nil {
 			return err
 		}
-		defer f.Close() //nolint:errcheck // only read
+		defer f.Close() //nolint:errcheck // the file is only read, so a Close error is harmless
 		files = append(files, f)
 	}
 	fds := make([]int, len(files))
@@ -160,7 +160,7 @@ func findCommand(c *initclient.Container) (*proc.Process, error) {
 	p, err := host.FindChild(c.Pid)
 	if s, _ := initclient.ReadStatus(c.Status); p != nil && s.Exited { // the pid has been reused
 		p.Close()
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means that the command has ended
 	}
 	return p, err
 }

@@ -108,7 +108,7 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 // Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise that score for
 // containers that can exceed their request. If the new process kept a lower score, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
-	if c.Guest && c.Parent == c.Root() { // it already has its host's score
+	if c.Guest && c.Parent == c.Root() { // the guest inherited the score from its host
 		return nil
 	}
 	const file = "/proc/%d/oom_score_adj"

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// TestV1Cluster in test/vm checks this on a kernel where any user can write to cgroup.event_control.
+// The hierarchy becomes read-only if any user can write to cgroup.event_control. TestV1Cluster in test/vm checks this on a real kernel.
 func TestOpenCgroupEventsAreProtected(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[os.FileMode]bool{0o222: true, 0o200: false} {

@@ -34,9 +34,9 @@ func hideControl(p *initproto.Plan, folder string) {
 		p.Root.At = folder
 		return
 	}
-	if p.Sandboxes != "" { // that folder is already hidden and read-only by the time of this mount
+	if p.Sandboxes != "" { // reuse the mount that hides the sandboxes: it's already in place and read-only
 		cover := initproto.Mount{Source: p.Sandboxes, Target: folder, Flags: unix.MS_BIND}
-		p.Mounts = slices.Insert(p.Mounts, 0, cover) // isolators may cover the folder's parents
+		p.Mounts = slices.Insert(p.Mounts, 0, cover) // mount it first, because isolators' mounts may cover the folder's parents
 	}
 }
 
@@ -51,7 +51,7 @@ func hideFolders(p *initproto.Plan, folders []string) {
 	for _, folder := range folders[1:] {
 		covers = append(covers, initproto.Mount{Source: folders[0], Target: folder, Flags: unix.MS_BIND})
 	}
-	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
+	p.Mounts = append(covers, p.Mounts...) // mount these first, because isolators' mounts may cover the folders' parents
 }
 
 // hideSockets mounts /dev/null over the given host sockets, so that connections to them are refused.

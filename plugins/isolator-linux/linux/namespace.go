@@ -85,7 +85,7 @@ func hasNamespace(l *initclient.Launch, kind isolator.NamespaceType) bool {
 func addNesting(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	if l.Parent == nil {
-		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others lack the rights to start guests
+		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // other containers lack the rights to be hosts
 		return nil
 	}
 	asked := c.PIDNamespace == isolator.ParentPID
@@ -209,7 +209,7 @@ func checkOwner(namespace *os.File) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(owner) //nolint:errcheck // it only names the namespace
+	defer unix.Close(owner) //nolint:errcheck // owner is only a namespace handle, so a Close error is harmless
 	var ours, theirs unix.Stat_t
 	if err := errors.Join(unix.Stat("/proc/self/ns/user", &ours), unix.Fstat(owner, &theirs)); err != nil {
 		return err
@@ -226,7 +226,7 @@ func inMounts(c *initclient.Container, f func() error) error {
 	if err != nil {
 		return err
 	}
-	defer mounts.Close() //nolint:errcheck // only read
+	defer mounts.Close() //nolint:errcheck // the file is only a namespace handle, so a Close error is harmless
 	return kernel.OnOwnThread(func() error {
 		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS)); err != nil {
 			return err
