@@ -73,7 +73,7 @@ func TestHintsNameVariables(t *testing.T) {
 	}
 }
 
-//nolint:staticcheck // the role of frameworks without MULTI_ROLE
+//nolint:staticcheck // frameworks without MULTI_ROLE still use the deprecated Role field
 func TestVariablesFillInRoleAndUser(t *testing.T) {
 	t.Setenv("MEZZO_FRAMEWORK_ROLE", "data")
 	t.Setenv("MEZZO_FRAMEWORK_USER", "daemon")

@@ -1,4 +1,4 @@
-//nolint:revive // the JVM dictates the names, and each is the Java method of that name
+//nolint:revive // the JVM dictates these names; each function implements the Java method that it's named after
 package jni
 
 import "C"

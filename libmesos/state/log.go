@@ -176,7 +176,7 @@ func (l *Log) sweep(begin uint64) {
 			break
 		}
 	}
-	if err != nil && !errors.Is(err, zk.ErrNoNode) { // the next writer may be sweeping, too
+	if err != nil && !errors.Is(err, zk.ErrNoNode) { // the next writer may have deleted the same nodes already
 		l.logger.Warn("truncated entries stay in ZooKeeper until the next truncation", "error", err)
 	}
 }

@@ -24,7 +24,7 @@ const (
 var levelDBFile = regexp.MustCompile(`^(CURRENT|\d+\.(ldb|sst|log))$`)
 
 // replica is the folder in which Mesos would keep a copy of the log. Mezzo uses the folder only to tell whether a log should
-// already exist. A missing log must not pass for a new one, because a scheduler that finds an empty log kills its tasks.
+// already exist. A lost log must not be mistaken for a new one, because a scheduler that finds an empty log kills its tasks.
 type replica string
 
 // open creates the folder if necessary. It fails if the folder may contain log entries that Mesos wrote.

@@ -111,7 +111,7 @@ func (w *Writer) commit(ctx context.Context, b Bounds, name string, data []byte)
 		switch {
 		case len(results) > 0 && errors.Is(results[0].Error, zk.ErrBadVersion):
 			return errFenced
-		case unanswered && errors.Is(err, zk.ErrBadVersion): // it's still our term, so an earlier attempt has changed the bounds
+		case unanswered && errors.Is(err, zk.ErrBadVersion): // the term is still ours, so an earlier attempt must have succeeded
 			return nil
 		}
 		unanswered = true

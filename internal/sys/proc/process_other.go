@@ -58,7 +58,7 @@ func Fork(path string, args, env []string, files []uintptr, _ uintptr, _ string)
 func Find(pid int, _ uint64, file string) (*Process, error) {
 	status, err := os.Open(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil //nolint:nilnil // see above
+		return nil, nil //nolint:nilnil // nil means that the process has ended
 	}
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func Find(pid int, _ uint64, file string) (*Process, error) {
 	p := &Process{PID: pid, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		defer status.Close() //nolint:errcheck // only locked
+		defer status.Close() //nolint:errcheck // the file is only locked, never written, so a Close error is harmless
 		for errors.Is(unix.Flock(int(status.Fd()), unix.LOCK_SH), unix.EINTR) {
 			continue
 		}

@@ -19,7 +19,7 @@ func CheckRlimit(resource int, hard uint64) error {
 		value = "unlimited"
 	}
 	if resource == unix.RLIMIT_NOFILE {
-		text, _ := os.ReadFile("/proc/sys/fs/nr_open") // on error, leave it to the child
+		text, _ := os.ReadFile("/proc/sys/fs/nr_open") // on error, skip this check; the child reports a limit that it can't set
 		if most, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && hard > most {
 			return fmt.Errorf("set %s to %s: the machine's sysctl fs.nr_open allows at most %d", name, value, most)
 		}

@@ -42,7 +42,7 @@ func OpenDesktop(name string) (Desktop, error) {
 	if err != nil {
 		return Desktop{}, fmt.Errorf("find the window station: %w", err)
 	}
-	const allAccess = windows.STANDARD_RIGHTS_REQUIRED | 0x1ff // a process that inherits the handle gets only the handle's rights
+	const allAccess = windows.STANDARD_RIGHTS_REQUIRED | 0x1ff // ask for all rights: child processes get only this handle's rights
 	h, _, err = createDesktop.Call(uintptr(unsafe.Pointer(windows.StringToUTF16Ptr(name))), 0, 0, 0, allAccess, 0, desktopHeap, 0)
 	if h == 0 {
 		return Desktop{}, fmt.Errorf("make the desktop %s: %w", name, err)

@@ -168,7 +168,7 @@ func TestRequestBorrowsWhatItLacks(t *testing.T) {
 	w.expect(gang, 2, 1)
 }
 
-// A framework may want borrowed offers for some of its work, while its request is for other work.
+// Leaving borrowed offers unused doesn't cost a request its place in line, because the framework may want those offers for other work.
 func TestUnusedBorrowedRoomKeepsThePlaceInLine(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))

@@ -121,7 +121,7 @@ func (r *lendRun) checkPool(name string, size int64, a account) {
 	}
 }
 
-// checkNotices checks that no task has been ended before its framework had a notice on that agent for the whole time.
+// checkNotices checks that a task is preempted only after its framework has had a notice on that agent for the full notice period.
 func (r *lendRun) checkNotices() {
 	for _, t := range r.ended {
 		if first, found := r.noticed[t]; !found || r.now.Sub(first) < 9*time.Second { // not 10: the test checks only once a second
@@ -143,7 +143,7 @@ func (r *lendRun) checkRecall() {
 		team.holds = false
 		r.request(team, 0, "")
 	}
-	r.run(130) // until the pauses for unused requests are over
+	r.run(130) // wait out the back-offs caused by requests whose offers went unused
 	r.wantOnly(r.borrowers[1], 100, gpuTask)
 	r.run(25)
 	r.expectTaken(0, len(r.ended))

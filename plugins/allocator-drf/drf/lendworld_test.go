@@ -64,7 +64,7 @@ func (w *lendWorld) addAgents(n int, resources string) {
 	}
 }
 
-// guarantee sets a role's quota, and how much of it the role lends with a notice of 10 seconds.
+// guarantee sets a role's quota and how much of it the role lends. Borrowers get 10 seconds' notice.
 func (w *lendWorld) guarantee(role, guarantees, limits, lend string) {
 	w.Helper()
 	w.quotas[role] = quotaOf(w, guarantees, limits)

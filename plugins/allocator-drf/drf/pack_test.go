@@ -119,7 +119,7 @@ func TestFrameworkThatDeclinesPackedAgentsGetsOthers(t *testing.T) {
 		for range 2 {
 			w.startOne(team)
 		}
-		w.guarantee("owner", "gpus:22", "", "") // 8 GPUs are left, and the used agent has only 6 of them
+		w.guarantee("owner", "gpus:22", "", "") // the team can get 8 more GPUs, but the agent with its tasks has only 6 free
 		w.want(team, 1, eightGPUs)
 		for range 30 {
 			for _, p := range w.allocate() {

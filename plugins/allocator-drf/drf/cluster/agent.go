@@ -22,7 +22,7 @@ type Agent struct {
 	Filters []Filter           // sorted by Client.Number
 	expired uint64             // the value of State.Expires when Expire last cleaned up Filters
 	refused *Refusal           // the resources of the latest filter
-	charges []*charge          // what each principal is charged for the refused field
+	charges []*charge          // each principal's memory charge for a.refused
 	Loans   []*Loan            // the parts of the uses that are borrowed
 	Spare   vector.Vector      // the free, unreserved amounts; only tracked if there are guarantees
 	// Passed has a bit for each client that has declined this agent in the current round. A round ends when all clients have been asked.
@@ -35,7 +35,7 @@ type Agent struct {
 	Ended     time.Time // when a task last ended
 
 	ports map[string]uint64 // cached results of portsOf, or nil
-	// longest is the length of the agent's longest string that a constraint can match against.
+	// longest is the length of the longest string on this agent that a constraint could be matched against.
 	longest int
 	// Weight scales the Effort charged for checking this agent against a client. It grows with the agent's number of resources.
 	Weight int
@@ -87,7 +87,7 @@ func (a *Agent) AvailableBytes() int {
 	return a.bytes
 }
 
-// take adds resources to the client's Use. They must not have an allocation role.
+// take adds resources to the client's Use. The resources must not have an allocation role.
 func (a *Agent) take(c *Client, r resource.Resources) error {
 	used, err := a.Used.Add(r)
 	if err != nil {
@@ -104,11 +104,11 @@ func (a *Agent) take(c *Client, r resource.Resources) error {
 		return fmt.Errorf("allocate %s on agent %s: %w", r, a.ID, err)
 	}
 	a.Uses[i].Resources, a.Used = sum, used
-	a.free, a.Fresh = resource.Resources{}, a.Fresh && r.Equal(a.free) // most offers leave nothing
+	a.free, a.Fresh = resource.Resources{}, a.Fresh && r.Equal(a.free) // if r took everything, as most offers do, the cache stays valid
 	return nil
 }
 
-// release removes resources from the client's Use. They must not have an allocation role.
+// release removes resources from the client's Use. The resources must not have an allocation role.
 func (a *Agent) release(c *Client, r resource.Resources) error {
 	i := a.UseOf(c)
 	if i < 0 {

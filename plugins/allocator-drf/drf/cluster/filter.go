@@ -105,7 +105,7 @@ func (e *expiries) Pop() any {
 func (st *State) Expire(now time.Time) {
 	st.Expires++
 	for len(st.Expiries) > 0 && !st.Expiries[0].At.After(now) {
-		e := heap.Pop(&st.Expiries).(Expiry) // the heap has only this type
+		e := heap.Pop(&st.Expiries).(Expiry) // safe: the heap holds only Expiry values
 		if st.refund(e.charge); e.Agent.Gone || e.Agent.expired == st.Expires {
 			continue
 		}
@@ -123,7 +123,7 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	charged := ag.chargeTo(e)
 	if st.overcharged(e) && now.Sub(st.recounted).Abs() >= recountInterval {
 		st.recounted = now
-		latest, charges := ag.refused, ag.charges // save these, because Compact drops them if no filter uses that refusal yet
+		latest, charges := ag.refused, ag.charges // the new filter needs these, but isn't added yet, so Compact may drop them
 		st.Compact()
 		ag.refused, ag.charges = latest, charges
 	}
@@ -190,7 +190,7 @@ type Refusal struct {
 
 // memoryOf estimates the size in bytes of a Refusal that holds the given resources.
 func memoryOf(r resource.Resources) int {
-	bytes := 64 + r.Size() // the constants estimate how much more the structs take than their encoding
+	bytes := 64 + r.Size() // the constants estimate the structs' overhead beyond their encoded size
 	for x := range r.All() {
 		bytes += 104 + 16*len(x.Set)
 		for i := range x.Reservations {

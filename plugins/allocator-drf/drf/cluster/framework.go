@@ -46,7 +46,7 @@ type Client struct {
 	lastDecline activity
 }
 
-// Wants reports whether the client takes offers at all.
+// Wants reports whether the client currently wants offers.
 func (c *Client) Wants() bool {
 	return c.Framework.Known && c.Subscribed && c.Framework.Active && !c.Suppressed
 }
@@ -116,14 +116,13 @@ func (st *State) drop(c *Client) {
 	st.Tree.Remove(c.Role, c.Node)
 	f.Clients = slices.Delete(f.Clients, i, i+1)
 	delete(f.byRole, c.Role)
-	c.Node = nil // free the node, because filters and proposals may keep the client in memory long after anybody is charged for it
+	c.Node = nil // free the node: filters and proposals may keep the client in memory long after it stops counting against any limit
 	if vector.IsSparse(len(f.Clients), cap(f.Clients)) {
 		f.Clients, f.byRole = append([]*Client(nil), f.Clients...), maps.Collect(maps.All(f.byRole))
 	}
 	st.forgetIfUnused(f)
 }
 
-// forgetIfUnused removes a framework that has left and uses nothing.
 func (st *State) forgetIfUnused(f *Framework) {
 	if !f.Known && len(f.Clients) == 0 && st.Frameworks[f.ID] == f {
 		delete(st.Frameworks, f.ID)
@@ -136,7 +135,7 @@ func (st *State) forgetIfUnused(f *Framework) {
 func (st *State) SetFramework(in allocator.Framework, unsubscribed func(*Client)) {
 	f := st.framework(in.ID)
 	if !st.FilterGPU {
-		in.Capabilities.GPUResources = true // agents with GPUs are for every framework
+		in.Capabilities.GPUResources = true // without GPU filtering, any framework can be offered agents that have GPUs
 	}
 	changed := !f.Known || !sameRequirements(&f.Framework, &in)
 	f.Framework, f.Known = in, true
@@ -170,7 +169,8 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	var left []*Client
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
-			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil // tasks can keep the client, and nobody pays for this memory
+			// Free the constraints and minimums. Running tasks can keep the client alive, and this memory would count against no limit.
+			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil
 			delete(st.DiskOnly, c)
 			delete(st.constrained, c)
 			unsubscribed(c)

@@ -37,12 +37,12 @@ func (st *State) AddLoan(u allocator.Borrowed) {
 		ag.Loans = append(ag.Loans, l)
 		st.BorrowingTasks++
 	}
-	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1) // a known task keeps its notice; only its amounts change
+	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, -1) // update an existing loan in place, so that it keeps its notice
 	st.borrowed.AddAll(l.Amounts, -1)
 	l.Amounts = st.Names.Lendable(u.Resources)
 	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, 1)
 	st.borrowed.AddAll(l.Amounts, 1)
-	st.ReleaseHeld() // after a failover, there may be more room for ordinary offers now
+	st.ReleaseHeld() // a loan reported after a failover adds to what can be taken back, which may allow more ordinary offers
 }
 
 // RemoveLoan records that a task no longer borrows. The agent may be nil.
@@ -116,7 +116,6 @@ func (st *State) CountBorrowedOffer(ag *Agent, key LoanKey, r resource.Resources
 	}
 }
 
-// offersKey identifies the loan that has the client's borrowed offers.
 func (c *Client) offersKey() LoanKey { return LoanKey{Framework: c.Framework.ID, Role: c.Role} }
 
 // answerBorrowed updates the loans once the host has accepted or refused a borrowed offer.
@@ -125,7 +124,7 @@ func (st *State) answerBorrowed(p proposal, answer allocator.Answer) {
 	case p.lentOn == nil:
 	case !answer.Accepted():
 		st.CountBorrowedOffer(p.lentOn, p.client.offersKey(), p.resources, -1)
-	case p.lentOn.Gone: // the agent was removed, and has registered again
+	case p.lentOn.Gone: // the agent was removed and has registered again, so count the offer on the new Agent
 		st.CountBorrowedOffer(st.Agents[p.lentOn.ID], p.client.offersKey(), p.resources, 1)
 	}
 }

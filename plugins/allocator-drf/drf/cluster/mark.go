@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Resources that an ended task frees, or that a launch leaves over, are offered again promptly. Declined resources wait
+// Resources freed by a finished task, or left over after a launch, are offered again promptly. Declined resources wait
 // for the allocation interval. Otherwise, idle frameworks would pass every agent around as fast as they can answer.
 
 const (

@@ -59,7 +59,7 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	}
 	// The host is about to send an update that explains the refusal. Until then, a filter keeps the allocator from
 	// making the same proposal over and over.
-	if p.client.Subscribed { // a filter that's in effect needs its client to be in the tree
+	if p.client.Subscribed { // an active filter's client must be in the tree, and drop may remove an unsubscribed client
 		st.FilterFor(now, p.agent, p.client, p.resources, 0)
 	}
 	// A tenant can cause refusals on purpose to make others wait for this agent. So count a refusal as an unused offer.

@@ -59,7 +59,7 @@ type State struct {
 	Orphans  map[string][]uint64 // IDs of uncounted proposals, by agent, for agents that were removed
 	lastID   uint64
 
-	BorrowingTasks int              // number of loans that are tasks
+	BorrowingTasks int              // number of loans held by tasks, as opposed to offers
 	borrowed       vector.Vector    // what the borrowing tasks use in total
 	constrained    map[*Client]bool // the clients that have cached which agents satisfy their constraints
 	DiskOnly       map[*Client]bool // the clients whose own minimum allows an offer of nothing but disk
@@ -180,7 +180,7 @@ func (st *State) AddAllocated(framework, agent string, r resource.Resources) err
 func (st *State) Recover(now time.Time, u allocator.Recovered) error {
 	ag, f := st.Agents[u.Agent], st.Frameworks[u.Framework]
 	if ag == nil {
-		return nil // the agent was removed, and its uses with it
+		return nil // the agent was removed, which already freed its resources
 	}
 	for _, role := range u.Resources.AllocationRoles() {
 		var c *Client

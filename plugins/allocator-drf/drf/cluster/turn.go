@@ -83,7 +83,7 @@ type waste struct {
 	// until is when the principal's wasted time drops back to zero. Each second without offers cancels one second of
 	// holding them. Unlike round, this field isn't reset when a task starts.
 	until time.Time
-	last  bool // the principal has exceeded grace, so it's asked last until the time above
+	last  bool // the principal has exceeded grace, so it's asked last until its wasted time drops to zero
 }
 
 // Wasted records that all or part of an offer came back unused. An empty principal is ignored, because there's only one tenant then.
@@ -98,7 +98,7 @@ func (a *Agent) Wasted(now time.Time, principal string, offered time.Duration) {
 	// Cap the time carried over from earlier offers. Otherwise, it would pile up on an agent that nobody else wants.
 	left := min(max(w.until.Sub(now.Add(-offered)), 0), grace)
 	w.round += offered + TurnCost
-	if until := now.Add(left + offered); !w.last || until.After(w.until) { // a quick answer doesn't shorten the time in last place
+	if until := now.Add(left + offered); !w.last || until.After(w.until) { // a quick answer doesn't shorten an existing penalty
 		w.until, w.last = until, left+offered > grace
 	}
 	a.wastes[principal] = w

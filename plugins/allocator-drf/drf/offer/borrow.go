@@ -11,7 +11,7 @@ import (
 
 // runBorrowed looks for a client that can borrow on the agent. It's called when nobody can get an ordinary offer there.
 func (s *search) runBorrowed() {
-	if s.agent.Held && !s.cluster.Quotas.Pool.Lendable.IsZero() { // unless a quota holds something back, there is nothing to borrow
+	if s.agent.Held && !s.cluster.Quotas.Pool.Lendable.IsZero() { // only resources that a quota holds back can be borrowed
 		s.cluster.Tree.Walk(s.cluster.Tree.Root, s.hasRoom, s.askToBorrow)
 		s.borrowed = s.client != nil
 	}

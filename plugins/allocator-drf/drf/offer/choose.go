@@ -19,7 +19,7 @@ type search struct {
 	// plain lets the search skip any role that has reached its cpus or mem limit. It's set if the free resources
 	// include cpus and mem, none of them are reserved or revocable, and no client accepts disk-only offers.
 	plain   bool
-	skipped bool // a client has been skipped because it had passed
+	skipped bool // a client was skipped because it already declined the agent in this round
 
 	last        []string // the principals that are asked only after all others
 	skippedLast bool     // a client of one of those principals has been skipped
@@ -33,7 +33,7 @@ type search struct {
 }
 
 // choose returns the next client that can be offered something on the agent, along with the offer. Clients that have
-// already declined the agent come last. The first flag is true if the current visit to the agent hasn't made an offer yet.
+// already declined the agent come last. The argument first is true if this visit to the agent hasn't made an offer yet.
 func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *cluster.Client, offer resource.Resources, borrowed bool) {
 	s, free := search{Offerer: o, now: now, agent: ag}, ag.Available()
 	s.plain = !o.cluster.Quotas.IsEmpty() && quota.Ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
@@ -48,7 +48,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 			s.run()
 		}
 	}
-	if s.askedAll && first { // later searches in a visit only offer leftovers, so refusing those doesn't count
+	if s.askedAll && first { // only the first search resets wasted time, because later ones offer just the leftovers
 		ag.Forgive(now)
 	}
 	return s.client, s.offer, s.borrowed

@@ -149,7 +149,7 @@ func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Alloca
 		}
 		c, offer, borrowed := o.choose(now, ag, first)
 		if c == nil {
-			if len(o.cluster.Throttled) > 0 { // throttled principals weren't asked
+			if len(o.cluster.Throttled) > 0 { // throttled principals weren't asked, so visit the agent again in the next cycle
 				o.cluster.Mark(ag)
 			}
 			return out, true, nil
@@ -158,7 +158,7 @@ func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Alloca
 		if err != nil {
 			return nil, false, err
 		}
-		if len(out) == 0 { // the other agents will probably get a proposal each, too
+		if len(out) == 0 { // preallocate, because each remaining agent will probably get a proposal too
 			out = make([]allocator.Allocation, 0, min(most, len(o.cycle.agents)-o.cycle.at))
 		}
 		out = append(out, proposed)

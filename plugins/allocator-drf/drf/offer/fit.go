@@ -15,7 +15,7 @@ type result struct {
 	Reason    allocator.ReasonCode // why nothing can be offered
 	Until     time.Time            // when the reason goes away by itself; zero if it doesn't
 	capped    bool                 // a quota has reduced the resources
-	reused    bool                 // that reduction was already computed for another client
+	reused    bool                 // the quota reduction came from the Reduction cache
 	spared    bool                 // spare ports were left out
 	// readRanges is set if the ranges of the resources were counted or compared.
 	readRanges bool
@@ -68,7 +68,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		*last = Reduction{c.Node.Quota, rest, reason}
 	}
 	cut, reason := last.rest, last.reason
-	if cut.IsEmpty() && o.cluster.DiskOnly[c] { // so that a team at its limit can still pull an image ahead of an update
+	if cut.IsEmpty() && o.cluster.DiskOnly[c] { // offer only disk, so that a team at its limit can still pre-pull an image
 		disk := usable.Filter(func(x resource.Resource) bool { return x.Name == "disk" })
 		cut, _, _ = o.cluster.Quotas.Reduce(o.cluster.Names, c.Node.Quota, disk, false) // can't fail; see above
 	}
@@ -79,7 +79,7 @@ func (o *Offerer) Fit(now time.Time, c *cluster.Client, ag *cluster.Agent, last 
 		case v.capped:
 			v.Reason = reason
 		case forRole.Len() < free.Len() && cluster.Enough(o.cluster.Minimum(c), free):
-			v.Reason = allocator.ReasonReserved // what isn't reserved for other roles, such as ports, is too little for an offer
+			v.Reason = allocator.ReasonReserved // other roles' reservations leave too little for an offer, for example only ports
 		}
 		return v
 	}
@@ -129,7 +129,7 @@ func (v *result) extraEffort(c *cluster.Client, ag *cluster.Agent) (work int) {
 	if v.capped && !v.reused {
 		work = cluster.CutEffort
 	}
-	if v.spared && v.Resources.IsEmpty() { // otherwise, making the offer takes much longer anyway
+	if v.spared && v.Resources.IsEmpty() { // charge for spare ports only if there's no offer; making an offer costs far more
 		work += cluster.CutEffort * (1 + ag.AvailableBytes()/cluster.FitBytes)
 	}
 	if v.readRanges {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A framework has only one notice per agent, but its tasks there can have different deadlines, and each must be kept exactly. So
+// A framework has only one notice per agent, but its tasks there can have different deadlines, and each deadline is exact. So
 // the notice asks for the resources needed from all of the tasks, but lists only the next deadline and the tasks due by then.
 
 // deadlineSlack is how long a notice stays after its deadline, so that the host acts on it before the next notice replaces it.

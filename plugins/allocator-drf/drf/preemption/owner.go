@@ -23,7 +23,7 @@ type Owner struct {
 	Client    *cluster.Client
 	request   *request.Request // nil if the framework sends no requests
 	since     time.Time        // when the owner began to wait
-	due       time.Time        // the earliest deadline of its victims; without victims, when a new notice would end
+	due       time.Time        // the victims' earliest deadline; without victims, the deadline that a new notice would have
 	notBefore time.Time        // no more tasks get a notice before this time; see assumeAfter
 
 	need       vector.Vector // the unreserved resources that the owner needs
@@ -57,7 +57,7 @@ func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owne
 		}
 		return true
 	})
-	if len(owners) > 0 { // owners come before all other requests
+	if len(owners) > 0 { // owners come first, so release the resources set aside for requests
 		p.requests.ReleaseAll()
 		p.requests.Stale, p.requests.Due = true, now
 	}
@@ -82,7 +82,6 @@ func (o *Owner) noteDeadline(deadline time.Time) {
 	}
 }
 
-// mayPreempt reports whether resources may be taken back for a request.
 func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	c := r.Client
 	if r.JustServed(now) || r.Pieces == nil || !c.Wants() || now.Before(p.requests.PreemptionPausedUntil(r)) {
@@ -90,7 +89,8 @@ func (p *Preemptor) mayPreempt(now time.Time, r *request.Request) bool {
 	}
 	role := c.Node.Parent.Parent
 	for name, amount := range r.Sum {
-		unsettled := role.Alloc.Get(name) > role.Occupied.Get(name) || p.cluster.Tree.Root.Kept.Get(name) > 0 // quotas count offers and kept room
+		// Quotas count offers and set-aside resources as consumed. While any exist, a guarantee that looks met may not really be met.
+		unsettled := role.Alloc.Get(name) > role.Occupied.Get(name) || p.cluster.Tree.Root.Kept.Get(name) > 0
 		if amount > 0 && c.Node.Quota.HasGuarantee(name) && (unsettled || c.Node.Quota.Unmet(name) > 0) {
 			return true
 		}

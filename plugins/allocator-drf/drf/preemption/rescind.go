@@ -23,7 +23,7 @@ const (
 
 // sweep is a search for offers that violate a limit or keep a guarantee from being met.
 type sweep struct {
-	number uint64  // see cluster.Use.Asked
+	number uint64  // identifies the sweep; stored in cluster.Use.Asked so that each Use is asked only once per sweep
 	factor float64 // the next round asks for this multiple of what is lacking
 	begins time.Time
 	next   time.Time // when the next round is due

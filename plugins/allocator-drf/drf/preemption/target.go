@@ -44,7 +44,7 @@ func (sim *simulation) findTargets(o *Owner) bool {
 		return false
 	}
 	sim.setNeeded(o)
-	if o.request == nil { // without a request, a part of the need is better than nothing
+	if o.request == nil { // an owner without a request accepts part of what it needs
 		o.need = o.need.Beyond(sim.lackingFor(o, &victim{candidate: o.candidates[0]}))
 		o.candidates[0].Need = o.need
 	}
@@ -106,7 +106,7 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 		}
 		victims := slices.DeleteFunc(sim.victimsOn(ag, o), func(v *victim) bool {
 			mine := v.task == nil && v.framework == c.Framework.ID && v.role == c.Role
-			if mine && o.request != nil && v.kind == borrowedOffers { // tasks on these offers would borrow, so rescind them
+			if mine && o.request != nil && v.kind == borrowedOffers { // keep these offers as victims: tasks launched on them would borrow
 				return false
 			}
 			if mine && o.request != nil {
@@ -200,7 +200,7 @@ func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candid
 	}
 	cheaper := func(x, y *candidate) int { return x.cost.compare(y.cost, left) }
 	var open []*candidate // sorted by cost
-	most := 0             // the largest number of pieces that any cost covers
+	most := 0             // the most pieces that any candidate's victims would make room for
 	updateCost := func(cand *candidate) bool {
 		cand.cost = sim.costOf(o, cand, piece)
 		most = max(most, cand.cost.pieces)
@@ -212,12 +212,13 @@ func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candid
 		}
 	}
 	for first := true; left > 0 && len(open) > 0; first = false {
-		if first || left < most { // sort again, because room beyond the remaining pieces doesn't count in a cost
+		// A candidate gets no credit for fitting more pieces than are left to place, so the order can change once left drops below most.
+		if first || left < most {
 			sim.work += len(open)
 			slices.SortStableFunc(open, cheaper)
 		}
 		best := open[0]
-		o.victims = append(o.victims, sim.takeFor(o, best, piece)...) // none if the victims' role is now down to its guarantee
+		o.victims = append(o.victims, sim.takeFor(o, best, piece)...) // takes none if the victims' role has dropped to its guarantee
 		left -= best.Add(piece, best.Room, left)
 		if open = open[1:]; updateCost(best) {
 			at, _ := slices.BinarySearchFunc(open, best, cheaper)
@@ -256,7 +257,7 @@ func (sim *simulation) costOf(o *Owner, cand *candidate, piece request.Piece) *p
 }
 
 // compare orders costs by the resources taken per piece, then by GPU packing, and then by the tasks ended per piece. In a tie, it
-// prefers younger victims. The last argument is the number of pieces still to be placed. Room for any more pieces doesn't count.
+// prefers younger victims. The argument left is the number of pieces still to be placed. Fitting more than that earns no credit.
 func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	const rounding = 1e-9
 	mine, theirs := float64(min(p.pieces, left)), float64(min(o.pieces, left))

@@ -18,7 +18,7 @@ const (
 	ordinaryOffers
 	notifiedTask
 	runningTask
-	otherOwnersTask // the task has a notice for another owner, who would have to start waiting again
+	otherOwnersTask // the task has a notice for another owner, whose wait would start over
 	victimKinds
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Lending keeps two rules, both in the whole cluster and under each limit:
+// Lending maintains two rules, both in the whole cluster and within each role that has a limit:
 //
-//   - What is free and what can be taken back together cover all unmet guarantees.
-//   - What is free alone covers the part of these guarantees that isn't lent.
+//   - Free resources plus resources that can be taken back must cover all unmet guarantees.
+//   - Free resources alone must cover the part of those guarantees that may not be lent.
 //
 // A role lends only the part of its guarantee that isn't guaranteed to its subroles. Each subrole follows its own terms.
 
@@ -159,7 +159,7 @@ func (q *Set) ApplyTerms(n *vector.Names, t Terms) {
 			continue
 		}
 		for _, text := range slices.Sorted(maps.Keys(lend)) {
-			amount, _ := resource.ParseScalar(lend[text]) // SetTerms has checked it
+			amount, _ := resource.ParseScalar(lend[text]) // can't fail, because SetTerms has validated the amount
 			if name := n.Of(text); amount > 0 && one.Guarantee.Get(name) > 0 {
 				q.Lends = true
 				one.LendingLimit.Add(name, min(int64(amount), one.Guarantee.Get(name)))
@@ -242,7 +242,6 @@ func (q *Set) Lent(one *Role) (lent vector.Vector) {
 	return lent
 }
 
-// lentFraction returns which fraction of the lendable amount is in use.
 func (b *balance) lentFraction(name int, slack int64) float64 {
 	lent := min(-slack, b.Lendable.Get(name), b.Reclaimable.Get(name))
 	if lent <= 0 {

@@ -23,7 +23,7 @@ type Set struct {
 	Headroom vector.Vector    // what is free and unreserved on active agents
 
 	Source  map[string]allocator.Quota // what the host has sent
-	Lends   bool                       // a role lends, or something has been borrowed; until then, all balances are zero
+	Lends   bool                       // is true once a role lends or anything is borrowed; while false, all balances are zero
 	Pool    balance                    // the balance of the whole cluster
 	awaited []AwaitedAmount            // the amounts that NoteAwaited has recorded, for all roles
 }
@@ -35,11 +35,11 @@ type Role struct {
 	Guarantee vector.Vector
 	Limits    []Limit
 	consumed  vector.Vector
-	Below     vector.Vector // what is missing for the guarantees of its descendants
+	Below     vector.Vector // the unmet part of its descendants' guarantees
 
 	LendingLimit vector.Vector // the most that the role lends of its guarantee
 	awaited      vector.Vector // the part of LendingLimit that the role needs back, and so doesn't lend for now
-	pool         balance       // of the role's descendants, plus what the role's own frameworks have borrowed
+	pool         balance       // the balance of the role's descendants, plus what the role's own frameworks have borrowed
 	contribution balance       // what the role adds to its parent's pool
 }
 
@@ -157,7 +157,7 @@ func (q *Set) CountTotal(n *vector.Names, ag *allocator.Agent, spare *vector.Vec
 
 // addSpare changes how much of a resource is free and unreserved on an agent.
 func (q *Set) addSpare(ag *allocator.Agent, spare *vector.Vector, name int, change int64) {
-	if name >= len(q.Required) { // nobody has a guarantee for it
+	if name >= len(q.Required) { // no role has a guarantee for this resource, so it isn't tracked
 		return
 	}
 	before := spare.Get(name)
@@ -267,7 +267,7 @@ func (q *Set) Reduce(n *vector.Names, one *Role, r resource.Resources, borrow bo
 		return r, "", nil
 	}
 	over, err := resource.New(excess...)
-	cut := r.Minus(over) // this doesn't read the ports, which can have thousands of ranges
+	cut := r.Minus(over) // subtracting the excess avoids reading the ports, which can have thousands of ranges
 	if lost := func(name string) bool { return cut.Amount(name) == 0 && r.Amount(name) > 0 }; Ordinary(cut) && (lost("cpus") || lost("mem")) {
 		cut = resource.Resources{} // without cpus or mem, no task could use the rest, so leave it for other roles
 	}

@@ -53,7 +53,7 @@ type attempt struct {
 	mostKept     vector.Vector // the most that has been kept
 	grew         time.Time     // when mostKept last grew
 	atShareSince time.Time     // when the request reached its fair share and stopped growing, or zero
-	fitted       bool          // the request has fitted into the fair share at some time
+	fitted       bool          // is true once the request has fit within the fair share
 }
 
 func (t *attempt) keptFor(now time.Time) time.Duration {
@@ -163,7 +163,7 @@ func (q *Queue) runChecks(now time.Time) {
 func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	check.finished = true
 	if r := q.byClient[check.client]; r != nil && r.State == offered {
-		if r.State = pending; !r.retryAt.IsZero() { // the pieces haven't changed, but the framework may be about to withdraw them
+		if r.State = pending; !r.retryAt.IsZero() { // the request is unchanged; wait in case the framework is about to withdraw it
 			r.retryAt = now.Add(q.cluster.Interval)
 		}
 	}
@@ -190,7 +190,7 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	if !now.Before(until) {
 		return false
 	}
-	if scope == largeRequests { // otherwise, a request could avoid its launch check by growing
+	if scope == largeRequests { // run the launch check anyway, or a request could avoid it by growing past the fair share
 		q.abandon(now, r)
 	}
 	q.dequeue(r, backingOff)
