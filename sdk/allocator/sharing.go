@@ -44,16 +44,16 @@ type Piece struct {
 type InUse struct {
 	Framework string
 	Agent     string
-	Resources resource.Resources // with the role they're allocated to
+	Resources resource.Resources // each resource names the role it's allocated to
 }
 
 // Borrowed means that a task runs on borrowed resources, so a Notice may name the task. It replaces any earlier Borrowed for that task.
-// An executor and all its tasks, such as a task group, share one Borrowed. Its Task is then neither a task ID nor a plain executor ID.
+// An executor and all its tasks, such as a task group, share one Borrowed. In that case, Task is an opaque name, not a task or executor ID.
 type Borrowed struct {
 	Framework string
 	Agent     string
 	Task      string
-	Resources resource.Resources // with the role they're allocated to
+	Resources resource.Resources // each resource names the role it's allocated to
 	// Since is when the task was launched.
 	Since time.Time
 }
@@ -72,7 +72,7 @@ type Returned struct {
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
-	Resources resource.Resources // with the role they're allocated to
+	Resources resource.Resources // each resource names the role it's allocated to
 }
 
 // OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. It lists all of the offer's
@@ -81,7 +81,7 @@ type BorrowedOffer struct {
 type OfferSettled struct {
 	Framework string
 	Agent     string
-	Resources resource.Resources // with the role they were allocated to
+	Resources resource.Resources // each resource names the role it was allocated to
 }
 
 // Noticed reports a Notice that is already in effect. It appears only in snapshots, after the Borrowed updates for the notice's tasks.
@@ -117,7 +117,7 @@ type TakeBackRequest struct {
 type Notice struct {
 	Framework string
 	Agent     string
-	// Resources is how much the framework is asked to give back, with the role that it's allocated to.
+	// Resources is how much the framework is asked to give back. Each resource names the role it's allocated to.
 	Resources resource.Resources
 	Deadline  time.Time
 	// Tasks holds task names from Borrowed updates.

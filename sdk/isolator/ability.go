@@ -54,7 +54,7 @@ const (
 	CanMountVolumes Ability = "volumes"
 	// CanRotate is for rotating the files with a task's output. See LaunchRequest.Rotation.
 	CanRotate Ability = "rotation"
-	// CanHold is for keeping tasks from taking the agent's port while the agent is down. See LaunchRequest.Hold. If the
+	// CanHold is for holding the agent's port while the agent is down, so tasks can't take it. See LaunchRequest.Hold. If the
 	// launcher lacks this ability, the agent starts an extra process next to each container to hold the port.
 	CanHold Ability = "hold"
 	// CanDenyRoot is for running as root without root's capabilities. See Confinement.NoRoot. If the launcher lacks
@@ -108,7 +108,7 @@ type Checker interface {
 
 // Within calls the given function with r.Timeout applied. If the function fails because of that timeout, the result has TimedOut set.
 func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) (CheckResult, error)) (CheckResult, error) {
-	limited, stop := context.WithCancel(ctx) // with a deadline, a connection could time out before limited.Err is set
+	limited, stop := context.WithCancel(ctx) // not WithTimeout: a connection could hit that deadline before limited.Err is set
 	defer stop()
 	if r.Timeout > 0 {
 		defer time.AfterFunc(r.Timeout, stop).Stop()

@@ -39,7 +39,7 @@ func (c *Client) Choices(ctx context.Context, in Intent) (Choices, error) {
 	call := &scheduler.Call{Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: in.Framework}}
 	if in.Task != nil {
 		task := proto.CloneOf(in.Task)
-		task.Command, task.AgentId = nil, &mesos.AgentID{Value: new(string)} // a command can have secrets
+		task.Command, task.AgentId = nil, &mesos.AgentID{Value: new(string)} // don't send the command, which may contain secrets
 		call.Accept = &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{{
 			Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{task}},
 		}}}

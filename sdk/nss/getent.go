@@ -93,7 +93,7 @@ func hasOtherSources(in Database) bool {
 	if runtime.GOOS != "linux" {
 		return false
 	}
-	text, _ := os.ReadFile("/etc/nsswitch.conf") // without it, the C library uses only the files
+	text, _ := os.ReadFile("/etc/nsswitch.conf") // if this file is missing, the C library uses only local files
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "#")
 		if name, sources, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == string(in) {

@@ -87,7 +87,7 @@ func (p *ablePlugin) restart() {
 	}
 }
 
-// needsRoot skips a check that needs namespaces or other users.
+// needsRoot skips the check unless it runs as root on Linux. Call it if a check needs namespaces or other users.
 func (p *ablePlugin) needsRoot() {
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		p.bench.skip("this check needs root on Linux")

@@ -52,7 +52,7 @@ func checkCommandChecks(p *ablePlugin) {
 }
 
 func checkNetworkChecks(p *ablePlugin) {
-	c := p.run(p.plan("exec sleep 1000")) // it's in the machine's network
+	c := p.run(p.plan("exec sleep 1000")) // this container shares the machine's network
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/moved":

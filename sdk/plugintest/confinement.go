@@ -73,7 +73,7 @@ func checkHiddenInVolumes(p *ablePlugin, shared string) {
 
 func checkChangeMount(p *ablePlugin) {
 	p.needsRoot()
-	const look = `echo "$(cat data/file 2>/dev/null || echo missing)"; ` // it prints only once the file is closed, so the folder isn't busy
+	const look = `echo "$(cat data/file 2>/dev/null || echo missing)"; ` // echo runs after cat closes the file, so the folder isn't busy
 	c, source := p.run(p.plan("mkdir data; echo running; "+untilTouched("mount")+look+untilTouched("unmount")+look)), p.folderWith("mounted\n")
 	want := "running\n"
 	p.prints(c, want)
@@ -149,7 +149,7 @@ func checkReadOnlyRoot(p *ablePlugin) {
 func checkPrivateFiles(p *ablePlugin) {
 	p.needsRoot()
 	name := rand.Text()
-	p.bench.onEnd(func() { _ = os.Remove("/tmp/" + name) }) // if the launcher ignores the request
+	p.bench.onEnd(func() { _ = os.Remove("/tmp/" + name) }) // the file lands here if the launcher ignores the request
 	c := p.plan("touch /tmp/" + name + " && test -f $PWD/stdout && echo written; test -w /usr || echo read-only")
 	limits := c.request.GetConfinement()
 	limits.Temporary, limits.Kept, limits.ReadOnlyMachine = p.bench.dataDir(), []string{c.sandbox}, true

@@ -66,7 +66,7 @@ func checkResolver(p *ablePlugin) {
 	// Only run getent inside the image. Outside, it would query the machine's DNS servers.
 	const look = `[ -e /sub/file ] && found=$(getent hosts web.team.mezzo.) && echo ${found%% *} || echo none; `
 	c, key := p.inImage(p.plan(look+untilTouched("again")+look+"env")), rand.Text()
-	usual := filepath.Join(p.folderWith(""), "resolv.conf") // so that no query leaves the machine
+	usual := filepath.Join(p.folderWith(""), "resolv.conf") // names a loopback server, so no query leaves the machine
 	p.must("write a resolv.conf", os.WriteFile(usual, []byte("nameserver 127.0.0.253\n"), 0o600))
 	c.request.Plan.Mounts = append(c.request.Plan.Mounts, &isolatorv1.Mount{Type: "bind", Source: usual, Destination: "/etc/resolv.conf", Options: []string{"ro"}})
 	c.request.Resolver = &isolatorv1.Resolver{

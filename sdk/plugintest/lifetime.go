@@ -93,7 +93,7 @@ func (p *ablePlugin) keeps(c *launched, secret string) {
 	for _, top := range []string{p.dir, c.sandbox} {
 		_ = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || !entry.Type().IsRegular() {
-				return nil //nolint:nilerr // files come and go
+				return nil //nolint:nilerr // files can be deleted during the walk
 			}
 			text, _ := os.ReadFile(path) // the file may have been deleted by now
 			for _, form := range forms {

@@ -59,7 +59,7 @@ func checkTerminal(p *ablePlugin) {
 	p.prints(c, "24 80\nresized\ntyped\n")
 }
 
-// session is a call of Enter.
+// session tracks one Enter call.
 type session struct {
 	container *launched
 	id, dir   string // dir holds the session's sockets, and files with the output received on them

@@ -52,7 +52,7 @@ type documentServer struct {
 
 type write struct {
 	message *documentv1.WritesResponse
-	result  chan *documentv1.WritesRequest // has room for the one result
+	result  chan *documentv1.WritesRequest // buffered, so that sending the result never blocks
 }
 
 // Update implements documentv1.DocumentServiceServer.

@@ -17,7 +17,7 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// lender is a follower whose proposals are borrowed. It sends a notice when its documents change.
+// lender works like follower, but marks its proposals as borrowed. It sends a notice when its documents change.
 type lender struct {
 	follower
 	changed atomic.Bool

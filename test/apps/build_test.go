@@ -74,7 +74,8 @@ echo "the client has seen:" $(cut -d, -f1 answers | uniq | awk '!seen[$0]++'), a
 laptop bash -e shared/cleanup.sh
 `
 
-// TestFirstTutorial takes a folder with a Dockerfile, nginx, PostgreSQL and Redis to HTTPS, and then through an update and a rollback.
+// TestFirstTutorial deploys a project with a Dockerfile, nginx, PostgreSQL and Redis, and serves it over HTTPS.
+// It then updates the project and rolls it back.
 func TestFirstTutorial(t *testing.T) {
 	cache, shared := buildersFolder(t), t.TempDir()
 	lan.ShareHAProxy(t, shared)

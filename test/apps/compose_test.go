@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// composeStory is what a user does with the project in testdata/compose. It needs the functions up, update, down,
-// crash_service and address.
+// composeStory is a script of a user's actions on the project in testdata/compose. The caller must define the shell
+// functions up, update, down, crash_service and address.
 const composeStory = `
 visit() {
 	eventually 'curl -fsS -m 5 "$(address)/visit?ready" | grep -x ready' >&2
@@ -56,7 +56,7 @@ story() {
 }
 `
 
-// composeOnDocker runs the story on a machine with a Docker daemon of its own.
+// composeOnDocker runs composeStory on a machine with its own Docker daemon.
 const composeOnDocker = `
 power_on 9
 tools() { on 9 env PATH=$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$cache/compose/bin:$PATH DOCKER_HOST=unix:///run/docker.sock "$@"; }
@@ -87,7 +87,7 @@ power_off 9
 rm -rf disk9
 `
 
-// composeOnMezzo runs the story as a team's member, on two agents. Running the project again changes nothing.
+// composeOnMezzo runs composeStory as a team member, on two agents. Running the project again changes nothing.
 const composeOnMezzo = `
 cluster 2; teams shop
 instances() { for job in proxy app migrate warm-up db redis-cache; do as shop-dev job status guest-book/$job -o json | jq -r '.instances[]?, .ended[]? | .id'; done; }
@@ -116,8 +116,8 @@ as admin volumes local
 diff docker.answers mezzo.answers
 `
 
-// One Compose file gives the same answers on Docker Compose and on two agents, also after a crash of each service, after files have
-// changed, and after down and up.
+// One Compose file gives the same responses on Docker Compose and on two Mezzo agents. The responses still match after each
+// service crashes, after files change, and after the project is taken down and brought back up.
 func TestComposeAnswersAsOnDocker(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	check(t, err)

@@ -58,7 +58,7 @@ func haproxyLayer(t *testing.T) []byte {
 	return layer.Bytes()
 }
 
-// saveHAProxyImage puts the image "proxy" into a folder. It runs without root, and stops at SIGUSR1.
+// saveHAProxyImage puts the image "proxy" into a folder. The image runs as a non-root user, and its stop signal is SIGUSR1.
 func saveHAProxyImage(t *testing.T, dir string) {
 	t.Helper()
 	content := haproxyLayer(t)

@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// lastingPrelude has functions for jobs that serve a text over HTTP, on port 8080. They don't ask the masters or the scheduler.
+// lastingPrelude defines shell functions for jobs that serve a fixed text over HTTP, on port 8080. The functions work
+// without contacting the masters or the scheduler.
 const lastingPrelude = `
 # app NAME TEXT TASK_SETTINGS prints a job.
 app() {
@@ -39,7 +40,7 @@ lookup() { inside 1 $1 busybox nslookup -type=a $2 127.0.0.11 | sed -n 's/^Addre
 fetch() { inside 1 $1 curl -sS -m 5 http://$2:8080/; }
 `
 
-// nginx looks up its upstream only when it starts.
+// nginx resolves its upstream's name only at startup, so that address must keep working when the upstream is replaced.
 func TestNginxKeepsItsUpstream(t *testing.T) {
 	t.Parallel()
 	cache, err := os.UserCacheDir()
@@ -93,7 +94,8 @@ func TestNginxKeepsItsUpstream(t *testing.T) {
 		`^answers during agent drain: one$`, `^answers during job run: one two$`)
 }
 
-// Two teams share a machine. A redirect opens no port, and lasts through the deaths of mezzo-dns, the agent, the master and the scheduler.
+// Two teams share a machine. A redirect from an old address doesn't give the other team access to an unexposed port.
+// Redirects keep working through outages of mezzo-dns, the agent, the master and the scheduler.
 func TestAddressesLastForTwoTeams(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), lastingPrelude+`

@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// saveMonitoringImage puts an image with a program of Debian into a folder. Like the stock image of that name, it has the program as its
-// entrypoint, runs as nobody, and has a folder for its data. The other paths are more files of the program's package.
+// saveMonitoringImage saves an image with a program from a Debian package in dir. Like the stock image, it has the program as its
+// entrypoint, runs as nobody, and has a folder for its data. The remaining arguments name more files to copy from the package.
 func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string) {
 	t.Helper()
 	check := func(err error) {

@@ -17,8 +17,8 @@ import (
 // As a result, it also refuses the overlays of containers without a user namespace.
 func refuseMappedOverlays(t *testing.T) {
 	t.Helper()
-	runtime.LockOSThread()      // the thread ends with the test
-	const number, flags = 0, 40 // in struct seccomp_data
+	runtime.LockOSThread()      // never unlocked, so the filtered thread ends with the test
+	const number, flags = 0, 40 // offsets in struct seccomp_data
 	const load, equals, answer = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
 	filter := []unix.SockFilter{
 		{Code: load, K: number},

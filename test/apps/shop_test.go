@@ -129,7 +129,8 @@ is closed other-dev plain2 $(inner redis):6379
 eventually visit
 `
 
-// shopCapture records m2's cable, and all of its interfaces. The cards must be only in the second capture.
+// shopCapture captures packets twice: on the network link to m2, and on all interfaces inside m2. The customers' cards
+// must appear only in the second capture.
 const shopCapture = `
 record='tcpdump -Z root -n -U --immediate-mode'
 $record -i to2 -w cable.pcap 2>recording-cable & cable=$!
@@ -170,8 +171,8 @@ eventually 'as admin status'
 echo the containers talk after a reboot
 `
 
-// On three machines, web servers reach Redis and PostgreSQL by name and port. Another team doesn't, and neither does somebody who taps the
-// cable. The network works while all daemons are down, and comes back after a reboot.
+// On three machines, web servers reach Redis and PostgreSQL by name and port. Another team can't reach them, and an eavesdropper
+// can't read the traffic. The network works while all daemons are down, and comes back after a reboot.
 func TestShopOnThreeMachines(t *testing.T) {
 	shared := t.TempDir()
 	saveServers(t, shared)

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// laptopPrelude has jobs on m2, and m9 as a laptop that reaches only the master.
+// laptopPrelude defines shell functions that run jobs on m2, and sets up m9 as a laptop that can reach only the master.
 const laptopPrelude = `
 cluster 2
 teams shop other
@@ -124,7 +124,8 @@ func TestForward(t *testing.T) {
 	lan.RunMachines(t, shared, laptopPrelude+forwardScenes, `^the command has ended with 1$`)
 }
 
-// BenchmarkForward reads 300 MB from dd in a task, in turns through `mezzo exec` and `mezzo forward`, on the machine of the master and the agent.
+// BenchmarkForward reads 300 MB from dd in a task, alternating between `mezzo exec` and `mezzo forward`.
+// The client, the master and the agent are all on one machine.
 func BenchmarkForward(b *testing.B) {
 	out := lan.RunMachines(b, b.TempDir(), `
 		cluster 1
@@ -144,7 +145,7 @@ func BenchmarkForward(b *testing.B) {
 	for _, way := range []string{"exec", "forward"} {
 		var rates []float64
 		for _, match := range regexp.MustCompile(way+` took (\d+)`).FindAllStringSubmatch(out, -1) {
-			nanoseconds, _ := strconv.ParseFloat(match[1], 64) // it has only digits
+			nanoseconds, _ := strconv.ParseFloat(match[1], 64) // the match has only digits
 			rates = append(rates, 300e9/nanoseconds)
 		}
 		b.Logf("%s: %.0f MB/s", way, rates)

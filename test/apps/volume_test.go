@@ -163,7 +163,7 @@ func TestPostgresOutlivesItsMachines(t *testing.T) { //nolint:paralleltest // it
 		`^the restore on m[12] lost 0 of \d\d+ rows$`, `writers paused for`)
 }
 
-// notesJob keeps a line for each of its starts, and some megabytes that make a copy take a while.
+// notesJob defines a job that appends a line to its volume each time it starts. The volume also holds 60 MB, so copying it takes a while.
 const notesJob = `
 notes() {
 	dev job run - <<-END

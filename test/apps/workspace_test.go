@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// labPrelude has a team with the owner olga. Its workspaces go to m2.
+// labPrelude creates the team "lab", owned by olga. The team's workspaces run on m2.
 const labPrelude = `
 cluster 2
 as admin agents deactivate m1 >/dev/null
@@ -114,7 +114,7 @@ func TestWorkspace(t *testing.T) {
 	shared := t.TempDir()
 	bare, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}})
 	check(t, err)
-	bare, err = mutate.AppendLayers(bare, serversFiles(t)) // it has no shell
+	bare, err = mutate.AppendLayers(bare, serversFiles(t)) // this image has no shell
 	check(t, err)
 	tag, err := name.NewTag("bare:latest")
 	check(t, err)
@@ -123,7 +123,8 @@ func TestWorkspace(t *testing.T) {
 		`^the shell has ended with 7$`, `^back with notes$`, `^in a new container$`, `^the new home has \[\]$`)
 }
 
-// Bob has a shell open, Carol computes, and Dave has a forwarded connection. Only Alice's workspace stops, although she was there last.
+// Bob has a shell open, Carol runs a busy process, and Dave has a forwarded connection. Only Alice's workspace stops
+// for being idle, even though she was the last to open a shell.
 func TestIdleWorkspace(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), labPrelude+`
 		shell bob 'sleep 1000' $small >log-bob 2>&1 &

@@ -137,7 +137,7 @@ func socket(c net.Conn) *net.TCPConn {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
 	}
-	return c.(*net.TCPConn) //nolint:forcetypeassert // see listen
+	return c.(*net.TCPConn) //nolint:forcetypeassert // listen only opens TCP listeners
 }
 
 func (r *Registry) serveRegistry(w http.ResponseWriter, request *http.Request) {

@@ -22,7 +22,7 @@ func (d *Driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRe
 	}
 	for target, earlier := range d.published {
 		switch {
-		case earlier.GetStagingTargetPath() != r.GetStagingTargetPath() || !mounted(target): // another volume, or another machine of a test
+		case earlier.GetStagingTargetPath() != r.GetStagingTargetPath() || !mounted(target): // skip other volumes and other test machines
 		case target != r.GetTargetPath():
 			if !strings.HasPrefix(r.GetVolumeCapability().GetAccessMode().GetMode().String(), "MULTI_NODE_") {
 				return nil, status.Error(codes.FailedPrecondition, "the volume is published at another path")

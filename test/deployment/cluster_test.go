@@ -50,7 +50,7 @@ func TestInitJoinAndLeave(t *testing.T) {
 	s.expect(s.on(3, "grep -rlsF "+token+" /etc/mezzo /var/lib/mezzo /var/log /root || true"), "/", 0)
 	s.expect(s.on(3, "mezzo cluster join --output json"), `"changed": ?false`, 1)
 
-	// The package restarts the daemons with the files that the commands have written.
+	// Upgrading the package restarts the daemons, which keep using the files that `mezzo cluster init` and `join` wrote.
 	s.on(1, `printf 'job "everywhere" {\n type = "system"\n task {\n command = "exec sleep 10000"\n }\n}\n' | mezzo job run -`)
 	for number := 3; number >= 1; number-- {
 		s.await(fmt.Sprintf("ssh -F ~/.ssh/config 10.0.0.%d pgrep -x sleep", number))

@@ -22,7 +22,7 @@ var _ volume.Copier = (*Volumes)(nil)
 // SnapshotVolume makes a point-in-time copy of a volume.
 func (v *Volumes) SnapshotVolume(ctx context.Context, r volume.SnapshotVolumeRequest) (made volume.Snapshot, err error) {
 	draft := v.newDraft()
-	defer os.RemoveAll(draft) //nolint:errcheck // Recover tries again
+	defer os.RemoveAll(draft) //nolint:errcheck // Recover removes any leftover draft
 	if made.Paused, err = v.copyVolume(ctx, r, draft); err != nil {
 		return made, refusal(err)
 	}
@@ -77,7 +77,7 @@ func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) er
 
 // copyImage copies an image to draft. The top argument is the image's mounted top folder.
 func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, draft string) (paused time.Duration, _ error) {
-	if err := syncAll(top); err != nil { // this shortens the pause, and shows how much room the copy needs
+	if err := syncAll(top); err != nil { // syncing now shortens the freeze below, and makes the image's disk usage accurate
 		return 0, err
 	}
 	from, err := os.Open(image)
@@ -89,7 +89,7 @@ func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, dra
 	if err != nil {
 		return 0, err
 	}
-	defer to.Close() //nolint:errcheck // publish syncs it
+	defer to.Close() //nolint:errcheck // publish syncs the file, which reports write errors
 	copyData, err := v.prepareCopy(ctx, from, to)
 	if err != nil {
 		return 0, err
@@ -128,7 +128,7 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	return func() error { return copyExtents(ctx, from, to, v.watchDisk(nil)) }, v.checkDisk(file.Blocks * 512)
 }
 
-// claimRoom makes a draft count toward the size limits by giving it the original image's size and payer. It fails if a limit is exceeded.
+// claimRoom makes a draft count toward the size limits by giving it the original image's size and creator. It fails if a limit is exceeded.
 func (v *Volumes) claimRoom(image string, draft *os.File, size int64) error {
 	v.creating.Lock()
 	defer v.creating.Unlock()

@@ -54,7 +54,7 @@ func (v *Volumes) beginExport(ctx context.Context, r volume.ExportVolumeRequest)
 // ImportVolume makes a volume from a tar archive.
 func (v *Volumes) ImportVolume(ctx context.Context, t volume.Target, from io.Reader) (made volume.Imported, err error) {
 	draft := v.newDraft()
-	defer os.RemoveAll(draft) //nolint:errcheck // Recover tries again
+	defer os.RemoveAll(draft) //nolint:errcheck // Recover removes any leftover draft
 	if err := v.prepareImport(ctx, t, draft); err != nil {
 		return made, refusal(err)
 	}
@@ -85,7 +85,7 @@ func (v *Volumes) prepareImport(ctx context.Context, t volume.Target, draft stri
 	if err := v.makeEmpty(ctx, draft, size, volume.MountRequest{UID: nobody, GID: nobody, Principal: t.Principal}); err != nil {
 		return err
 	}
-	if info, err := os.Stat(draft); err == nil && info.IsDir() && mount.Open(draft) { // an archive can have setuid programs
+	if info, err := os.Stat(draft); err == nil && info.IsDir() && mount.Open(draft) { // the archive may contain setuid programs
 		return fmt.Errorf("other users can enter %s; give the volume a size, or have the agent's operator run chmod 700 on that folder", v.folder)
 	}
 	return nil

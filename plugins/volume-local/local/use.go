@@ -92,7 +92,7 @@ func (v *Volumes) open(ctx context.Context, path string) (*os.File, error) {
 		return os.Open(path)
 	}
 	at := filepath.Join(v.opening, rand.Text())
-	defer unmount(at) //nolint:errcheck // Recover tries again
+	defer unmount(at) //nolint:errcheck // Recover removes any leftover mount
 	if err := v.mountImage(ctx, path, at); err != nil {
 		return nil, err
 	}

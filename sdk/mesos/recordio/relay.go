@@ -44,7 +44,7 @@ func Relay(ctx context.Context, conn net.Conn, in io.Reader, out io.Writer, inte
 }
 
 func send(to *Writer, from io.Reader) error {
-	if _, err := io.CopyBuffer(to, struct{ io.Reader }{from}, make([]byte, MaxRelayed)); err != nil { // WriteTo would choose its own buffer
+	if _, err := io.CopyBuffer(to, struct{ io.Reader }{from}, make([]byte, MaxRelayed)); err != nil { // hide WriteTo, which ignores the buffer
 		return err
 	}
 	_, err := to.Write(nil)
@@ -52,7 +52,7 @@ func send(to *Writer, from io.Reader) error {
 }
 
 // receive copies incoming records to a connection. The peer may respond and disconnect without reading everything, and its
-// response must not be lost. So receive ignores write errors until the channel is closed, which means that send has finished.
+// response must not be lost. So receive ignores write errors until send has finished, which closes the sent channel.
 func receive(to net.Conn, from *Reader, sent <-chan struct{}) error {
 	for {
 		record, err := from.Next()

@@ -61,7 +61,7 @@ func (p pretender) Start(_ context.Context, r isolator.StartRequest) error {
 	return os.WriteFile(filepath.Join(p.command(r.Container).Dir, "started"), nil, 0o600)
 }
 
-// Wait waits only for the command.
+// Wait waits only for the command's own process, not for its children.
 func (p pretender) Wait(_ context.Context, r isolator.WaitRequest) (isolator.ExitStatus, error) {
 	cmd := p.command(r.Container)
 	if cmd == nil {
@@ -71,7 +71,7 @@ func (p pretender) Wait(_ context.Context, r isolator.WaitRequest) (isolator.Exi
 	return isolator.ExitStatus{Code: uint32(cmd.ProcessState.ExitCode()), Known: true}, nil
 }
 
-// Signal signals only the command.
+// Signal signals only the command's own process, not its children.
 func (p pretender) Signal(_ context.Context, r isolator.SignalRequest) error {
 	return p.command(r.Container).Process.Signal(syscall.Signal(r.Signal))
 }

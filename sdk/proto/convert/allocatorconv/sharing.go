@@ -86,7 +86,7 @@ func requestFromProto(p *allocatorv1.Request) (allocator.Request, error) {
 }
 
 func pieceToProto(p allocator.Piece) *allocatorv1.Piece {
-	count := uint32(p.Count) //nolint:gosec // a call has fewer entries than that
+	count := uint32(p.Count) //nolint:gosec // a REQUEST call can't list enough tasks to overflow a uint32
 	return &allocatorv1.Piece{AgentId: p.Agent, Amounts: resourceconv.QuantitiesToProto(p.Amounts), Count: count}
 }
 

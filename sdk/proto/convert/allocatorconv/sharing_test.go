@@ -46,7 +46,8 @@ func TestSharingUpdatesLoseNoField(t *testing.T) {
 	}
 }
 
-// A master that knows nothing of lending must not make an ordinary offer of borrowed resources. It refuses proposals without resources.
+// A master that doesn't support lending must not offer borrowed resources as ordinary ones. So a borrowed allocation leaves
+// the usual resources field empty, which makes such a master refuse it.
 func TestBorrowedAllocationHasNoOrdinaryResources(t *testing.T) {
 	t.Parallel()
 	if p := allocatorconv.AllocationToProto(&allocator.Allocation{Resources: parse(t, "cpus:1"), Borrowed: true}); p.GetResources() != nil {
