@@ -394,7 +394,8 @@ func (p *busyPool) disturb(random *rand.Rand) {
 	}
 }
 
-// An ordinary offer has all of the agent's free memory, so holding one makes big's dominant share larger than small's.
+// An ordinary offer includes all of the agent's free memory, so holding one makes the dominant share of "big" larger than that
+// of "small". That must not stop "big" from getting the rest of its request.
 func TestHeldOfferDoesNotStopTheRestOfARequest(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {

@@ -87,7 +87,8 @@ func TestOnePrincipalHasLimitedRequests(t *testing.T) {
 	}
 }
 
-// The waiters of all teams have to fit into one message, so a request can't make its waiter large by inventing resource names.
+// The allocator.Waiter entries of all teams have to fit into one message. So a framework must not be able to inflate its
+// entry by requesting made-up resource names.
 func TestSharesLeaveOutMadeUpResources(t *testing.T) {
 	t.Parallel()
 	p := newBusyPool(t, 1, 8)

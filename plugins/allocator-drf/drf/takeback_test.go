@@ -181,7 +181,7 @@ func TestNoticesFollowTheNeed(t *testing.T) {
 			w.run(5)
 			w.expectTaken(3, 0)
 			c.meanwhile(w, owner)
-			w.run(6) // the first deadline stays
+			w.run(6) // the change hasn't moved the original preemption deadline
 			w.expectTaken(0, c.ended)
 			w.expect(owner, c.started, 0)
 		})
@@ -323,9 +323,9 @@ func TestOwnerWithoutRequests(t *testing.T) {
 	owner := w.team("owner", allocator.BorrowingUnaware)
 	w.want(owner, 6, gpuTask)
 	w.run(1)
-	w.expectTaken(0, 0) // the owner may still send a request
+	w.expectTaken(0, 0) // nothing is taken back yet, because the owner may still send a request
 	w.run(14)
-	w.expect(owner, 6, 0) // the owner has only declined offers without GPUs, which doesn't count
+	w.expect(owner, 6, 0) // the owner still gets its GPUs, because the offers that it declined had none
 	w.run(30)
 	w.expect(borrower, 2, 2) // the owner has declined GPUs, so they are lent again
 	w.expectTaken(0, 8)

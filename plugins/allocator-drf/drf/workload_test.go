@@ -15,10 +15,10 @@ const (
 	poolGPUs     = 256
 	gpusPerAgent = 8
 	workloadStep = time.Second / 2
-	// A job ignores its notice, and needs the whole grace period for its checkpoint. That's the worst case.
+	// This models the worst case: a job ignores its preemption notice, and needs the whole grace period to save its checkpoint.
 	gracePeriod = time.Minute
 	restoreTime = time.Minute
-	// packPatience is how long a job waits for the offer of the agent where it packs best.
+	// packPatience is how long a job waits for an offer from the agent that's the best fit for it.
 	packPatience = time.Second
 )
 
@@ -56,11 +56,11 @@ type scenario struct {
 	wholeAgents bool
 }
 
-// submissions returns a team's jobs. The team is active for every other period, of an hour on average. It then
-// submits enough to keep twice its guarantee busy.
+// submissions returns a team's jobs. The team alternates between active and idle periods, which last an hour on average.
+// While active, it submits enough work to use twice its guaranteed GPUs.
 func (s scenario) submissions(random *rand.Rand, guarantee int) (jobs []*trainingJob) {
 	about := func(mean time.Duration) time.Duration { return time.Duration(random.ExpFloat64() * float64(mean)) }
-	const meanWork = 31 * 35 * time.Minute // GPUs times duration, of one submission
+	const meanWork = 31 * 35 * time.Minute // the average GPU time of one submission (GPUs times duration)
 	for at := time.Duration(0); at < s.length; at += about(time.Hour) {
 		end := at + about(time.Hour)
 		for ; at < end; at += about(meanWork / time.Duration(2*guarantee)) {

@@ -25,7 +25,7 @@ type trainingQueue struct {
 	future, jobs []*trainingJob // in the order of submission
 	requested    []*trainingJob
 	since        time.Time // when the request last changed, or when resources were last being taken back for it
-	most         int       // the most jobs in a request, set after a larger request got nothing; 0 means no limit
+	most         int       // limits the jobs per request after a larger request got nothing; 0 means no limit
 }
 
 func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueue {

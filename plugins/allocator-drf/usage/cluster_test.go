@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// cluster has tasks, the masters' documents, and the leader's recorder. It keeps its own account of what was used.
+// cluster simulates tasks, the masters' documents, and the leader's recorder. It also tracks the true usage, for comparison.
 type cluster struct {
 	*testing.T
 

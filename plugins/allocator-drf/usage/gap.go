@@ -11,7 +11,7 @@ const (
 	maxGaps = 8
 	// maxGuess limits how long a task is charged after it was last seen, since its machine may have failed together with the master.
 	maxGuess = time.Minute
-	// negligible is less than the smallest amount of a resource.
+	// negligible is the threshold below which an amount counts as zero. No valid resource amount is that small.
 	negligible = 1e-4
 )
 
@@ -107,7 +107,7 @@ func subtract(from amounts, name string, amount float64) {
 	}
 }
 
-// smallest returns the index of the gap with the least usage at stake.
+// smallest returns the index of the gap with the least unreported usage.
 func smallest(gaps []gap, now time.Time) int {
 	stakes := make([]float64, len(gaps))
 	for i, g := range gaps {

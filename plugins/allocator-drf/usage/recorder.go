@@ -86,7 +86,7 @@ func (r *Recorder) TakeOver() {
 
 // advance returns the current time, adjusted to ignore backward clock steps of less than a second. It starts a term if there is none.
 func (r *Recorder) advance(now time.Time) time.Time {
-	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // callers in two goroutines read the clock at different times
+	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // concurrent callers' times can arrive out of order
 		now = r.latest
 	}
 	if r.latest = now; r.term.start.IsZero() {

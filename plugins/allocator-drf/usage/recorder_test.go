@@ -62,7 +62,7 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	c := busyCluster(t)
 	c.subscribe("brief", "ci", "ci")
 	for range 2 * maxGaps {
-		c.run("b", "brief", 1) // each failover leaves a gap open for this task, which must not displace the one for agent a
+		c.run("b", "brief", 1) // each failover leaves a gap open for this task; those gaps must not push out agent a's gap
 		c.pass(2, time.Second)
 		c.leader = nil
 		c.wait(10 * time.Second)
@@ -79,7 +79,7 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	c.check(0)
 }
 
-// Each failover leaves a gap open for a small task that has ended. The late agent's large task belongs in none of those.
+// Each failover leaves a gap open for a small task that has ended. The late agent's large task must not fill those gaps.
 func TestLateAgentFillsItsOwnGap(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "late", "prompt")
@@ -236,7 +236,7 @@ func TestIdleClusterWritesNothing(t *testing.T) {
 	if c.pass(100, time.Hour); c.writes != before {
 		t.Errorf("an idle cluster has written %d times", c.writes-before)
 	}
-	c.pass(100, day) // one write renews the budgets
+	c.pass(100, day) // each new month takes one write, which resets the totals that budgets are checked against
 	if got := c.month(); got.Month != "2026-05" || len(got.Roles) > 0 || c.writes > before+4 {
 		t.Errorf("after %d writes in four new months, policies see %+v", c.writes-before, got)
 	}

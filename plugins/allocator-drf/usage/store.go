@@ -94,7 +94,7 @@ func (s *store) problem() error {
 	return s.invalid[slices.Min(slices.Collect(maps.Keys(s.invalid)))]
 }
 
-// nameOf names a period's document after its first hour. So the document for a day or month replaces the one for its first hour.
+// nameOf names a document after the period's first hour. So when hours merge into a day or month, the first hour's document is reused.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
 // put returns the change that writes data to a document.
@@ -109,7 +109,7 @@ func (s *store) replacePeriods(owner string, next periods) (changes []document.C
 	for _, p := range next {
 		name := nameOf(p)
 		kept[name] = true
-		if old := s.byName[name].Rows; len(p.Rows) > 0 && (len(old) == 0 || &old[0] != &p.Rows[0]) { // a ledger copies the rows that it changes
+		if old := s.byName[name].Rows; len(p.Rows) > 0 && (len(old) == 0 || &old[0] != &p.Rows[0]) { // changed rows have a new address
 			p.Rows = fit(p.Rows)
 			changes = append(changes, s.put(owner, name, encode(p)))
 		}

@@ -56,7 +56,7 @@ func (r *Recorder) due(now time.Time) bool {
 	case len(r.meter.accounts)+len(r.meter.measured)+len(t.unsaved.periods)+len(t.unsaved.reports)+len(saved.InUse) > 0:
 		return t.changed || waited >= maxInterval || r.mayPublish(now)
 	}
-	return r.publication(now, r.store.periods) != nil // the cluster is idle
+	return r.publication(now, r.store.periods) != nil // the cluster is idle, so write only if the month's totals are due
 }
 
 func (r *Recorder) prepare(now time.Time) *write {
@@ -80,7 +80,7 @@ func (r *Recorder) prepare(now time.Time) *write {
 	for _, c := range w.changes {
 		t.size += len(c.Data)
 	}
-	t.size = min(t.size, 2*maxBytes) // a write that fills a long gap doesn't delay the next one
+	t.size = min(t.size, 2*maxBytes) // cap the size, so that filling a long gap doesn't delay the next write for long
 	return w
 }
 

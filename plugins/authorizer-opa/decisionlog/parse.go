@@ -82,6 +82,6 @@ func digest(p authorizer.Predicate) string {
 		parts[i] = digest(part)
 	}
 	slices.Sort(parts)
-	text, _ := json.Marshal([]any{p.Op, p.Left, p.Right, parts}) // can't fail: its constants come from JSON
+	text, _ := json.Marshal([]any{p.Op, p.Left, p.Right, parts}) // can't fail: the predicate's constants come from JSON
 	return fmt.Sprintf("%.16x", sha256.Sum256(text))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// An endpoint's access depends on its method, which a filter doesn't know yet.
+// For an endpoint, input.access depends on the HTTP method, which is still unknown when a filter is built.
 func TestAccessInDecisionsAndFilters(t *testing.T) {
 	t.Parallel()
 	a := start(t, policyDir(t, `allow if input.access == "read"

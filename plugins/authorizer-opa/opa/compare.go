@@ -33,7 +33,7 @@ type comparer struct {
 type asker struct {
 	evaluations atomic.Int64
 	filter      atomic.Pointer[authorizer.FilterAnswer]
-	rest        atomic.Pointer[residual] // if the filter has no predicate
+	rest        atomic.Pointer[residual] // the residual policy; set only if the filter has no predicate
 }
 
 // newComparer returns a comparer that caches filters for the given number of subjects.

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A subject's users are among the constants, however the policy refers to them. Other subjects' users aren't.
+// A filter's Constants must list the subject's users, no matter how the policy refers to them. Other subjects' users are left out.
 func TestConstantsNameUsers(t *testing.T) {
 	t.Parallel()
 	const noPredicate = `regex.match("^task-", input.object.id)`

@@ -10,9 +10,9 @@ import (
 )
 
 // launchFields returns the task fields that the rules for run_task can read, or nil if they can read any field. The policies
-// must not use `with`. Partial evaluation isn't used here, because it drops rules whose only possible effect is a conflict.
+// must not use `with`. Partial evaluation isn't used here, because it drops rules that can only cause a conflict error.
 func launchFields(c *ast.Compiler, entry string) []string {
-	fields := map[string]bool{"role": true} // an empty list would forbid caching
+	fields := map[string]bool{"role": true} // always list one field, because an empty DependsOn turns off the host's caching
 	for _, r := range reachable(c, entryRules(c, entry), func(r *ast.Rule) bool { return excludes(r, authorizer.RunTask) }) {
 		ast.WalkRefs(r, func(ref ast.Ref) bool {
 			if ref.HasPrefix(objectRef) {

@@ -20,7 +20,7 @@ const (
 	markerRule = "`" + marker + " := true`"
 )
 
-// jobRules returns whether the policies fully govern jobs or can only deny them. The marker rule must be a constant,
+// jobRules returns whether the policies fully govern jobs or can only deny access. The marker rule must be a constant,
 // because it applies to the whole revision.
 func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
 	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
@@ -69,7 +69,7 @@ func (p *policy) excused(ctx context.Context, subject *ast.Term, action authoriz
 	}
 	framework := map[string]any{}
 	if name := subject.Get(ast.StringTerm("principal")); name != nil {
-		framework["principal"], _ = ast.JSON(name.Value) // it's a string
+		framework["principal"], _ = ast.JSON(name.Value) // can't fail: the principal is a string
 	}
 	task := authorizer.Object{Kind: authorizer.TaskKind, Fields: map[string]any{"user": "nobody", "framework": framework}}
 	own, err := p.evaluate(ctx, subject, onTask, task)
@@ -77,7 +77,7 @@ func (p *policy) excused(ctx context.Context, subject *ast.Term, action authoriz
 		return nil
 	}
 	var excused []string
-	for _, reason := range strange.deny { // a reason may quote the action
+	for _, reason := range strange.deny { // a reason may include the action's name, so swap in the right name
 		if !slices.Contains(own.deny, strings.ReplaceAll(reason, string(unknown), string(onTask))) {
 			excused = append(excused, strings.ReplaceAll(reason, string(unknown), string(action)))
 		}

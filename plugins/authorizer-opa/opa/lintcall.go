@@ -34,7 +34,7 @@ func (s *scope) builtin(b *ast.Builtin, args []value) value {
 	case ast.Equality.Name, ast.Equal.Name:
 		s.compare(args[0], args[1], true)
 	case ast.NotEqual.Name:
-		if !args[0].isBlank() && !args[1].isBlank() { // that's how people test whether a field exists
+		if !args[0].isBlank() && !args[1].isBlank() { // don't check != null or != "", which test whether a field is set
 			s.compare(args[0], args[1], true)
 		}
 	case ast.LessThan.Name, ast.LessThanEq.Name, ast.GreaterThan.Name, ast.GreaterThanEq.Name:

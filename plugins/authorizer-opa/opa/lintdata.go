@@ -84,7 +84,7 @@ func (d *dataChecker) report(code string, path ast.Ref, format string, args ...a
 	if d.files == nil {
 		d.files = dataFiles(d.roots)
 	}
-	at := &ast.Location{File: "data.json"} // the default, for a bundle
+	at := &ast.Location{File: "data.json"} // the fallback if no file has the value, as with a bundle
 	for _, f := range d.files {
 		if found := f.locate(path); found != nil {
 			at = found

@@ -22,7 +22,7 @@ type needs struct {
 }
 
 func (p *policy) needsOf(action authorizer.Action) (n needs) {
-	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // `with` can replace the action
+	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // skip nothing if `with` might change the action
 	all := reachable(p.compiler, entryRules(p.compiler, p.entry), skip)
 	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {
 		n.input = append(n.input, "object.method")

@@ -36,7 +36,7 @@ func (t *trace) excludes(ctx context.Context, m *ast.Module, condition string) b
 	if action, more := readsOfInput(c, compiled, map[*ast.Rule]bool{}); !action || more {
 		return false
 	}
-	body.Append(ast.NewExpr(ast.BooleanTerm(true))) // a lone false expression would still return a result
+	body.Append(ast.NewExpr(ast.BooleanTerm(true))) // OPA returns a result for a one-expression query even if it's false
 	results, err := rego.New(rego.Compiler(c), rego.Store(t.policy.store), rego.ParsedPackage(m.Package), rego.ParsedInput(t.input),
 		rego.ParsedQuery(body)).Eval(ctx)
 	return err == nil && len(results) == 0

@@ -31,7 +31,7 @@ func (a *Authorizer) Replay(ctx context.Context, r authorizer.ReplayRequest) (au
 			return authorizer.ReplayReport{}, err
 		}
 		if c = newComparer(p, replayedSubjects); a.current.Load() == nil {
-			debug.SetGCPercent(400) // the process does nothing else, and nearly all that OPA allocates is garbage
+			debug.SetGCPercent(400) // collect less often: this process only replays logs, and most of OPA's allocations are short-lived
 		}
 		a.replaying.Store(c)
 	}

@@ -170,7 +170,8 @@ func TestShadow(t *testing.T) {
 	})
 }
 
-// A list's objects have only the fields that the active policies read, so a shadow policy that reads other fields is uncertain.
+// A list's objects have only the fields that the active policies read. So if a shadow policy reads other fields, the
+// comparison is reported as uncertain.
 func TestShadowOfAList(t *testing.T) {
 	t.Parallel()
 	for field, want := range map[string]string{"labels": "denied", "volumes": "uncertain"} {

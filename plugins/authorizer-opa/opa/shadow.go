@@ -45,8 +45,8 @@ type shadow struct {
 	running     sync.WaitGroup
 
 	mu     sync.Mutex
-	report authorizer.ShadowReport // without Skipped and Differences
-	real   string                  // the active policies' revision, which the report compares with
+	report authorizer.ShadowReport // Skipped and Differences are stored in their own fields
+	real   string                  // the revision of the active policies that the report is based on
 	// differences is keyed by a Difference whose Object is cleared.
 	differences *lru.Cache[authorizer.Difference, authorizer.ShadowDifference]
 }
@@ -224,7 +224,7 @@ func (s *shadow) work(ctx context.Context) {
 }
 
 func (s *shadow) compare(ctx context.Context, x shadowed) {
-	if !bytes.Equal(s.teams, x.by.teams) { // both sides must see the same teams
+	if !bytes.Equal(s.teams, x.by.teams) { // the shadow policies must see the same teams as the active policies
 		s.teams = x.by.teams
 		s.load(ctx)
 	}

@@ -65,7 +65,7 @@ type shadowProcess struct {
 }
 
 func startShadowProcess(ctx context.Context) (_ *shadowProcess, err error) {
-	self := "/proc/self/exe" // an upgrade may have replaced the file
+	self := "/proc/self/exe" // this is the running binary, even if an upgrade has replaced the file on disk
 	if runtime.GOOS != "linux" {
 		if self, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("start their process: %w", err)
@@ -136,7 +136,7 @@ func ServeShadow() {
 	for out := json.NewEncoder(os.Stdout); ; {
 		job := <-jobs
 		busy.Reset(10 * time.Millisecond)
-		_ = out.Encode(e.run(context.Background(), job)) // if this fails, reading the input fails too
+		_ = out.Encode(e.run(context.Background(), job)) // if this fails, the plugin is gone, and the stdin reader exits the process
 		busy.Stop()
 	}
 }

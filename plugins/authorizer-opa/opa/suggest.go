@@ -32,7 +32,7 @@ func meant(wrong string, known []string) string {
 	wrong = strings.ToLower(wrong)
 	for _, k := range known {
 		d := levenshtein.Distance(wrong, strings.ToLower(k), nil)
-		if strings.HasSuffix(strings.ToLower(k), "_"+wrong) { // NET_RAW for CAP_NET_RAW
+		if strings.HasSuffix(strings.ToLower(k), "_"+wrong) { // a missing prefix counts as close, as in NET_RAW for CAP_NET_RAW
 			d = min(d, 3)
 		}
 		if d < distance && d < len(k) {

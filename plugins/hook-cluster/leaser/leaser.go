@@ -1,4 +1,4 @@
-// Package leaser answers the agents' requests with leases, while its master is the leader.
+// Package leaser leases address blocks to the agents that request them. It's active only on the leading master.
 //
 // All its state is in the shared documents, so any master can take over. Every write also replaces the "cursor" document.
 // So if a leader has missed an earlier write, its own write fails with a conflict, and no block is given away twice.

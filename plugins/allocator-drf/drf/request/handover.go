@@ -27,8 +27,8 @@ func (q *Queue) offerRoom(now time.Time, r *Request, parts []*allocationProgress
 // offerRest offers the part of a request that exceeds the fair share, if those resources are free and it's the role's
 // turn. These are ordinary offers, which the framework can hold or decline.
 //
-// The normal cycle can't do this, because its offers include all of an agent's free memory and disk. Holding one such
-// offer would put the role last in line for the next.
+// The normal offer cycle can't do this, because its offers include all of an agent's free memory and disk. Holding one
+// such offer would raise the role's share so much that the role would be last in line for the next offer.
 func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress) error {
 	var held vector.Vector
 	for _, pr := range parts {
@@ -50,7 +50,7 @@ func (q *Queue) offerRest(now time.Time, r *Request, parts []*allocationProgress
 	return nil
 }
 
-// isNextFor reports whether it's the turn of the request's role to get the resources. It returns false if a competing
+// isNextFor reports whether the request's role is next in line for the resources. It returns false if a competing
 // role has less of them, relative to its weight. The held argument is what the request's role already holds in offers.
 func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	for n := r.Client.Node.Parent; n.Parent != nil; n = n.Parent {
@@ -120,7 +120,7 @@ func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress
 	return true, nil
 }
 
-// isGuaranteed reports whether the request lies within the unmet guarantee of its role.
+// isGuaranteed reports whether the role's unmet guarantee covers the full requested amount of at least one resource.
 func (r *Request) isGuaranteed() bool {
 	for name, amount := range r.Sum {
 		if amount > 0 && amount <= r.Client.Node.Quota.Unmet(name) {
@@ -166,7 +166,7 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 		return room, err
 	}
 	ordinary := q.offers.Fit(now, r.Client, pr.Agent, &offer.Reduction{}).Resources
-	if ordinary.IsEmpty() { // the minimum for offers doesn't apply to what a framework has asked for
+	if ordinary.IsEmpty() { // still offer the role's reservations: the minimum offer size doesn't apply to a request
 		ordinary = r.Client.Framework.Capabilities.Usable(free.Reserved().AllocatableTo(r.Client.Role))
 	}
 	return room.Add(ordinary.Filter(func(x resource.Resource) bool {
@@ -178,7 +178,7 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 // so. The last argument is what the client can get without borrowing. The framework may be unable to run this work on
 // borrowed resources, so its filters still apply and the request stays in line.
 //
-// The normal cycle can't do this, because its borrowed offers of GPUs would lack the CPUs that are kept for the request.
+// The normal offer cycle can't do this: it would offer the borrowed GPUs without the CPUs that are kept for the request.
 func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {
 	c := r.Client
 	if !q.cluster.Quotas.Lends || r.pinned || !q.offers.MayBorrow(c) {
@@ -210,14 +210,14 @@ func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationP
 	return true, nil
 }
 
-// declined reports whether the client has declined what was set aside, or still holds a borrowed offer of the agent.
+// declined reports whether the client has declined what was set aside, or still holds an offer of borrowed resources on the agent.
 func (pr *allocationProgress) declined(now time.Time, q *Queue, c *cluster.Client) bool {
 	taken, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
 	_, filtered := pr.Agent.Filtered(now, c, taken)
 	return err != nil || filtered && !taken.IsEmpty() || !pr.Agent.BorrowedOffersOf(c).IsZero()
 }
 
-// offerBorrowed proposes a borrowed offer of what was set aside, plus any kinds of resource that the request doesn't mention.
+// offerBorrowed offers what was set aside as borrowed resources. It adds any kinds of resource that the request doesn't mention.
 func (q *Queue) offerBorrowed(now time.Time, r *Request, pr *allocationProgress) error {
 	offer, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
 	if err != nil {

@@ -146,7 +146,7 @@ func (q *Queue) keep(c *cluster.Client, pr *allocationProgress) error {
 	return nil
 }
 
-// release frees the room that is kept for a request. The request keeps its plan.
+// release frees the room that is kept for a request. The request's plan doesn't change.
 func (q *Queue) release(r *Request) {
 	for _, c := range slices.Concat(r.assignments, r.offeredPlan) {
 		if c.kept.IsEmpty() {

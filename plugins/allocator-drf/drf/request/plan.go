@@ -28,7 +28,7 @@ type Candidate struct {
 	Assignment
 	Room     vector.Vector // what the request can have now
 	capacity vector.Vector // what the request could have if the agent were idle
-	quiet    bool          // no task has ended there for a long time
+	quiet    bool          // true if no task has ended on the agent for a long time
 	score    float64
 }
 
@@ -43,7 +43,7 @@ type planner struct {
 	candidates []*Candidate
 	seen       map[*cluster.Agent]*Candidate // nil for agents that the request can't use
 	scanned    int                           // number of agents in State.AgentList that have been looked at
-	throttled  bool                          // the principal has no effort left, so the plan is incomplete
+	throttled  bool                          // true once the principal's effort budget runs out; the plan is then incomplete
 }
 
 // Pin gives a request a fixed plan. The plan lasts until the pieces change, a planned agent goes away, or the room is

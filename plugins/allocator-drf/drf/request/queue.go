@@ -1,8 +1,8 @@
 // Package request decides which requests get room kept for them, on which agents, and when that room is offered. A
 // request is what a client waits for: a list of pieces, such as the tasks of a gang, that must all fit at once.
 //
-// Offers alone starve large work: each task that ends frees too little, and smaller tasks take it. So if a role is below its fair share,
-// the Queue plans its request on agents (plan.go), keeps what becomes free there (keep.go), and offers the room when all pieces fit
+// With offers alone, large tasks would starve, because small tasks take resources as soon as they're freed. So if a role is below its fair
+// share, the Queue picks agents for its request (plan.go), keeps what becomes free there (keep.go), and offers the room when all pieces fit
 // (handover.go). A tenant that wastes kept room has to back off (backoff.go). Kept room counts toward quotas, but doesn't affect the order
 // of offers. Before a cycle sees newly freed resources, the Queue releases all kept room and reassigns it, in the order of the requests.
 //
@@ -30,7 +30,7 @@ type Queue struct {
 	byClient       map[*cluster.Client]*Request
 	All            []*Request
 	lastPosition   uint64
-	Stale          bool      // there have been updates since the requests were last served
+	Stale          bool      // true if there have been updates since the requests were last served
 	served         time.Time // when the requests were last served
 	Updated        time.Time // the time of the latest update
 	Due            time.Time // when to serve the requests even if no cycle runs, or zero
@@ -132,7 +132,7 @@ func compareRequests(x, y *Request) int {
 	case x.pinned != y.pinned:
 		return 1
 	case x.position != y.position:
-		return cmp.Compare(x.position-1, y.position-1) // 0 wraps around, and comes last
+		return cmp.Compare(x.position-1, y.position-1) // position 0 (not in line) wraps around, so it sorts last
 	default:
 		return cmp.Or(cmp.Compare(x.usedShare(), y.usedShare()), x.Since.Compare(y.Since))
 	}
@@ -141,7 +141,7 @@ func compareRequests(x, y *Request) int {
 // admit reports whether room may be kept for a request. If not, the request's state says why.
 func (q *Queue) admit(now time.Time, r *Request) bool {
 	if r.Pieces == nil && !now.Before(r.retryAt) {
-		r.resolve(q.cluster.Names) // an agent may have brought a new resource
+		r.resolve(q.cluster.Names) // try again, because an agent may now have a resource that was unknown before
 	}
 	switch c := r.Client; {
 	case r.State == offered:
@@ -153,7 +153,7 @@ func (q *Queue) admit(now time.Time, r *Request) bool {
 	case r.Pieces == nil || r.exceedsLimit():
 		q.dequeue(r, inadmissible)
 		r.retryAt = now.Add(q.cluster.Interval)
-	case r.pinned: // preemption has its own back-off; see updatePreemptionPause
+	case r.pinned: // skip the back-off check below, because preemption has its own; see updatePreemptionPause
 		return true
 	case q.backsOff(now, r):
 	case q.cluster.Tree.Root.Each(func(other *cluster.Client) bool { return other.Framework == c.Framework }):

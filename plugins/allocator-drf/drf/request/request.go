@@ -29,7 +29,7 @@ const (
 // maxShapes limits a request's distinct pieces, because each takes a pass over all agents. Pieces that name an agent don't count.
 const maxShapes = 64
 
-// Request is what a client waits for.
+// Request describes the resources that a client is waiting for, as a list of pieces that must all fit at once.
 type Request struct {
 	Client *cluster.Client
 	asked  []allocator.Piece
@@ -46,10 +46,10 @@ type Request struct {
 	// later ones, so two requests never wait for each other.
 	position    uint64
 	assignments []*Assignment // the plan
-	pinned      bool          // the plan is fixed; see Pin
+	pinned      bool          // true if the plan is fixed; see Pin
 	retryAt     time.Time     // when to make a new plan
 	attempt     attempt
-	offeredPlan []*Assignment // the plan that was offered, as long as offerAgain may repeat the offer
+	offeredPlan []*Assignment // the plan that was offered; nil once offerAgain can no longer repeat the offer
 	joinUntil   time.Time     // when awaitRest stops waiting, or zero
 }
 

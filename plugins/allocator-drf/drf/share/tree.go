@@ -31,7 +31,7 @@ type Tree[C any] struct {
 	Total     vector.Vector // the whole cluster's resources
 	excluded  map[int]bool  // the resources that don't count toward shares, by their number in vector.Names
 	weights   map[string]float64
-	Stale     bool // all shares have to be recomputed, because the total or weights changed
+	Stale     bool // true if all shares have to be recomputed, because the total or weights changed
 	Past      pastUse
 	takesPart func(*C) bool // whether a client belongs in the order
 
@@ -55,13 +55,13 @@ type Node[C any] struct {
 	count  uint64         // number of allocations so far; breaks ties between equal shares
 	Share  float64
 	past   vector.Vector // average use, if that counts toward shares
-	lot    float64       // replaces the share in a random order
+	lot    float64       // the sort key that replaces Share when the order is random
 	Active bool          // whether it's in the parent's order
 
 	// These fields are only needed for requests. Each covers the node and its descendants.
-	Occupied vector.Vector // Alloc without offers
+	Occupied vector.Vector // Alloc minus the outstanding offers
 	Kept     vector.Vector
-	Fair     vector.Vector // see fair.go
+	Fair     vector.Vector // the fair share; see fair.go
 
 	Kids map[string]*Node[C]
 	most int // the most entries that Kids has had since it was created
