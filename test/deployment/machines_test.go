@@ -23,7 +23,7 @@ var (
 	opening   = regexp.MustCompile(`On this machine, (\S+) blocks .*\n\n  (.+)`)
 )
 
-// Two machines that already have other programs form a cluster by the README's commands. A project outlasts reloads and a reboot.
+// The README's commands form a cluster from two machines that already run other software. A project survives reloads and a reboot.
 func TestMachines(t *testing.T) {
 	s := newSite(t)
 	defer s.logIfFailed()
@@ -37,7 +37,7 @@ func TestMachines(t *testing.T) {
 	s.disturb(project)
 }
 
-// The same machines are as before once they have left their cluster. The master's machine then restores it from a backup.
+// Leaving the cluster returns both machines to their original state. The cluster is then restored on master1 from a backup.
 func TestLeaving(t *testing.T) {
 	s := newSite(t)
 	defer s.logIfFailed()
@@ -55,7 +55,7 @@ func (s *site) installMachines() {
 	s.step("boot and install")
 	s.bootVirtual("master1", "agent1")
 	s.on(master1, "ufw allow ssh; ufw --force enable")
-	s.onBoth("dpkg --install *.deb; sysctl --load /usr/lib/sysctl.d/60-mezzo.conf") // a reboot would load the package's limits
+	s.onBoth("dpkg --install *.deb; sysctl --load /usr/lib/sysctl.d/60-mezzo.conf") // apply the package's limits without a reboot
 	s.checkDocker()
 }
 

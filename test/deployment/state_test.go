@@ -48,7 +48,8 @@ func without(lines, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(others, line) })
 }
 
-// askThrough has a neighbor send a query to the DNS server, with the machine $2 as its router. The answer would come back directly.
+// askThrough is a script that sends a DNS query from a neighboring host, which uses machine $2 as its router.
+// Only the query goes through that machine. The reply comes back directly.
 const askThrough = `ip netns add neighbor
 	trap 'ip link delete neighbor; ip netns delete neighbor' EXIT
 	ip link add neighbor up master cluster type veth peer eth0 netns neighbor

@@ -32,7 +32,7 @@ func (s *site) onBoth(commands string) {
 	s.run(`printf '%s\n' 1 2 | xargs -P 2 -I NUMBER ssh -F ~/.ssh/config 10.0.0.NUMBER "set -e; $2"`, commands)
 }
 
-// awaitOutput repeats a command until it prints a text. It's patient enough for emulated machines.
+// awaitOutput repeats a command until its output equals want. The timeout is long enough for emulated machines.
 func (s *site) awaitOutput(command, want string) {
 	s.t.Helper()
 	s.run(`until out=$(eval "$2" 2>&1) && [[ $out == "$3" ]]; do ((SECONDS < 420)) || { echo "$out"; exit 1; }; sleep 3; done`, command, want)

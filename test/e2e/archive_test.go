@@ -45,7 +45,7 @@ func TestVirtualenvRuns(t *testing.T) {
 	}
 }
 
-// The archive's second copy of the data refers back to the first. Unpacking it needs more memory than the task has.
+// The archive holds the same data twice, 20 MiB apart, so xz needs a large dictionary. Unpacking needs more memory than the task has.
 func TestLargeDictionaryInSmallTask(t *testing.T) {
 	t.Parallel()
 	web := packed(t, "seq 50000 >a; truncate -s 20M b; cp a c; tar -c a b c | xz --lzma2=preset=0,dict=64MiB >app.tar.xz")

@@ -90,7 +90,7 @@ func TestAuthorizeJobs(t *testing.T) {
 	readyAs(t, c, process.PID)
 }
 
-// An authorizer that doesn't know jobs isn't asked about them, so the members of a team keep their rights.
+// If an authorizer doesn't support job actions, it isn't asked about them, so team members keep their rights.
 func TestAuthorizeWithVendorsAuthorizer(t *testing.T) {
 	t.Parallel()
 	s, _ := withPython(t)

@@ -100,7 +100,7 @@ func TestRuntimeReplaced(t *testing.T) {
 	}
 }
 
-// Without its runtime, an agent starts, but no task does. They don't become plain processes.
+// An agent starts without its runtime plugin, but its tasks fail. They must not fall back to running as plain processes.
 func TestRuntimeMissing(t *testing.T) {
 	t.Parallel()
 	c, dir := withOwnRuntime(t, shortLaunch, true)

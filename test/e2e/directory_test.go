@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// awkwardGetent is the real getent, except for a few users. It notes what it's asked.
+// awkwardGetent is a script that logs each query and runs the real getent. For a few users, it misbehaves instead.
 const awkwardGetent = `#!/bin/sh
 echo "$*" >>%[1]s/asked
 case "$*" in
@@ -54,7 +54,7 @@ func startWithDirectory(t *testing.T) (*cluster.Cluster, string) {
 	return c, dir
 }
 
-// Tasks and plugins run as users that only NSS knows, such as those of LDAP.
+// Tasks and plugins can run as users that are only known through NSS, such as LDAP users.
 func TestUsersOfADirectory(t *testing.T) {
 	t.Parallel()
 	c, dir := startWithDirectory(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// mustFailWith launches a task that has to end with a message.
+// mustFailWith launches a task, and checks that it fails with a message that contains want.
 func mustFailWith(t *testing.T, f *cluster.Framework, id, want string, changes ...cluster.Change) {
 	t.Helper()
 	if s := ending(f, cluster.Shell(id, "true", changes...)); s.GetState() == mesos.TaskState_TASK_FINISHED || !strings.Contains(s.GetMessage(), want) {
@@ -116,7 +116,7 @@ deny contains "only nobody" if {
 	mustFailWith(t, team, "account", "only root may", docker, add, cluster.User("nobody"))
 }
 
-// A folder in allowed_devices stands for its devices.
+// Listing a folder in allowed_devices allows the devices in that folder.
 func TestFolderOfDevices(t *testing.T) {
 	t.Parallel()
 	docker, c := asDocker(serveApp(t), false), cluster.Start(t, cluster.Site{Agent: `allowed_devices = ["/dev/net"]`})

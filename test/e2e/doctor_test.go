@@ -97,7 +97,7 @@ func TestDoctor(t *testing.T) {
 	f.End("after", "STARTING RUNNING FINISHED")
 }
 
-// Both doctor and validate report the programs that an agent needs although no block names them.
+// Both doctor and validate check the programs that an agent needs even though its configuration doesn't mention them.
 func TestRuntimeProgramsChecked(t *testing.T) {
 	t.Parallel()
 	bin, plugins := t.TempDir(), t.TempDir()

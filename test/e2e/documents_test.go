@@ -89,7 +89,7 @@ func TestDocumentEndpoint(t *testing.T) {
 	checkRecovery(c, creation)
 }
 
-// checkRecovery checks that the recovery token opens the documents without a login, and nothing else.
+// checkRecovery checks that the recovery token gives access to the documents without a login, but not to other endpoints.
 func checkRecovery(c *cluster.Cluster, creation string) {
 	t := c.T
 	mustPrint(t, c.MezzoAs(webTeam, "document", "get", "site/notes/first", "--recover", c.Master.Args[1]), "^hello$")

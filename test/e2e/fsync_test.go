@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Linux ignores fsync in an overlay that is volatile.
+// With fsync = true, the root overlay must not have the "volatile" option, which makes Linux ignore fsync.
 func TestFsyncInAnImage(t *testing.T) {
 	t.Parallel()
 	image := push(t, serveRegistry(t, nil)+"/fsync", busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))

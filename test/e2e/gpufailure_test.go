@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
 
-// Batch jobs without retries survive the loss of their GPUs, also with a sidecar. They wait on a GPU that will be lost, and succeed on
-// any other.
+// Batch jobs without retries survive the loss of their GPUs, with or without a sidecar. The tasks sleep if they get a GPU
+// that is about to fail, and succeed on any other GPU.
 func TestJobsSurviveLostGPUs(t *testing.T) {
 	t.Parallel()
 	all := []nvml.GPU{{UUID: "GPU-bad0"}, {UUID: "GPU-bad1", Minor: 1}, {UUID: "GPU-good", Minor: 2}}

@@ -173,7 +173,7 @@ func TestMIGRepartitioned(t *testing.T) {
 	mustBlame(t, a, "MIG-second has disappeared (to go on with fewer")
 }
 
-// cudaProgram returns the files of /bin/cuda, with the machine's loader and C library. It prints from where it loads libcuda.so.1.
+// cudaProgram returns /bin/cuda and the machine's loader and C library. The program prints the folder it loaded libcuda.so.1 from.
 func cudaProgram(t *testing.T) []file {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "cuda")

@@ -41,7 +41,7 @@ func TestPartsOfGPU(t *testing.T) {
 	a, f, other := c.Agents[0], gpuUser(t, c), gpuUser(t, c)
 	other.StepAside()
 	const show = "echo $NVIDIA_VISIBLE_DEVICES $MEZZO_GPU_FRACTION; "
-	// The stand-in's GPUs can only be opened with O_PATH.
+	// The fake GPUs have no real driver behind them, so their device files can only be opened with O_PATH.
 	useGPU := []string{"/usr/bin/python3", "-c", `import os, sys
 os.set_inheritable(os.open(sys.argv[1], os.O_PATH), True)
 os.execl("/bin/sleep", "/bin/sleep", "100000")`, d.Root + "/dev/nvidia0"}

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// killImageStore kills the plugin that has an agent's images.
+// killImageStore kills the plugin that stores an agent's images.
 func killImageStore(t *testing.T, a *cluster.Agent) {
 	t.Helper()
 	all, err := leak.Descendants(a.PID())

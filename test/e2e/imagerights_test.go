@@ -28,7 +28,7 @@ func TestRootInAnImagePings(t *testing.T) {
 	}
 }
 
-// Chromium and Bazel make their sandboxes from these namespaces.
+// An unconfined task can create user, PID and network namespaces, which Chromium and Bazel need for their sandboxes.
 func TestUnconfinedTaskMakesItsOwnSandbox(t *testing.T) {
 	t.Parallel()
 	image := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}}))

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// withLocalVolume mounts a local volume at data. size may be empty.
+// withLocalVolume mounts a local volume at the path "data". size may be empty.
 func withLocalVolume(name, size string) cluster.Change {
 	return func(task *mesos.TaskInfo) {
 		v := &mesos.Volume_Source_DockerVolume{Driver: new("local"), Name: &name}

@@ -84,7 +84,7 @@ func TestChangePolicyGuide(t *testing.T) {
 	}
 	saysAll(t, c.Mezzo("policy", "rollback", "--yes"), 0, "removed  cpus.rego", "in force")
 
-	// Groups are known only while the framework is subscribed.
+	// The master knows a principal's groups only while its framework is subscribed.
 	cluster.Write(t, dir, "new/cpus.rego", "package mezzo.authz\n"+`deny contains "no devs" if "devs" in input.subject.groups`)
 	saysAll(t, c.Mezzo("policy", "diff", dir+"/new"), 3, "2  run_task by web: no devs")
 	f.Disconnect()

@@ -55,7 +55,7 @@ deny contains "c" if { input.action == "run_task"; "priviledged" in input.object
 	}
 }
 
-// The tasks differ only in their CPUs, so a cached decision that ignored those would be repeated.
+// The tasks differ only in their CPUs. If the decision cache ignored CPUs, they would all get the first task's decision.
 func TestOneFileLimitsTheCPUsOfATask(t *testing.T) {
 	t.Parallel()
 	const reason = "a task may use at most 4 CPUs"

@@ -35,7 +35,7 @@ func startPrivate(t *testing.T) (*cluster.Cluster, *cluster.Framework) {
 // openFolder returns a new folder in which every user can write.
 func openFolder(t *testing.T, in string) string {
 	t.Helper()
-	folder, err := os.MkdirTemp(in, "open") //nolint:usetesting // the place matters
+	folder, err := os.MkdirTemp(in, "open") //nolint:usetesting // the folder must be inside the given parent
 	if err == nil {
 		t.Cleanup(func() { _ = os.RemoveAll(folder) })
 		err = os.Chmod(folder, os.ModeSticky|0o777)
@@ -46,7 +46,7 @@ func openFolder(t *testing.T, in string) string {
 	return folder
 }
 
-// awaitNoTemporaryFiles waits until the agent has no container's /tmp.
+// awaitNoTemporaryFiles waits until the agent has removed every container's private /tmp.
 func awaitNoTemporaryFiles(t *testing.T, a *cluster.Agent) {
 	t.Helper()
 	cluster.Eventually(t, "temporary files are gone", func() error {
@@ -57,7 +57,8 @@ func awaitNoTemporaryFiles(t *testing.T, a *cluster.Agent) {
 	})
 }
 
-// A task's temporary files are seen by its checks and sessions, but not by other tasks of its user or by the machine. They end with it.
+// A task's checks and exec sessions see its temporary files. The machine and the same user's other tasks don't.
+// The files are removed when the task ends.
 func TestTemporaryFilesArePrivate(t *testing.T) {
 	t.Parallel()
 	c, f := startPrivate(t)
@@ -162,7 +163,7 @@ func TestTemporaryFilesCountAsDisk(t *testing.T) {
 	awaitNoTemporaryFiles(t, c.Agents[0])
 }
 
-// The profile refuses sockets to the hypervisor with EPERM, whether or not the machine has one. Root has no profile.
+// The seccomp profile denies vsock sockets with EPERM, even on a machine without a hypervisor. Root's tasks run without a profile.
 func TestSeccompWithoutImage(t *testing.T) {
 	t.Parallel()
 	c, f := startPrivate(t)

@@ -32,7 +32,7 @@ func fileText(t *testing.T, path string) string {
 // programWith writes a program named hook-site into a new folder.
 func programWith(t *testing.T, content []byte) string {
 	t.Helper()
-	syscall.ForkLock.RLock() // if another test forks while the file is open, it can't be executed yet
+	syscall.ForkLock.RLock() // a fork by another test would inherit the open file, and executing it would fail with ETXTBSY
 	defer syscall.ForkLock.RUnlock()
 	path := filepath.Join(t.TempDir(), "hook-site")
 	if err := os.WriteFile(path, content, 0o755); err != nil {
@@ -182,7 +182,8 @@ func TestPublishWithLogin(t *testing.T) {
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", config), 0)
 }
 
-// The lock file pins each platform of a source, from its signed statement. Without a source, it keeps the first format.
+// For a plugin with a source, the lock file pins each platform's checksum from the signed statement.
+// If no plugin has a source, the lock file stays at format 1.
 func TestLockSource(t *testing.T) {
 	t.Parallel()
 	r, v, dir := cluster.StartRegistry(t), cluster.NewVendor(t), t.TempDir()

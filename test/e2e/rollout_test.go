@@ -38,7 +38,7 @@ type fleet struct {
 	tasks []leak.Process
 }
 
-// startFleet starts five agents with version 1.0.0. They don't trust the key of 1.3.0.
+// startFleet starts five agents with version 1.0.0. They don't trust the key that signed 1.3.0.
 func startFleet(t *testing.T) *fleet {
 	t.Helper()
 	dir, acme, f := t.TempDir(), cluster.NewVendor(t), &fleet{registry: cluster.StartRegistry(t)}
@@ -252,7 +252,8 @@ func TestLastGoodPlugin(t *testing.T) {
 	mustPrint(t, c.Mezzo("run", "--", "echo works"), "works")
 }
 
-// Only the caller of a refused reload sees lines of the configuration. Tenants can list plugins.
+// The error of a refused reload quotes the configuration, which may hold secrets. Only the caller sees the quoted lines.
+// The plugin list leaves them out, because tenants can read it.
 func TestRefusedReloadKeepsSecrets(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{})

@@ -30,7 +30,7 @@ func killRuntimePlugin(t *testing.T, a *cluster.Agent) {
 	p.send(t, syscall.SIGKILL)
 }
 
-// Exec, terminals, input, checks and secrets work in other runtimes, also after the plugin and the agent were killed.
+// Exec, terminals, input, checks and secrets work in other runtimes, even after the plugin and the agent are killed.
 func TestRuntimesExec(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Isolators: withRuntimes(t, nil)})

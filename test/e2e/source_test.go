@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// sourced is a cluster whose agent fetches the hook site. It starts with version 0.1.0 from a registry.
+// sourced is a cluster whose agent fetches the hook plugin "site". It starts with version 0.1.0 from a registry.
 type sourced struct {
 	*cluster.Cluster
 	agent    *cluster.Agent

@@ -73,7 +73,7 @@ func TestStopSignal(t *testing.T) {
 	}
 }
 
-// In every runtime and in a user namespace, output can be opened again, and a program behind a shell gets its grace period.
+// In every runtime and in a user namespace, a task can reopen its stdout, and a program started by a shell gets its grace period.
 func TestOutputAndGraceInImages(t *testing.T) {
 	t.Parallel()
 	image := push(t, serveRegistry(t, nil)+"/app", busybox(t, v1.Config{Env: []string{"PATH=/bin"}},

@@ -69,7 +69,7 @@ func (w tokenWatchers) output(id string) []string {
 	return strings.Split(w.f.SandboxFile(w.agent, executor, path), "\n")
 }
 
-// renewed waits until each task has seen two more tokens. The first one may have been on its way already.
+// renewed waits until each task has seen two more tokens. One isn't enough, because it may have been issued before this call.
 func (w tokenWatchers) renewed(when string) {
 	w.t.Helper()
 	before := map[string]int{}
@@ -103,7 +103,7 @@ func (w tokenWatchers) checkOutput() {
 	}
 }
 
-// In every kind of container, a token is renewed in place, also after the agent or the master was killed. Nothing else has the token.
+// In every kind of container, a token is renewed in place, even after the agent or the master is killed. The token doesn't leak.
 func TestTokensAreRenewed(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Master: `identity_token_lifetime = "8s"`, Agent: "private_files = true", Isolators: withRuntimes(t, nil)})
@@ -137,7 +137,7 @@ func TestTokensAreRenewed(t *testing.T) {
 	checkHidden(t, c, header)
 }
 
-// A launch that can't have its token says why.
+// If a task can't get its token, the launch error says why.
 func TestTokenRefusals(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Site{})

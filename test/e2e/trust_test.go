@@ -110,7 +110,7 @@ func TestTeamEntersItsUserNamespace(t *testing.T) {
 	}
 }
 
-// The volumes of volume-local are mounted nowhere else, so an entrypoint may set the setgid bit, as that of PostgreSQL does.
+// An entrypoint may set the setgid bit in a local volume, as PostgreSQL's does. That's safe because the volume is mounted nowhere else.
 func TestTeamSetsBitsInLocalVolume(t *testing.T) {
 	t.Parallel()
 	site := guarded(t)
@@ -154,7 +154,7 @@ deny contains "no raw sockets" if "CAP_NET_RAW" in input.object.capabilities`)
 	}
 }
 
-// Either a master's setting or an agent's policy can keep root off the machine.
+// Either a master's setting or an agent's policy can prevent tasks from running as root outside a user namespace.
 func TestRootOnlyInNamespace(t *testing.T) {
 	t.Parallel()
 	image := imageOfApp(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A task learns which of its image's VOLUME paths have no mount, and can refuse to start with any.
+// A task's status can list the image's VOLUME paths that have no mount. The task can also ask to fail if there are any.
 func TestUncoveredVolumesOfImage(t *testing.T) {
 	t.Parallel()
 	const label = "mezzo.image_volumes"

@@ -30,7 +30,7 @@ func (f *meteredFramework) start(id string, seconds, cpus float64) {
 	f.Run(cluster.Program(id, []string{"/bin/sleep", fmt.Sprint(seconds)}, cluster.Resources(cluster.Scalar("cpus", cpus), cluster.Scalar("mem", 32))))
 }
 
-// startMetered starts a task with 3 CPUs for each agent, which lasts until the end.
+// startMetered starts one task with 3 CPUs per agent. These tasks run until the end of the test.
 func startMetered(t *testing.T, c *cluster.Cluster) *meteredFramework {
 	f := &meteredFramework{Framework: cluster.Subscribe(t, c)}
 	for n := range c.Agents {

@@ -78,7 +78,7 @@ func (s *volumeSite) expect(request string, body io.Reader, status int, part str
 
 func (s *volumeSite) export(query string) io.ReadCloser {
 	s.T.Helper()
-	response, err := s.send(s.T.Context(), "GET export?"+query, nil) //nolint:bodyclose // the caller does
+	response, err := s.send(s.T.Context(), "GET export?"+query, nil) //nolint:bodyclose // the caller closes it
 	if err != nil || response.StatusCode != http.StatusOK {
 		s.T.Fatalf("export %s: %v, %v", query, response, err)
 	}
@@ -99,7 +99,7 @@ func (s *volumeSite) id(name string) string {
 	return ""
 }
 
-// awaitFiles waits until the plugin's folder has exactly these volumes, and no drafts.
+// awaitFiles waits until the plugin's folder has exactly these volumes, and no unfinished copies.
 func (s *volumeSite) awaitFiles(want string) {
 	s.T.Helper()
 	cluster.Eventually(s.T, "the disk has only "+want, func() error {
@@ -179,7 +179,7 @@ func TestFailedVolumeTransfers(t *testing.T) {
 	for request, want := range map[string]string{
 		"name=web-db": "exists already", "name=web-x&size=16MiB": "don't fit", "name=web-x&size=300MiB": "truncated",
 	} {
-		// A refusal comes while the client is still sending, so the connection's reset can overtake the answer.
+		// The refusal arrives while the client is still sending, so the client may see a connection reset instead. Retry if so.
 		cluster.Eventually(t, "the import is refused", func() error {
 			archive := s.export("name=web-db")
 			defer archive.Close()
@@ -220,7 +220,7 @@ func TestFailedVolumeTransfers(t *testing.T) {
 	}
 }
 
-// An import may take longer than any other body.
+// Uploading an import may take longer than the timeout for other request bodies.
 func TestSlowVolumeImport(t *testing.T) {
 	t.Parallel()
 	s := startVolumeSite(t, `launch_timeout = "5s"`, "")
@@ -263,7 +263,7 @@ func (s *volumeSite) freeze(to string) (pluginStatus, <-chan int) {
 	return p, nil
 }
 
-// runWriter starts a task that keeps writing to the volume, and returns a function that says how far it has come.
+// runWriter starts a task that keeps writing to the volume, and returns a function that reports the task's progress.
 func (s *volumeSite) runWriter() (progress func() int) {
 	s.f.Run(cluster.Shell("writer", "while :; do echo >>data/log; echo; sleep 0.02; done", withLocalVolume("web-db", ""),
 		cluster.Health(&mesos.HealthCheck{
@@ -271,7 +271,7 @@ func (s *volumeSite) runWriter() (progress func() int) {
 			DelaySeconds: new(0.0), IntervalSeconds: new(0.2), TimeoutSeconds: new(2.0), GracePeriodSeconds: new(0.0),
 		})))
 	s.f.AwaitHealth("writer", true)
-	output := fmt.Sprintf("/proc/%d/cwd/stdout", cluster.ProcessesOf(s.T, s.f.Latest("writer"))[0].PID) // it works without the agent
+	output := fmt.Sprintf("/proc/%d/cwd/stdout", cluster.ProcessesOf(s.T, s.f.Latest("writer"))[0].PID) // readable without the agent
 	return func() int {
 		printed, err := os.ReadFile(output)
 		if err != nil {
@@ -292,7 +292,7 @@ func awaitProgress(t *testing.T, progress func() int) {
 	})
 }
 
-// A long pause fails neither health checks nor launches.
+// Health checks and launches don't fail, even if a snapshot keeps the volume frozen for a long time.
 func TestTasksOutlastSnapshot(t *testing.T) {
 	t.Parallel()
 	s := startVolumeSite(t, `launch_timeout = "3s"`, "")

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// pip installs the Python package, with its type annotations and extras. The URL gives what was last committed.
+// pip installs the Python package, with its type annotations and extras. The git URL installs the last commit, not the working tree.
 func TestPipInstall(t *testing.T) {
 	t.Parallel()
 	const script = `

@@ -42,8 +42,8 @@ var newMachine struct {
 
 // withDefaults gives a site the settings and plugins of a new machine, except for those that the site sets itself.
 //
-// It leaves out the network "cluster". The tenants here run frameworks, so they have the right to the machine's network, and tests run
-// side by side on that network. test/network has the guards of the network.
+// It leaves out the network "cluster". The tenants here run frameworks, so they may use the machine's network, which parallel
+// tests share. The network's protections are tested in test/network.
 func withDefaults(t *testing.T, s cluster.Site) cluster.Site {
 	t.Helper()
 	newMachine.once.Do(func() { newMachine.defaults = readDefaults(t) })

@@ -12,7 +12,7 @@ import (
 
 func checkpointing(f *cluster.Framework) { f.Info.Checkpoint = new(true) }
 
-// A container's description no longer counts once the container has ended, or if its launch is refused.
+// A launch request stops counting against max_principal_memory when its container ends or the launch is refused.
 func TestLargeLaunchesAreRefunded(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Site{Agent: `max_principal_memory = "16MiB"`})

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The agent is at 127.0.0.2, so its address isn't the one that Mesos's checks go to. Its host name has no address.
+// The agent is at 127.0.0.2, so its address differs from 127.0.0.1, where Mesos's checks connect. Its host name doesn't resolve.
 func TestChecksGoWhereClientsDo(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 1})

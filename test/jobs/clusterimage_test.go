@@ -101,7 +101,7 @@ func TestSchedulersKeepImages(t *testing.T) {
 	imagesArePrivate(t, shop, logins["shop"], second, two)
 }
 
-// imagesArePrivate tries to get an image of the team ml.
+// imagesArePrivate checks that the team shop can't get an image that belongs to the team ml.
 func imagesArePrivate(t *testing.T, shop *user, login leader.Login, s *cluster.Jobs, image v1.Image) {
 	t.Log("another team can't use the image or a layer, by any name")
 	digest, err := image.Digest()
@@ -132,7 +132,7 @@ func imagesArePrivate(t *testing.T, shop *user, login leader.Login, s *cluster.J
 	}
 }
 
-// withoutLayers is an image of which somebody knows only the manifest and the config.
+// withoutLayers is an image as seen by a client that has its manifest and config, but not its layers.
 type withoutLayers struct{ v1.Image }
 
 func (withoutLayers) Layers() ([]v1.Layer, error) { return nil, nil }

@@ -40,7 +40,7 @@ func (u *user) servesOn(name string, n int, host string) api.Status {
 	})
 }
 
-// The servers die at once on SIGTERM.
+// The servers exit immediately on SIGTERM, so the drain must take them out of service first.
 func TestDrainLosesNoRequest(t *testing.T) {
 	t.Parallel()
 	const update = `update {;  healthy_for = "0s";  max_surge = 3;  }`
@@ -61,7 +61,7 @@ func TestDrainLosesNoRequest(t *testing.T) {
 	u.servesOn("app", 1, "agent0")
 	says(t, c.Mezzo("agent", "reactivate", "agent1"), 0)
 
-	// A Marathon app leaves discovery only a second before it stops, which a busy machine's proxy can miss.
+	// Don't visit the Marathon app. It leaves discovery only a second before it stops, and a proxy on a busy machine can miss that.
 	defer u.visit("one")()
 	defer u.visit("three")()
 	r := c.Mezzo("agent", "drain", "agent0")
@@ -152,7 +152,7 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 	says(t, c.Mezzo("agent", "drain", "agent0", "--move-timeout", "1s"), 0, "is drained")
 	back()
 
-	// A notice needs no right to change the schedule.
+	// Sending a drain notice doesn't require permission to change the maintenance schedule.
 	cluster.Write(t, c.Site.Policies, "more.rego", "package mezzo.authz\ndeny contains \"no schedules\" if input.action == \"update_maintenance_schedule\"")
 	cluster.Eventually(t, "the new policy", func() error {
 		if r := c.Mezzo("maintenance", "cancel", "spare"); !strings.Contains(r.Stderr, "no schedules") {
@@ -206,7 +206,7 @@ func TestDrainOfTwoAgentsOnOneMachine(t *testing.T) {
 	agents := map[string]string{}
 	for name, rack := range map[string]string{"first": "r0", "second": "r1"} {
 		where := fmt.Sprintf(`constraint "rack" { like = "%s|r2" };  `, rack)
-		healthyFor := map[string]string{"first": "0s", "second": "5s"}[name] // the first drain then usually ends first
+		healthyFor := map[string]string{"first": "0s", "second": "5s"}[name] // so that the first drain usually ends first
 		says(t, u.run(name, where+page("echo hi", checked)+fmt.Sprintf(`update { healthy_for = %q }`, healthyFor), "-d"), 0)
 		agents[name] = u.servesOn(name, 1, "agent0").Instances[0].Agent
 	}

@@ -24,7 +24,7 @@ type mover struct {
 
 	t     *testing.T
 	agent string
-	// seen has the IDs of the inverse offers that asked has returned.
+	// seen holds the IDs of the inverse offers that the asked method has already returned.
 	seen map[string]bool
 }
 

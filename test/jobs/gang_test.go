@@ -66,7 +66,7 @@ func TestGangs(t *testing.T) {
 	}
 
 	says(t, u.run("high", member(dir, "priority = 1"), "--detach"), 0)
-	s.Kill() // the preemption is stored with the job
+	s.Kill() // the preemption survives this, because it's stored with the job
 	s.Start()
 	u.whole(dir, "high")
 	if saved := ok(filepath.Glob(dir + "/low.*.saved"))(t); len(saved) != 2 {

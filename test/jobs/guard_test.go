@@ -21,7 +21,7 @@ func TestIdleStrangersDoNotBlockSignIn(t *testing.T) {
 		for range 100 {
 			v.hold(v.Address, strings.Repeat("A", 5000)+" /auth/session HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n")
 		}
-		for range 20 { // the first ones could overtake the strangers
+		for range 20 { // repeat, because the first sign-ins may be handled before the idle requests
 			if status := v.send("GET", "/auth/session", ""); status != http.StatusOK {
 				v.Fatalf("signing in got status %d", status)
 			}

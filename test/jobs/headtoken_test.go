@@ -25,7 +25,7 @@ func headSpec(worker string) string {
 
 func submissionOf(specs ...string) string { return `{"jobs": [` + strings.Join(specs, ",") + `]}` }
 
-// tokenHolder sends requests with the token of a head.
+// tokenHolder sends requests with the token of a head job, which is a job that dispatches workers.
 type tokenHolder struct {
 	governedSite
 

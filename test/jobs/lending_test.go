@@ -58,7 +58,7 @@ func TestLendAndTakeBack(t *testing.T) {
 	says(t, s.as("operator", "quota", "set", "vision", "--lend", "cpus:4"), 1, "guaranteed only 0")
 	says(t, s.as("operator", "quota", "set", "vision", "--guarantee", "cpus:6", "--lend", "cpus:5", "--notice", "2s"), 0, "lends up to cpus:5, with 2s notice")
 
-	// The service gets what nobody is guaranteed, and never more.
+	// The service gets only the resources that aren't guaranteed to any team.
 	s.submit("bob", `job "api" {
 		count = 3
 		task {

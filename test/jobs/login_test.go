@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The team's login and a pull secret both open a private image, and neither changes what a task runs.
+// Either the team's registry login or a pull secret gives access to a private image. Neither changes the command that a task runs.
 func TestRegistryLogin(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{})

@@ -227,7 +227,7 @@ func TestOldSandboxesStayPrivate(t *testing.T) {
 	says(t, s.as("bob", "logs", "sum"), 1, "not found")
 	says(t, s.as("bob", "logs", "--team=shop", "sum"), 1)
 
-	// The agent decides for itself, so it doesn't help to know where the sandbox is.
+	// The agent does its own authorization, so knowing the sandbox's path doesn't give access to it.
 	i := status.Ended[0]
 	path := fmt.Sprintf("/agents/%s/files/download?path=/frameworks/%s/executors/%s/runs/latest/stdout", i.Agent, status.Framework, i.ID)
 	for who, want := range map[string]int{"alice": http.StatusOK, "bob": http.StatusNotFound} {

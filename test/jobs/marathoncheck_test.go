@@ -62,13 +62,13 @@ func TestMarathonOnNamedAgents(t *testing.T) {
 	serverAt(t, "127.0.0.2:"+d.until("/v2/apps/secure/tasks", `"ports":\[(\d+)\]`)[1]).StartTLS()
 	d.until("/v2/apps/secure", `"tasksRunning":1,.*"deployments":\[\]`)
 
-	// The task gets its terminal, and a stray field only a warning.
+	// The task gets a terminal. The misplaced field forcePullImage only causes a warning.
 	d.ask("PUT /v2/apps/unique", `{"cmd": "test -t 1 && touch ok; exec sleep 1000", "cpus": 0.1, "instances": 2, "ports": [], "tty": true,
 		"resourceLimits": {"cpus": "unlimited"}, "container": {"forcePullImage": true}, "constraints": [["hostname", "UNIQUE"]],
 		"healthChecks": [{"protocol": "COMMAND", "command": {"value": "test -f ok"}, "intervalSeconds": 1}]}`, `201 .*"path":"/container/forcePullImage"`)
 	d.until("/v2/apps/unique", `"tasksHealthy":2,.*"deployments":\[\]`)
 
-	// A restart waits, instead of putting two tasks on an agent. Python's client fails on a field that it doesn't know.
+	// A restart waits, instead of putting two tasks on an agent. The Python client must get no extra fields, because it fails on them.
 	d.ask("POST /v2/apps/unique/restart", "", "200")
 	d.until("/v2/queue", `},"reason":"[^"]*limit of 1 per hostname`)
 	d.ask("GET /v2/queue", "", `200 .*"processedOffersSummary":{"reason":"[^"]*"},"since"`, "User-Agent", "python-requests/2.32.3")

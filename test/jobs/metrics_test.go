@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Names of teams and jobs reach only those who may know them, and each scheduler answers for itself.
+// Metrics show team and job names only to callers who may see them. Each scheduler serves its own metrics.
 func TestWhoGetsWhichMetrics(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

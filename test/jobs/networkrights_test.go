@@ -121,7 +121,8 @@ func frontDoorsAreForAdministrators(t *testing.T, s *sharedSite) {
 	}
 }
 
-// onlyTheSchedulerEntersAFrontDoor uses a job with a front door's task label, which runs without the network.
+// onlyTheSchedulerEntersAFrontDoor checks that the scheduler can update a front door's files, but a team member can't enter it.
+// The job only has a front door's task label, so that it can run without the cluster network.
 func onlyTheSchedulerEntersAFrontDoor(t *testing.T, s *sharedSite) {
 	says(t, s.onJob("operator", "run", "keys", fmt.Sprintf(`task {
 		command = "while sleep 0.1; do cat count; done"

@@ -87,7 +87,7 @@ func TestJobsHaveOwners(t *testing.T) {
 		t.Errorf("replacing one's own run: %s", r)
 	}
 	says(t, s.start("ci", "train", sleepingRun("")), 0, "warning: bob has started")
-	says(t, s.start("bob", "train", sleepingRun("")), 0) // the same job replaces nothing
+	says(t, s.start("bob", "train", sleepingRun("")), 0) // resubmitting the same job replaces nothing
 	says(t, s.as("alice", "job", "stop", "train"), 0, "warning: ci has started")
 	says(t, s.start("bob", "train", sleepingRun("")), 0)
 

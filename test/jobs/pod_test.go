@@ -126,7 +126,7 @@ func sitePod(dir string) string {
 func (d deployer) awaitPod(id, what string, good func(*marathon.PodStatus) bool) (s *marathon.PodStatus) {
 	d.t.Helper()
 	cluster.Eventually(d.t, "pod "+id+" has "+what, func() (err error) {
-		if err = cluster.GetJSON(d.address, "/v2/info", new(any)); err != nil { // the client gives up on a server that it has found down
+		if err = cluster.GetJSON(d.address, "/v2/info", new(any)); err != nil { // check first: the client won't retry a server that was down
 			return err
 		}
 		if s, err = d.PodStatus(id); err == nil && !good(s) {
@@ -197,7 +197,7 @@ func (d deployer) podLife() {
 	d.ask("GET /v2/pods/life::status", "", "404")
 }
 
-// deploymentOf returns the ID of the deployment that a change starts for a pod, and that can't end.
+// deploymentOf calls change, and returns the ID of the pod's new deployment. The change must start a deployment that can't finish.
 func (d deployer) deploymentOf(pod string, change func()) string {
 	change()
 	d.ask("GET /v2/deployments", "", `200 .*"action":"RestartPod","pod":"/`+pod)

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// awaitOutput runs a command until it prints all of some texts, and returns its result.
+// awaitOutput repeats a command until its output contains all the given texts, and returns its result.
 func awaitOutput(t *testing.T, run func() cluster.Result, texts ...string) (r cluster.Result) {
 	t.Helper()
 	cluster.Eventually(t, "the expected output", func() error {

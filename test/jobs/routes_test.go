@@ -38,7 +38,7 @@ const (
 
 func named(definition, name string) string { return strings.ReplaceAll(definition, "NAME", name) }
 
-// samples has a request for each route. DEPLOYMENT stands for the ID of one that is under way.
+// samples has a request for each route. DEPLOYMENT is a placeholder for the ID of a running deployment.
 var samples = []sample{
 	{"GET /metrics", ""},
 	{"GET /v1/members", ""},

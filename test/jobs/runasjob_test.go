@@ -60,7 +60,7 @@ func TestMembersRunCommandsAsJobs(t *testing.T) {
 	says(t, s.as("vera", "run", "--", "true"), 125, "don't let vera")
 	says(t, s.as("old", "run", "--", "true"), 125, "can't run the task as a job", "register_framework")
 
-	// An administrator's command is a job only if it has to be.
+	// For an administrator, `mezzo run` creates a job only if the flags require one.
 	dir := filepath.Dir(cluster.Write(t, t.TempDir(), "word", "uploaded"))
 	says(t, s.as("operator", "run", "--user", "nobody", "--", `echo "job=$MEZZO_JOB."`), 0, "job=.")
 	says(t, s.as("operator", "run", "--team", "shop", "--upload", dir, "--", `echo "$(cat word) in $MEZZO_JOB"`), 0, "uploaded in echo-")

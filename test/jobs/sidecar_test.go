@@ -54,7 +54,8 @@ func TestInitStepsAndSidecars(t *testing.T) {
 		task {;  command = "exec sleep 1000";  }
 		task "proxy" {;  lifecycle = "sidecar";  command = "sleep 0.3; exit 4";  }`), 1, "sidecar proxy: ", "status 4")
 
-	// The scheduler dies during an init step, and finds the same instance serving. Its sidecar decides when it's ready.
+	// The scheduler is killed during an init step, and keeps the same instance after it restarts.
+	// The instance isn't ready until its sidecar is healthy.
 	dir := t.TempDir()
 	must(t, os.Chmod(dir, 0o777))
 	must(t, os.Chmod(filepath.Dir(dir), 0o755))
@@ -105,7 +106,7 @@ func TestCustomAndRevocableResources(t *testing.T) {
 	u.serving("licensed", 1)
 	waits("licensed", "without 2 licenses free")
 
-	// That leaves too few ordinary CPUs, so the batch job can only run on borrowed ones.
+	// This job leaves too few ordinary CPUs, so the batch job can only run on borrowed ones.
 	says(t, u.run("idle", `task {;  command = "exec sleep 1000";  cpus = 2.5;  }`, "--detach"), 0)
 	u.await("borrower", "it succeeds", func(s api.Status) bool { return s.LastRun().Phase == job.Succeeded })
 }

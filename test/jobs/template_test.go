@@ -151,7 +151,7 @@ func (s templateSite) unsignaled() func(want any) {
 func TestTemplates(t *testing.T) {
 	t.Parallel()
 	s := newTemplateSite(t)
-	// This shell stays, and the signal would end it.
+	// The shell remains httpd's parent, and SIGHUP would kill the shell.
 	const proxy = `command = "busybox httpd -f -p $PORT -h . -c proxy.conf; echo ended";  port "http" {}`
 	s.frontend("shell", proxy, "proxy.conf", "signal")
 	s.notes("shell", "it waits until its template works: proxy.conf:1,")
@@ -204,7 +204,7 @@ func TestTemplates(t *testing.T) {
 	lists("")
 }
 
-// Tasks of runc and crun get new files and their signal without being replaced, also from the next agent.
+// Tasks in runc and crun get new files and the reload signal without being replaced, even after the agent restarts.
 func TestTemplatesInOtherRuntimes(t *testing.T) {
 	t.Parallel()
 	s := newTemplateSite(t, "runc", "crun")
@@ -286,7 +286,7 @@ func TestReplacedFilesAreWhole(t *testing.T) {
 	says(t, s.exec(id, jobproto.ReplaceFiles, "SIGNAL", "/etc/f", "first\n"), 1, "there is no signal")
 }
 
-// mountsBeneath reports whether the kernel is Linux 6.5 or later. Older ones keep the files that were replaced.
+// mountsBeneath reports whether the kernel is Linux 6.5 or later. On older kernels, each replaced file leaves a mount behind.
 func mountsBeneath(t *testing.T) bool {
 	var system unix.Utsname
 	var major, minor int

@@ -131,7 +131,7 @@ func TestUploads(t *testing.T) {
 	for _, s := range []*cluster.Jobs{second, third} {
 		var health map[string]bool
 		if must(t, newUser(t, logins["ml"], s).client.Get(t.Context(), "/health", &health)); !health["leader"] {
-			must(t, os.WriteFile(filepath.Join(s.DataDir, "uploads", "shop"), nil, 0o600)) // it can't make the team's folder
+			must(t, os.WriteFile(filepath.Join(s.DataDir, "uploads", "shop"), nil, 0o600)) // a file here blocks the team's folder
 		}
 	}
 	says(t, shop.mezzo("job", "run", p.job("site", "", `command = "true";  upload "app.conf" {}`)), 1, "2 schedulers must have the upload, but only 1")

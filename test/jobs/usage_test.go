@@ -33,7 +33,7 @@ func (u *user) cpuSeconds(name string) (used float64, until time.Time) {
 	return used, report.Until
 }
 
-// The reference is the master's record of when the tasks ran.
+// The test compares the scheduler's usage figures with the master's record of when the tasks ran.
 func TestJobUsageSurvivesFailovers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{NoAuthorizer: true})

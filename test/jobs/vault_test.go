@@ -85,7 +85,7 @@ func TestVault(t *testing.T) {
 	s.eachTeamReadsOnlyItsOwn("first")
 	says(t, s.read("bob", "climbs", "ml/../web/db", len(webPassword)), 1, "must be a path below secret/")
 
-	// Vault has already seen the key that follows one rotation, but not the one after that.
+	// Rotate twice. Vault has already cached the next key, so only the second rotation makes it fetch the keys again.
 	says(t, s.as("operator", "identity", "rotate"), 0)
 	says(t, s.as("operator", "identity", "rotate"), 0)
 	s.eachTeamReadsOnlyItsOwn("rotated")

@@ -66,7 +66,7 @@ func TestVolumeIsUpdatedOnlyWithSync(t *testing.T) {
 	}
 }
 
-// A volume follows its upload until a task writes to it. That holds for a folder and for a single file, with both runtimes.
+// A volume stays in sync with its upload until a task writes to it. That holds for a folder and a single file, in both runtimes.
 func TestVolumeFollowsItsUpload(t *testing.T) {
 	t.Parallel()
 	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})

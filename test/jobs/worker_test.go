@@ -105,7 +105,7 @@ func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
 	stopPool(guest, scheduler, file)
 }
 
-// stopPool stops the running workers a, b and c with their head, and then new ones with their group.
+// stopPool checks that stopping the head job stops the workers a, b and c, and that stopping the whole group stops new workers.
 func stopPool(guest *user, scheduler *cluster.Jobs, file string) {
 	t := guest.t
 	says(t, guest.mezzo("job", "stop", "--detach", "pool/head"), 0)

@@ -81,7 +81,7 @@ func (c *issuing) mustRefuse(r hosttest.TokenRequest, reason string) {
 	}
 }
 
-// verifier returns a service that has never fetched the keys.
+// verifier returns a new token verifier, which hasn't fetched any keys yet.
 func (c *issuing) verifier() *oidc.IDTokenVerifier {
 	c.T.Helper()
 	provider, err := oidc.NewProvider(c.T.Context(), "http://"+c.Address)
@@ -209,7 +209,7 @@ func TestRefusedTokens(t *testing.T) {
 	f.Await("elsewhere", mesos.TaskState_TASK_STARTING)
 	c.token(c.request("ends", "vault"))
 	c.agent.finish(f, "ends")
-	f.Await("ends", mesos.TaskState_TASK_FINISHED) // the master keeps it, because the framework doesn't acknowledge
+	f.Await("ends", mesos.TaskState_TASK_FINISHED) // the master keeps the task, because the framework doesn't acknowledge the update
 
 	c.mustRefuse(c.request("elsewhere", "vault"), "no master has launched it on this agent")
 	c.mustRefuse(c.request("ends", "vault"), "it has ended")
@@ -233,7 +233,7 @@ func TestRefusedTokens(t *testing.T) {
 	c.mustRefuse(c.executorRequest("invented"), "no master has launched it")
 }
 
-// Services can get the keys from any master that lives, and keys rotate by themselves.
+// Services can get the keys from any running master, and keys rotate automatically.
 func TestEveryMasterPublishesKeys(t *testing.T) {
 	t.Parallel()
 	c, all := cluster.StartThreeMasters(t, cluster.Site{NoIsolator: true, Master: `identity_key_lifetime = "5s"`})

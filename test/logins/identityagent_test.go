@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// posingAgent takes tasks without running them, and asks for whatever tokens a test likes.
+// posingAgent is a fake agent. It accepts tasks without running them, and requests whatever tokens a test tells it to.
 type posingAgent struct {
 	t      *testing.T
 	client *hosttest.LinkClient
@@ -138,7 +138,7 @@ func (a *posingAgent) finish(f *cluster.Framework, task string) {
 	}}})
 }
 
-// ask returns the master's decision. Like a real agent, it tries again after all other errors.
+// ask requests a token, and returns it or the master's refusal. Like a real agent, it retries after any other error.
 func (a *posingAgent) ask(r hosttest.TokenRequest) (token string, refusal error) {
 	a.t.Helper()
 	cluster.Eventually(a.t, "the master decides about a token", func() error {

@@ -88,7 +88,7 @@ func TestLogin(t *testing.T) {
 	expect(t, p.run("whoami"), 0, "alice")
 }
 
-// otherCluster checks that a saved secret reaches no server of another cluster.
+// otherCluster checks that a saved secret is never sent to another cluster's server.
 func otherCluster(t *testing.T, p person) {
 	t.Helper()
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -40,7 +40,7 @@ func addUser(t *testing.T, c *cluster.Cluster, name string, flags ...string) clu
 	return cluster.Login{Principal: name, Secret: strings.TrimSpace(r.Stdout)}
 }
 
-// expect checks a command's exit status, and that it says something.
+// expect checks a command's exit status, and that its output contains says.
 func expect(t *testing.T, r cluster.Result, status int, says string) {
 	t.Helper()
 	if r.Status != status || !strings.Contains(r.Stdout+r.Stderr, says) {

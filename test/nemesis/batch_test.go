@@ -148,7 +148,7 @@ func (g *gang) whole(ctx context.Context, _ time.Duration) error {
 // finish returns an error until the shop's latest job that takes its resources back has succeeded.
 func (g *gang) finish(ctx context.Context) error {
 	if g.succeeded(0, "reclaims") != nil {
-		return nil // the game was too short
+		return nil // the game ended before any reclaim job was submitted
 	}
 	s, err := g.members[shop].status(ctx, "reclaim")
 	if err == nil && s.Runs[len(s.Runs)-1].Phase != job.Succeeded {

@@ -38,8 +38,8 @@ import (
 // timeout would get the framework removed.
 const leastValue = 1_000_000
 
-// changes keeps changing a job, a secret, the users, the policies and two frameworks. Each is a register. Every request goes to a random
-// master or scheduler.
+// changes keeps changing a job, a secret, the users, the policies and two frameworks. The test treats each as a register: a single
+// value that clients read and write. Every request goes to a random master or scheduler.
 type changes struct {
 	*game
 
@@ -226,7 +226,7 @@ func (c *changes) swapUser(ctx context.Context) error {
 		data, err := json.Marshal(logins)
 		return old, data, err
 	})
-	if err == nil && signedIn { // otherwise, a refusal would prove nothing
+	if err == nil && signedIn { // if the user couldn't sign in before, a refusal would prove nothing
 		c.removed.Store(removed)
 	}
 	return err

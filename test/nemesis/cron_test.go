@@ -16,7 +16,7 @@ import (
 // cronPeriod is the schedule in testdata/tick.hcl.
 const cronPeriod = 10 * time.Second
 
-// cron is a job with a schedule. Its tasks say that they run, and the scheduler says to which run each belongs.
+// cron is a job with a schedule. Its tasks report when they run, and the scheduler reports which run each task belongs to.
 type cron struct {
 	*game
 

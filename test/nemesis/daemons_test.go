@@ -37,7 +37,7 @@ func (d *daemons) whole(ctx context.Context, _ time.Duration) error {
 	return err
 }
 
-// mastersWhole returns an error unless all masters are healthy, and have the leader's registry.
+// mastersWhole returns an error unless all masters are healthy, and have caught up with the leader's registry.
 func (d *daemons) mastersWhole(ctx context.Context) error {
 	var before, after []hosttest.RaftMember
 	if err := d.admin.get(ctx, anyMaster(), "/masters", &before); err != nil {
@@ -97,7 +97,7 @@ var (
 	exitLine = regexp.MustCompile(`Restarting the (?:master|agent) \(exit status.*`)
 )
 
-// judge reads the logs, but not too often, because they grow.
+// judge checks the daemons' logs. It reads them at most every 30 seconds, because they get large.
 func (d *daemons) judge() {
 	if d.now() > d.judged+30*time.Second {
 		d.judged = d.now()

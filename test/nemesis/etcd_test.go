@@ -44,7 +44,7 @@ func (e *etcd) start() {
 	e.client(e.keepUpdating)
 }
 
-// call sends a request to all machines, and returns the first answer. Only a member that is part of a quorum gives one.
+// call sends a request to all machines, and returns the first response. Only members that are part of a quorum respond.
 func (e *etcd) call(ctx context.Context, path string, keys etcdRange) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -97,7 +97,7 @@ func (e *etcd) keepUpdating(ctx context.Context) {
 	}
 }
 
-// judge excuses an outage if a machine got sick during an update, because that can leave only one member.
+// judge excuses an outage if a fault hit a machine during an update, because that can leave only one etcd member running.
 func (e *etcd) judge() {
 	e.judgeOutages(etcdLane, func(s sickness) bool {
 		struck := period{s.from, s.from}

@@ -45,14 +45,14 @@ type game struct {
 
 	workloads []workload
 	database  *database
-	// records is the server to which tasks say what they do.
+	// records handles the HTTP requests in which tasks report what they do.
 	records *http.ServeMux
-	// sicknesses are the periods in which at most one machine was sick. harms are the periods in which a fault could end a
-	// machine's tasks. absences are the periods in which a machine had left the cluster.
+	// sicknesses are the periods with a single fault that affected at most one machine. harms are the periods in which a fault
+	// could end a machine's tasks. absences are the periods in which a machine had left the cluster.
 	sicknesses, harms, absences []sickness
 	// tunnelCuts has the times at which a machine lost only its tunnel.
 	tunnelCuts []time.Duration
-	// wanted is a rule whose breach ends the game early. It may be empty.
+	// wanted is a rule that ends the game early if it's broken. It may be empty.
 	wanted rule
 	// stopping is closed when clients should stop starting new work. done is closed when they must exit.
 	stopping, done chan struct{}
@@ -127,8 +127,8 @@ func (g *game) client(run func(ctx context.Context)) {
 	})
 }
 
-// repeat starts a client that makes a request again and again, and notes the results in a lane. It doesn't pause for long after a
-// failure, or when faults end, so that the test soon sees that the cluster has recovered.
+// repeat starts a client that repeats a request, and records the results in the given lane of the timeline. It shortens its pause
+// after a failure, or when faults end, so that the test soon sees that the cluster has recovered.
 func (g *game) repeat(lane string, pause time.Duration, request func(ctx context.Context) error) {
 	g.client(func(ctx context.Context) {
 		for {
