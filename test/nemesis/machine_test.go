@@ -40,7 +40,8 @@ type machine struct {
 	member bool
 }
 
-// bootScript runs as a machine's first process. Without noauto_da_alloc, ext4 would make up for some missing syncs.
+// bootScript runs as a machine's first process. It mounts the disk with noauto_da_alloc, because ext4 would otherwise
+// flush some files on its own and hide a missing fsync.
 const bootScript = `
 mount -t proc proc /proc
 mount -t tmpfs -o mode=755 tmpfs /run
@@ -102,7 +103,7 @@ func removeCgroups(path string) {
 	_ = exec.Command("find", append(roots, "-depth", "-type", "d", "-delete")...).Run() // some roots don't exist
 }
 
-// dropWrites makes the disk forget all that wasn't synced, and refuse further writes.
+// dropWrites makes the disk lose everything that wasn't synced, and refuse further writes.
 func (m *machine) dropWrites() { m.onDisk("xfs_io -x -c shutdown /var/lib") }
 
 // onDisk is like do, but first checks that /var/lib is the machine's own disk. Use it for scripts that would damage any other disk.
@@ -144,7 +145,7 @@ func (m *machine) read(file string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// log returns the output of the master, agent, jobs, or of the command that runs them.
+// log returns the output of a daemon ("master", "agent" or "jobs"), or of the command that runs the daemons ("command").
 func (m *machine) log(name string) string {
 	text, _ := os.ReadFile(filepath.Join(m.logs, name+".log")) // not every machine has every daemon
 	return string(text)
@@ -191,7 +192,7 @@ func (m *machine) signalAll(signal string) {
 	}
 }
 
-// killDaemon kills the master, agent or jobs, if the machine runs it.
+// killDaemon kills the named daemon ("master", "agent" or "jobs"), if the machine runs it.
 func (m *machine) killDaemon(name string) {
 	if m.first != nil {
 		_, _ = m.try("kill -KILL $(cat $dir/%s.pid)", name) // another fault may have ended it

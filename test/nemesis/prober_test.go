@@ -63,7 +63,8 @@ func (p *probers) next(w http.ResponseWriter, r *http.Request) {
 
 func (p *probers) judge() {}
 
-// whole also makes sure that the probers can reach anything at all.
+// whole checks that all probers are serving, and that each team has reached its own probers. Without that check, a
+// dead network would pass as isolation.
 func (p *probers) whole(ctx context.Context, since time.Duration) error {
 	for team, member := range p.members {
 		if err := errors.Join(p.succeeded(since, proberLane(team)), serving(ctx, member, "prober", machines)); err != nil {

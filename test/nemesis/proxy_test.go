@@ -62,7 +62,8 @@ func (p *proxies) start() {
 	}
 }
 
-// judge excuses a broken tunnel: the instances behind it are still ready, so their addresses don't move.
+// judge reports the proxies' long outages. It excuses those caused by a fault on the proxy's own machine or by a broken
+// tunnel. The instances behind a broken tunnel are still ready, so their addresses don't move.
 func (p *proxies) judge() {
 	for n := 1; n <= machines; n++ {
 		p.judgeOutages(proxyLane(n), func(s sickness) bool {

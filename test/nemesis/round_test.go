@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// recoveryTime is how long after the end of all faults everything must be at full strength.
+// recoveryTime is how long the workloads have to return to full strength after all faults have ended.
 const recoveryTime = 2 * time.Minute
 
 // forever is the end of a period that hasn't ended yet.
@@ -103,7 +103,7 @@ func endPeriods(all []sickness, at time.Duration) {
 	}
 }
 
-// awaitStrength waits until all workloads are whole at the same time, and reports whether the game can go on.
+// awaitStrength waits until all workloads are at full strength at the same time. It reports whether the game can go on.
 func (g *game) awaitStrength(repaired time.Duration) bool {
 	return g.await("full strength", repaired, func(w workload) error { return w.whole(g.t.Context(), repaired) })
 }
@@ -128,7 +128,7 @@ func (g *game) await(what string, repaired time.Duration, check func(workload) e
 	return false
 }
 
-// firstError stops at the first workload that fails a check, because the later ones cost more to ask.
+// firstError returns the error of the first workload that fails check. It skips the rest, which are more expensive to check.
 func (g *game) firstError(check func(workload) error) error {
 	for _, w := range g.workloads {
 		if err := check(w); err != nil {

@@ -35,7 +35,7 @@ func machineNamed(host string) (n int) {
 	return n
 }
 
-// leadingMaster returns the leader's machine. If an earlier fault hides it, it returns any master's.
+// leadingMaster returns the leading master's machine. If an earlier fault keeps it from finding the leader, it picks any master.
 func (g *game) leadingMaster(dice int) int {
 	var members []hosttest.RaftMember
 	_ = g.admin.get(g.t.Context(), anyMaster(), "/masters", &members)

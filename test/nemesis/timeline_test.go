@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// timeline has all that happens in a game. Each kind of request, and each machine's faults, have a lane. It's safe for concurrent use.
+// timeline records everything that happens in a game. It groups events into lanes, which are the rows of its picture: one
+// for each kind of request, and one for each machine's faults. It's safe for concurrent use.
 type timeline struct {
 	began time.Time
 
@@ -79,7 +80,7 @@ func (l *timeline) succeeded(since time.Duration, lanes ...string) error {
 	return nil
 }
 
-// The picture's measures, in pixels.
+// The picture's dimensions, in pixels.
 const (
 	labelWidth  = 170
 	laneHeight  = 20

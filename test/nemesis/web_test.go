@@ -87,7 +87,7 @@ func (w *web) keepDeploying(ctx context.Context) {
 	}
 }
 
-// watchStatus asks `mezzo status` for as long as any clients have failed for too long.
+// watchStatus runs `mezzo status` repeatedly while any clients are in an outage that has lasted too long.
 func (w *web) watchStatus(ctx context.Context) {
 	for w.pause(2 * time.Second) {
 		if w.failing(w.now()) {
@@ -150,7 +150,7 @@ func (w *web) judgeLane(lane string, door, data int) {
 	all, _ := outages(w.events(lane))
 	for _, o := range all {
 		if affects(w.absences, door, o) {
-			continue // the operator has taken this door out, so the cluster doesn't owe it anything
+			continue // the operator removed this front door on purpose, so the outage doesn't count
 		}
 		for _, answer := range w.events(statusLane) {
 			if answer.problem == "" && answer.from >= o.from+outageLimit && failedAround(w.events(lane), answer.period, o) {
@@ -161,7 +161,8 @@ func (w *web) judgeLane(lane string, door, data int) {
 	}
 }
 
-// judgeOutages reports a lane's long outages while one machine was sick, unless that sickness excuses them.
+// judgeOutages reports each outage in a lane that overlaps a fault, or the recovery from it, for longer than outageLimit.
+// It ignores the faults for which excuses returns true.
 func (g *game) judgeOutages(lane string, excuses func(sickness) bool) {
 	all, _ := outages(g.events(lane))
 	for _, o := range all {
@@ -173,7 +174,7 @@ func (g *game) judgeOutages(lane string, excuses func(sickness) bool) {
 	}
 }
 
-// served returns an error unless a lane's clients have succeeded since a time, and their last outage is over.
+// served returns an error unless a lane's clients have succeeded since the given time, and their last outage is over.
 func (g *game) served(lane string, since time.Duration) error {
 	if _, open := outages(g.events(lane)); open {
 		return fmt.Errorf("%s still fail", lane)

@@ -36,7 +36,8 @@ func TestNamesOnBridges(t *testing.T) {
 		`^far: wget: bad address`, `^near: shop/near$`, `^app: shop/near$`, `^routed: d$`)
 }
 
-// Jobs with an image reach each other by name and port, with or without a port block, and also while their usual DNS server or the scheduler is silent.
+// Jobs with an image reach each other by name and port, with or without a port block. This works even while their usual
+// DNS server or the scheduler doesn't respond.
 func TestNamesOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

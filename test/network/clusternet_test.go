@@ -156,7 +156,8 @@ func awaitGreeting(t *testing.T, address, want string) {
 	})
 }
 
-// Containers of one principal talk to each other, whatever starts them, beside a CNI network.
+// Containers of the same principal reach each other, whichever runtime starts them. The agent also has a CNI network,
+// whose containers can't reach them.
 func TestClusterNetworkConnectsContainers(t *testing.T) { //nolint:paralleltest // see above
 	s := newSite(t)
 	s.bridge("blue", 241)
@@ -219,7 +220,8 @@ func TestClusterNetworkSurvivesKills(t *testing.T) { //nolint:paralleltest // se
 	f.Run(cluster.Shell("server", "busybox nc -ll -p 81 -e /bin/cat & "+greeter, on, publishing(31972, 80)))
 	awaitGreeting(t, "127.0.0.1:31972", "server.test")
 	server := clusterAddress(t, f, "server")
-	// The client asks the server's port 80 again and again, and has its port 81 echo the answers over one connection.
+	// The client keeps opening new connections to the server's port 80. It pipes the responses through one long-lived
+	// connection to port 81, which echoes them.
 	line := fmt.Sprintf(`while busybox nc -w 5 %s 80 </dev/null; do sleep 0.05; done | busybox nc %[1]s 81`, server)
 	f.Run(cluster.Shell("client", line, on))
 	used := map[netip.Addr]bool{server: true, clusterAddress(t, f, "client"): true}

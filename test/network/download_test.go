@@ -72,7 +72,7 @@ try() {
 }
 `
 
-// With the defaults of a new cluster, a download gets what its task would get, however the address is disguised.
+// With a new cluster's defaults, a download can reach only what its task can reach, no matter how the address is disguised.
 func TestDownloadsUseTheTasksNetwork(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), downloadPrelude+`
@@ -109,8 +109,8 @@ func TestDownloadsUseTheTasksNetwork(t *testing.T) {
 		`^own ports: web-only web-only$`, `^in a group: outside$`, `^on a bridge: outside$`)
 }
 
-// A pull reaches a forwarded port only if that is exposed to all teams, or the operator has named it. These servers have no images, so
-// a pull that gets through is told 404.
+// An image pull reaches a forwarded port only if the port is exposed to all teams, or the operator lists it in
+// insecure_registries. The test's servers have no images, so a pull that gets through fails with 404.
 func TestPullsStayOutOfForwardedPorts(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), downloadPrelude+`

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Two machines reject everything, as those of Oracle Cloud do. The commands that Mezzo prints make them work, also after the saved rules
-// are loaded again. A machine that leaves keeps only what its operator has added.
+// Two machines have firewalls that reject everything, like Oracle Cloud's. The commands that Mezzo prints fix that, and
+// the fix survives a reload of the saved rules. A machine that leaves the cluster keeps only its operator's rules.
 func TestMachinesThatRejectEverything(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), networkTraces+`
 		mkdir etc work; mount -t overlay overlay -o lowerdir=/etc,upperdir=etc,workdir=work /etc

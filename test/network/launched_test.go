@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// The leader vouches only for the principals whose tasks it has launched on the network, also after a failover.
+// The leader's "launched/" document lists only the principals whose tasks it launched on the network, even after a failover.
 func TestClusterNetworkLeaderVouchesForTasks(t *testing.T) { //nolint:paralleltest // it looks at all interfaces
 	c, _ := withClusterNetwork(t, `range = "10.249.0.0/16"`, nil)
 	on := joining(clusternet.Name)

@@ -219,7 +219,8 @@ func TestNamesBesideADNSServer(t *testing.T) {
 		stop`)
 }
 
-// nscd would ask the machine's servers. The scheduler's API and its names have the same address here, and share a TCP port.
+// Job names resolve even while nscd is running, although nscd itself would query the machine's DNS servers. Long answers
+// need TCP. Here the scheduler serves its API and DNS at the same address, so they share a TCP port.
 func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

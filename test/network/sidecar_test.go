@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// The tasks of an instance share its address on the network cluster, and each of them resolves names. A route reaches a sidecar's port.
+// An instance's tasks share its address on the "cluster" network, and each of them resolves names. A route reaches a sidecar's port.
 func TestSidecarsOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
 	shared := t.TempDir()

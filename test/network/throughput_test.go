@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// throughputScript starts a container on each of two machines, and gives the machines a second WireGuard device that Mezzo doesn't know.
-// Then it measures both ways in turns, because the machine's speed varies.
+// throughputScript starts a container on each of two machines, and gives the machines a second WireGuard device that Mezzo
+// doesn't manage. It alternates between measuring the two paths, because the host's speed varies.
 const throughputScript = `
 cluster 2
 for n in 1 2; do

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// The rules are in buf.yaml.
+// The protobuf files have no breaking changes since any release. buf.yaml defines what counts as breaking.
 func TestProtobuf(t *testing.T) {
 	t.Parallel()
 	for _, release := range recorded.Releases() {
@@ -20,7 +20,7 @@ func TestProtobuf(t *testing.T) {
 	}
 }
 
-// Only the SDK and host/client are promised to other Go modules.
+// The compatibility promise for Go APIs covers only the SDK and host/client.
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	// The SDK is loaded as a dependency of the main module, because that is how the build has compiled it.

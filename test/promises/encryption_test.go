@@ -55,7 +55,7 @@ func TestEncryptedJobStore(t *testing.T) {
 	})
 }
 
-// checkTeams fails the test unless a store has all that a plain backup has.
+// checkTeams fails the test unless the store contains all the team data in an unencrypted backup.
 func checkTeams(t *testing.T, o store.Options, backup []byte) {
 	t.Helper()
 	s, err := store.Open(o)

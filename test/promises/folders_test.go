@@ -116,7 +116,7 @@ func (s *site) fill() {
 	recorded.Must(t, os.Remove(siteDir+"/images/notes:latest.tar")) // from now on, only the agent's store has the image
 }
 
-// check starts the cluster and looks for all that fill has stored. Then it does so again, with the backups.
+// check starts the cluster and verifies everything that fill stored. It then restores the backups and checks again.
 func (s *site) check() {
 	t := s.T
 	id, err := os.ReadFile(dataDir + "/agent-id")

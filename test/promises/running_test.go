@@ -65,7 +65,7 @@ func addPrometheus(names recorded.Names, place, text string) {
 			}
 		} else if words[1] == "TYPE" && !strings.HasPrefix(words[2], "go_") {
 			names.Add(place, words[2]+"="+words[3])
-			// A more exact type keeps the promise, because queries find the same series.
+			// Also add the metric as untyped. Giving a metric a more exact type is compatible, because queries find the same series.
 			names.Add(place, words[2]+"=untyped")
 			if words[3] == "summary" {
 				names.Add(place, words[2]+"=gauge")

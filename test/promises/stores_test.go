@@ -132,7 +132,7 @@ func checkRecords(t *testing.T, values map[string][]byte, want []byte) {
 	recorded.Contains(t, got, want)
 }
 
-// The document beside a job store is its backup, which has to be restored, too.
+// Each recorded job store comes with its JSON backup. Today's code must both open the store and restore the backup.
 func TestJobStore(t *testing.T) {
 	t.Parallel()
 	recorded.Each(t, "job-store.tar.gz", func(t *testing.T, d recorded.Data) {

@@ -44,7 +44,7 @@ func scrape() (snapshots []string, prometheus string) {
 	daemon := mezzo("local", file)
 	daemon.Stderr = os.Stderr
 	check(daemon.Start())
-	defer func() { _, _ = daemon.Process.Signal(syscall.SIGTERM), daemon.Wait() }() // it has logged whatever went wrong
+	defer func() { _, _ = daemon.Process.Signal(syscall.SIGTERM), daemon.Wait() }() // the daemon logs its own errors
 	out, err := mezzo("wait", "--master", addresses[0]).CombinedOutput()
 	require(err == nil, "wait for the cluster: %s", out)
 
@@ -67,7 +67,7 @@ func scrape() (snapshots []string, prometheus string) {
 func freeAddresses() (all [2]string) {
 	for i := range all {
 		l := must(net.Listen("tcp", "127.0.0.1:0"))
-		defer l.Close() // only at the end, so that the ports differ
+		defer l.Close() // keep every listener open until we return, so the ports differ
 		all[i] = l.Addr().String()
 	}
 	return all

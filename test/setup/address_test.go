@@ -111,7 +111,7 @@ func TestMachinesDNSServers(t *testing.T) {
 		`Address: 10\.7\.0\.1$`)
 }
 
-// VPNs keep their routes in tables of their own.
+// VPNs keep their routes in separate routing tables, so init must check those tables for overlaps too.
 func TestRangeAvoidsOtherRoutingTables(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`

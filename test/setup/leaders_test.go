@@ -63,8 +63,8 @@ func TestLeadersMachineDies(t *testing.T) { //nolint:paralleltest // it measures
 	t.Log(out)
 }
 
-// A leader that can't reach the masters hands over, but only to a scheduler that can. The next leader can't connect to the instances on other
-// machines, and leaves them in service.
+// A leading scheduler that can't reach the masters hands over leadership, but only to a scheduler that can reach them. The
+// new leader can't connect to the instances on other machines, but keeps them in service.
 func TestSchedulerCutOffFromMasters(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, t.TempDir(), leadersPrelude+`
 		elections() { for n in 1 2 3; do on $n cat $dir/logs/jobs.log; done | grep -c 'this scheduler is the leader'; }

@@ -15,7 +15,8 @@ chmod +x builder
 export MEZZO_BUILDER=$PWD/builder
 `
 
-// An agent on another machine pulls a team's image from the scheduler, with the cluster's CA. Another team gets nothing of it there.
+// An agent on another machine pulls a team's image from the scheduler, using the cluster's CA. Another team can't use the
+// image, even on that agent.
 func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), builderPrelude+`
@@ -57,7 +58,8 @@ func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 		`from the job schedulers \[https://10\.7\.0\.1:5055\]`, `^restarted from the cache$`)
 }
 
-// Each pull starts at a scheduler of the agent's choice, so several images make it likely that one starts at the machine that is off.
+// Images can still be pulled while one scheduler's machine is off. The agent chooses which scheduler to try first, so the
+// test pulls several images to make it likely that one pull tries that machine.
 func TestImagesOutliveASchedulersMachine(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, t.TempDir(), builderPrelude+`
 		cluster 1

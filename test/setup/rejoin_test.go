@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// A machine that leaves names its local volumes. They come back when it joins the same cluster, and no other cluster gets them.
+// When a machine leaves the cluster, the command lists its local volumes. The volumes come back when the machine rejoins
+// the same cluster, and no other cluster gets them.
 func TestClusterReturnsVolumes(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2

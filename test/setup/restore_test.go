@@ -206,8 +206,8 @@ func TestClusterRestoreBadInput(t *testing.T) {
 		`killed with .*preparing`, `killed with .*starting`, `^secret-text uploaded-text on m5$`, `daemons are running again`)
 }
 
-// The parts of a cluster's backup can be restored in place. Separate backups of the registry and the jobs start on a new machine, with the
-// former configuration or at another address.
+// The registry and the jobs can each be restored in place from a cluster backup. Their separate backups can be restored on
+// a new machine, either with the old configuration or at another address.
 func TestClusterRestoredFromParts(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), restorePrelude+`
 		cluster 1; teams shop; run_reader

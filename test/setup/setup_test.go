@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// One command gives a secure cluster whose administrator can run tasks and jobs. It starts the same cluster again, with the same tasks.
+// One command creates a secure cluster whose administrator can run tasks and jobs. Running the command again restarts the
+// same cluster, with the same tasks.
 func TestClusterInit(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
@@ -43,8 +44,9 @@ func TestClusterInit(t *testing.T) {
 		`daemons are running again`, `It has these local volumes: data`, `/old-.*/volumes/data`)
 }
 
-// Five machines get three masters, two more agents, two teams and a service of each, with few commands and one file besides the jobs.
-// A removed user stays out after a failover. Masters leave, dead or alive, and both Raft groups shrink.
+// A few commands set up five machines: three masters, two more agents, and two teams with one service each. Only one file
+// is needed besides the jobs. A removed user stays locked out after a failover. Both dead and live masters can be removed,
+// and both Raft groups shrink.
 func TestFiveMachines(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		for n in 1 2 3 4 5; do boot $n; done
@@ -226,7 +228,7 @@ func TestClusterBadInput(t *testing.T) {
 		`belongs to no cluster. Nothing changed`, `m2 leaves the cluster, with the agent \S+ \(unreachable\)`)
 }
 
-// init and join are killed at ever later moments, and then repeated. The single-use token is enough for all attempts.
+// init and join are killed a little later on each attempt, and then run again. One single-use token covers all attempts.
 func TestClusterKilledHalfway(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2

@@ -69,7 +69,7 @@ func TestTrialLeavesNothingBehind(t *testing.T) {
 		`^ok +tunnel +it reaches a container on m2$`, `^warning +container +no container was tried: that needs an administrator's login`)
 }
 
-// Each blocked step is named, with the port to open. init and join still succeed, but doctor fails until the port is open.
+// The output names each blocked step and the port to open. init and join still succeed, but doctor fails until the port is open.
 func TestTrialNamesWhatIsBlocked(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), trialPrelude+`

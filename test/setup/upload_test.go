@@ -43,7 +43,8 @@ func TestUploadsReachOtherMachines(t *testing.T) {
 		`^10\.7\.0\.2 says one$`, `^10\.7\.0\.2 says two$`)
 }
 
-// Masters that join later get the uploads of stored jobs, so the first machine can go. One that can't store its copy shows in the status.
+// Masters that join later get copies of the stored jobs' uploads, so the first machine can be removed. `mezzo status`
+// reports a master that can't store its copy.
 func TestUploadsOutliveTheFirstMaster(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, t.TempDir(), `
 		cluster 1

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// awsStandIns prepare an empty checkout for the guide's commands, and print how those call aws and mezzo.
+// awsStandIns is a shell prelude that fakes the files and programs that the guide needs. The fake aws and mezzo print their arguments.
 const awsStandIns = `set -eu
 BUCKET=bucket AMI=ami-1 KEY_NAME=key SUBNET=subnet-1 SECURITY_GROUP=sg-1
 mkdir -p dist deploy/aws; touch dist/mezzo_1_{amd64,arm64}.deb deploy/aws/machine.yml
@@ -19,7 +19,8 @@ envsubst() { :; }
 ssh() { echo sha256:0; }
 `
 
-// The stand-in for EC2 in test/deployment accepts any address, and needs no key pair to log in.
+// The guide's EC2 commands pass a key pair, and use addresses that AWS doesn't reserve. The fake EC2 in test/deployment
+// can't check this, because it accepts any address and needs no key pair.
 func TestInstancesOnAWS(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(textOf(t, "docs/deployment.md"), "\n## AWS\n")

@@ -64,7 +64,7 @@ func checkBudget(t *testing.T, what string, n, budget int) {
 	}
 }
 
-// daemonLines counts the package daemon and all that it imports of ours, except for the SDK.
+// daemonLines counts the lines in package daemon and in all of our packages that it depends on, except for the SDK.
 func daemonLines(t *testing.T, sources map[string]source) (lines int) {
 	t.Helper()
 	for _, p := range list(t, "../..", "-deps", "./host/internal/daemon") {

@@ -125,7 +125,7 @@ func TestMentionedPagesExist(t *testing.T) {
 	}
 }
 
-// The README offers a few ways in, and leaves the rest to the index.
+// The README links to only a few pages, and leaves the rest to the manual's index.
 func TestReadmeHasFewLinks(t *testing.T) {
 	t.Parallel()
 	const maxLinks = 16

@@ -57,7 +57,7 @@ func TestPartsExist(t *testing.T) {
 	}
 }
 
-// TestEveryTestIsBuilt checks that no build constraint or further module hides a file of tests from scripts/test.
+// TestEveryTestIsBuilt checks that scripts/test doesn't miss a test file because of a build constraint or a separate module.
 func TestEveryTestIsBuilt(t *testing.T) {
 	t.Parallel()
 	vm := textOf(t, "scripts/cgroup2")

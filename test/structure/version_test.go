@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
-// All that a release ships has the version of the source.
+// The Python packages, the plugins and the changelog all use the version number in package version.
 func TestOneVersion(t *testing.T) {
 	t.Parallel()
 	number := regexp.QuoteMeta(version.Number())

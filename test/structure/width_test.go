@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxColumns is the limit of CONTRIBUTING.md for a new line of Go. A tab counts as one column.
+	// maxColumns is the width limit that CONTRIBUTING.md sets for new lines of Go. A tab counts as one column.
 	maxColumns = 140
 	// widthBaseline is the last commit without that limit. Its long lines may stay.
 	widthBaseline = "5cd6f0c8"

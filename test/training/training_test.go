@@ -41,7 +41,7 @@ func TestTraining(t *testing.T) {
 	}
 }
 
-// tutorial follows the tutorial. Its job has too many steps to finish during the test.
+// tutorial runs the tutorial's commands. The job has so many training steps that it can't finish during the test.
 func (s *site) tutorial(t *testing.T) {
 	s.reset(t)
 	s.follow(t, "Start the training")
@@ -71,7 +71,8 @@ func (s *site) tutorial(t *testing.T) {
 	checkLossFell(t, s.log(t, first[0]), s.log(t, s.gang(t, s.status(t).Ended)[0]))
 }
 
-// checkNobodyGetsIn tries a worker's port from the team's other worker, and as another principal from each network on both agents.
+// checkNobodyGetsIn checks that a worker's port is open to the team's other worker, but closed to another principal. It
+// tries that principal from each network on both agents.
 func (s *site) checkNobodyGetsIn(t *testing.T, worker, peer *job.Instance) {
 	t.Helper()
 	try := `timeout 20 bash -c ": </dev/tcp/` + worker.IP + `/29500" && echo open || echo closed`

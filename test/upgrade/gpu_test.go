@@ -16,8 +16,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// An agent of the release gains or keeps the attributes of its GPUs, except one that the operator has set. It keeps its ID and its task
-// without reconfiguration_policy, also while the plugin is down and when the plugin is rolled back.
+// An agent upgraded from the release gains or keeps its GPU attributes, but an attribute that the operator set isn't
+// overwritten. The agent keeps its ID and its task without reconfiguration_policy, even while the plugin is down or after
+// the plugin is rolled back.
 func TestAgentGainsGPUAttributes(t *testing.T) {
 	release := releaseBin(t)
 	d := nvml.Install(t, nvml.GPU{UUID: "GPU-0", Name: "Tesla T4"}, nvml.GPU{UUID: "GPU-1", Minor: 1, Name: "Tesla T4"})
@@ -57,7 +58,7 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 	f.End("holder", "STARTING RUNNING KILLED")
 }
 
-// gpuAttributes returns those of an agent's attributes that begin with gpu_.
+// gpuAttributes returns the agent's attributes whose names start with gpu_.
 func gpuAttributes(c *cluster.Cluster, id string) (all []string) {
 	c.T.Helper()
 	var agent struct {

@@ -134,7 +134,7 @@ func (j *jobs) update() {
 		t.Errorf("the jobs of %s saw %q, and see %q after an update", j.owner.Principal, j.views, now)
 	}
 	printed := counted(t, "the output of "+old, says(t, u.mezzo("logs", old)))
-	// The kill can come between the two writes.
+	// The task prints each number before it writes it to the volume. It can be killed in between, so the volume may be one short.
 	if kept := counted(t, "the local volume", says(t, u.mezzo("exec", db, "--", "cat", "/data/count1"))); kept != printed && kept != printed-1 {
 		t.Errorf("the local volume has %d of %d rows", kept, printed)
 	}

@@ -20,7 +20,7 @@ import (
 
 var (
 	operator = cluster.Login{Principal: "operator", Secret: "operator-secret"}
-	team     = cluster.Login{Principal: "web", Secret: "web-secret"} // the release's policies know it
+	team     = cluster.Login{Principal: "web", Secret: "web-secret"} // the release's policies define this team
 
 	plugins = []string{"allocator-drf", "authorizer-opa", "isolator-cgroups", "isolator-disk", "volume-local"}
 )
@@ -45,7 +45,7 @@ func startSite(t *testing.T) *site {
 	s := &site{Cluster: &cluster.Cluster{T: t, Dir: t.TempDir()}, release: releaseBin(t)}
 	s.Site = cluster.Site{Operator: operator, Plugins: filepath.Join(s.Dir, "plugins")}
 	s.configs = filepath.Join(recorded.Checkout(t, *releaseCommit, "configs"), "configs")
-	// Plugins have users of their own, who must get to the policies.
+	// Plugins run as separate users, which need access to the policy folder.
 	recorded.Must(t, os.Chmod(filepath.Dir(s.Dir), 0o755), os.Chmod(s.Dir, 0o755), os.Mkdir(s.Site.Plugins, 0o755),
 		os.CopyFS(filepath.Join(s.Dir, "policies"), os.DirFS(filepath.Join(s.configs, "policies"))))
 	var credentials []string

@@ -22,7 +22,7 @@ func counting(file string) string {
 	return `i=0; until [ -e $MESOS_SANDBOX/end ]; do i=$((i+1)); echo $i; echo $i >>` + file + `; sleep 0.2; done; exit 3`
 }
 
-// counted returns how far a text counts. It fails the test if a number is missing or repeated.
+// counted returns the last number in a text of the form 1, 2, 3 and so on. It fails the test if a number is missing or repeated.
 func counted(t *testing.T, what, text string) int {
 	t.Helper()
 	numbers := strings.Fields(text)
@@ -89,7 +89,7 @@ func (ts *tasks) onVolume(id, line string) {
 	ts.Operate(ts.OfferWith(volume), cluster.Launch(cluster.Shell(id, line, cluster.Using(volume))))
 }
 
-// follow subscribes with a new leader.
+// follow resubscribes the framework if the leader has changed or the subscription was closed.
 func (ts *tasks) follow() {
 	if ts.Address != ts.site.Address || ts.Closed() != nil {
 		ts.Address = ts.site.Address
@@ -137,7 +137,8 @@ func (ts *tasks) endUnwatched(a *cluster.Agent) []string {
 	return ids
 }
 
-// exited checks that a task has reported its exit status, and that none of its output is missing. It returns how far it has counted.
+// exited checks that a task has reported its exit status, and that none of its output is missing. It returns the last
+// number that the task printed.
 func (ts *tasks) exited(id string) int {
 	ts.T.Helper()
 	delete(ts.first, id)
@@ -165,7 +166,7 @@ func (ts *tasks) finish() {
 			user = "4321\n" // the image's USER, which the oldest release ignores
 		}
 		says(ts.T, u.mezzo("exec", id, "--", "id", "-u"), user)
-		u.mezzo("exec", id, "--", "sh", "-c", "touch $MESOS_SANDBOX/end") // the task may end first, and the session with it
+		u.mezzo("exec", id, "--", "sh", "-c", "touch $MESOS_SANDBOX/end") // may fail, because the task can exit first and end the session
 		if n := ts.exited(id); id == "persistent-entered" {
 			rows = n
 		}

@@ -141,7 +141,7 @@ func (u *upgrade) upgradeMasters() {
 	u.stage("the leader", func() { one(leader) })
 }
 
-// upgradeAgent also lets tasks end while no agent watches them.
+// upgradeAgent upgrades an agent. It ends some tasks while the agent is down, and checks that their exits are still reported.
 func (u *upgrade) upgradeAgent(a *cluster.Agent) {
 	u.stage(a.Name, func() {
 		var ended []string

@@ -84,7 +84,7 @@ func TestVolumesGetIDs(t *testing.T) {
 	f.End("copy", "STARTING RUNNING FINISHED")
 }
 
-// An agent of a release creates whatever volume is missing, so today's scheduler must look before it launches.
+// An agent from 0.2.0 creates any volume that's missing, so today's scheduler must check that a volume exists before a launch.
 func TestSchedulerChecksVolumesOnOldAgents(t *testing.T) {
 	if *releaseCommit != "58a4a171" {
 		t.Skip("the test is about the agents of 0.2.0")

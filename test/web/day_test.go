@@ -86,7 +86,7 @@ func (s *listedScene) installPrometheus(t *testing.T) {
 	})
 }
 
-// A member lands on the team's jobs, and a job's page says what happened last night.
+// After signing in, a team member first sees the team's jobs. A job's page shows what happened last night.
 func TestLastDay(t *testing.T) {
 	t.Parallel()
 	s := newListedSceneWith(t, func(c *cluster.Cluster) string { return c.Plugin("isolator", "cni", "") })

@@ -39,7 +39,7 @@ func followerOfTwo(c *cluster.Cluster, teams string) (follower *cluster.Jobs) {
 	return follower
 }
 
-// People sign in at a follower, in each of the master's ways.
+// People can sign in to a follower scheduler with each of the login methods that the master supports.
 func TestJobViewers(t *testing.T) {
 	t.Parallel()
 	s, dir := newTenants(t), t.TempDir()
@@ -65,7 +65,7 @@ team "shop" {
 		p.signIn(operator)
 		p.shows("infra/dns Idle", "Team ops")
 		p.click("Restart")
-		// On a busy machine, the schedulers may be electing a leader.
+		// Keep clicking until the restart succeeds, because on a busy machine the schedulers may be electing a leader.
 		p.until("%s.includes('version 2.') || document.querySelector('dialog .danger').click()", pageText)
 		p.click("Versions")
 		p.shows("Restarted by operator")
@@ -125,7 +125,7 @@ func (p *page) useToken(name string) {
 	p.press("Enter")
 }
 
-// Another port of the host is the same site, so the browser adds the cookie to its requests.
+// Browsers treat another port on the same host as the same site, so a page served there sends the cookie with its requests.
 func changeFromAnotherSite(p *page, s *cluster.Jobs) {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html><body>another site") }))
 	defer site.Close()

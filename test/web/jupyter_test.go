@@ -94,7 +94,7 @@ func TestJupyterLabInAWorkspace(t *testing.T) {
 
 // runCell opens a new notebook, and runs a cell that also writes to the home folder.
 func runCell(p *page, link string) {
-	p.do("Runtime.disable", fields{}) // JupyterLab logs errors without the internet
+	p.do("Runtime.disable", fields{}) // JupyterLab logs errors when it has no internet access
 	p.do("Log.disable", fields{})
 	p.do("Page.navigate", fields{"url": link})
 	const launcher = `document.querySelector('.jp-LauncherCard[data-category="Notebook"]')`
@@ -114,7 +114,7 @@ func awaitSlowly(p *page, expression string) {
 	p.t.Helper()
 	var isTrue bool
 	for deadline := time.Now().Add(3 * patience); !isTrue && time.Now().Before(deadline); time.Sleep(time.Second) {
-		_ = p.try("Boolean("+expression+")", &isTrue) // until reports an error that lasts
+		_ = p.try("Boolean("+expression+")", &isTrue) // if the error persists, p.until reports it below
 	}
 	p.until("%s", expression)
 }
@@ -124,7 +124,7 @@ func browserAtPipes(t *testing.T, dir string) *browser {
 	t.Helper()
 	pipe := func(name string) *os.File {
 		must(t, syscall.Mkfifo(filepath.Join(dir, name), 0o600))
-		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0) // this mode doesn't wait for the other end
+		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0) // with O_RDWR, opening a FIFO doesn't block
 		must(t, err)
 		t.Cleanup(func() { must(t, f.Close()) })
 		return f

@@ -50,7 +50,7 @@ team "shop" {
 }
 `
 	serve = "echo $MEZZO_JOB is up; touch ready; while :; do head -c 300000 /dev/zero | cksum >/dev/null; sleep 0.3; done"
-	// routed has no instances, because they would need the network cluster.
+	// routed has no instances, because they would need the "cluster" network.
 	routed = "count = 0\nroute { host = \"shop.example.com\" }"
 )
 

@@ -25,7 +25,7 @@ func TestQueuePage(t *testing.T) {
 	p.inspect("queue-frameworks")
 }
 
-// queue adds a job that has to wait for one with a timeout.
+// queue checks the queue page with a job that has to wait for a running job, which has a timeout.
 func (s *listedScene) queue(p *page) {
 	const batch = `{"name": %q, "type": "batch", "restart": {"timeout": "150m"}, "task": {"command": "exec sleep 1000", "port": [{"name": "p", "static": 31999}]}}`
 	s.submit(p.t, fmt.Sprintf(`{"jobs": [`+batch+`]}`, "today"))

@@ -20,7 +20,7 @@ const priced = `config {
   currency     = "USD"
 }`
 
-// recordedUsage checks the master's page, where jobs get the allocator's prices.
+// recordedUsage checks that the master's usage page shows the jobs' costs at the allocator's prices.
 func (s *listedScene) recordedUsage(p *page) {
 	const costs = `parseFloat(document.querySelector('tbody .number')?.innerText) > 0.1`
 	p.visit("/usage?by=framework", "jobs-shop", "Cost CPU-hours Memory GB-hours", "USD")

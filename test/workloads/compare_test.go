@@ -200,7 +200,7 @@ func probeLayers(t *testing.T) []v1.Layer {
 // fileCapability returns what `setcap NAME=ep` stores.
 func fileCapability(number int) string {
 	const revision2, effective = 0x02000000, 1
-	data, _ := binary.Append(nil, binary.LittleEndian, [5]uint32{revision2 | effective, 1 << number}) // fails only for other types
+	data, _ := binary.Append(nil, binary.LittleEndian, [5]uint32{revision2 | effective, 1 << number}) // can't fail for a fixed-size array
 	return string(data)
 }
 
@@ -234,7 +234,7 @@ func (c *comparison) stopSignal(t *testing.T) {
 	}
 }
 
-// The check passes while a file exists, if it has the image's user, working directory and environment.
+// The health check passes only while a file exists, and only if it runs with the image's user, working directory and environment.
 func (c *comparison) healthCheck(t *testing.T) {
 	image := c.push(t, v1.Config{
 		User: "app", WorkingDir: "/home/app", Env: []string{"FILE=well"},

@@ -68,7 +68,7 @@ address = "%[1]s/containerd.sock"`, dir))
 	return d
 }
 
-// try runs a command of `docker`.
+// try runs a `docker` command.
 func (d *docker) try(t *testing.T, args ...string) cluster.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer

@@ -72,7 +72,8 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 	db := &database{team: team, program: installed(t, "postgres/usr/lib/postgresql/*/bin/psql"), libraries: filepath.Dir(installed(t, "postgres/usr/lib/*/libpq.so.5"))}
 	db.query(t, fillArchive)
 
-	// An open connection keeps a server that gets SIGTERM from ending. A client that reconnects finds a new server at once.
+	// The pooled writer holds its connection open, which keeps PostgreSQL from exiting on SIGTERM. The reconnecting writer
+	// finds a new server right away.
 	writers := []*writer{db.startWriter(t, "pooled", 0), db.startWriter(t, "reconnecting", 10)}
 	for _, step := range []func(){
 		func() { team.run(t, job, "--set", "release=2") },

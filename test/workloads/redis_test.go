@@ -43,7 +43,7 @@ job "cache" {
   }
 }`
 
-// With its defaults, Redis saves a few keys only when it's asked to end.
+// By default, Redis doesn't save a handful of keys right away. They survive only if Redis gets to shut down cleanly.
 func TestRedisKeepsItsData(t *testing.T) {
 	team, job := startSite(t).member, fmt.Sprintf(redisJob, redisImage(t))
 	redis := func(want string, command ...string) {

@@ -107,13 +107,13 @@ func (s *site) showOutput(t *testing.T) {
 	}
 }
 
-// user uses a site with a login.
+// user is someone who is logged in to a site.
 type user struct {
 	login leader.Login // for the job scheduler
 	jobs  *api.Client
 }
 
-// try runs a command of `mezzo`.
+// try runs a `mezzo` command.
 func (u *user) try(t *testing.T, args ...string) cluster.Result {
 	t.Helper()
 	flags := []string{

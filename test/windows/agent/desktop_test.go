@@ -25,8 +25,8 @@ func printHeap() {
 	fmt.Fprintln(os.Stderr, size, "KB")
 }
 
-// The desktop of services has room for about 100 consoles, so tasks and checks run on a larger one. Ctrl-C reaches them there, also from
-// a later agent.
+// The desktop that Windows gives services has heap space for only about 100 consoles, so tasks and checks run on a desktop
+// with a larger heap. Ctrl-C still reaches them there, even after the agent restarts.
 func TestServiceDesktop(t *testing.T) {
 	t.Parallel()
 	r := start(t, cluster.Site{Service: true})

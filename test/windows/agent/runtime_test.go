@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// runtime waits until isolator-windows is ready, and its PID differs from before.
+// runtime waits until isolator-windows is ready with a PID other than before, and returns its process.
 func (r rig) runtime(before int) (found *cluster.Process) {
 	r.T.Helper()
 	cluster.Eventually(r.T, "the runtime is ready", func() error {

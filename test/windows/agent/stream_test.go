@@ -64,7 +64,8 @@ func TestMSYSPrints(t *testing.T) {
 	expect(t, "mezzo exec", r.c.Mezzo("exec", "git", "--", self, actArg, "msys", "visitor").Stdout, "visitor\n")
 }
 
-// What others append to a file isn't overwritten, and counts toward its size, before and after a rotation.
+// Text that other processes append to a task's output file isn't overwritten, and counts toward the file's size limit.
+// This holds both before and after a rotation.
 func TestOutputIsShared(t *testing.T) {
 	t.Parallel()
 	r, orders := start(t, cluster.Site{Agent: `max_output_size = "1MiB"`}), cluster.Folder(t)
@@ -88,7 +89,7 @@ func TestOutputIsShared(t *testing.T) {
 
 func appendTo(t *testing.T, path, text string) {
 	t.Helper()
-	root, err := os.OpenRoot(filepath.Dir(path)) // it shares the file as the agent does
+	root, err := os.OpenRoot(filepath.Dir(path)) // os.Root opens files with the same sharing mode as the agent
 	if err != nil {
 		t.Fatal(err)
 	}

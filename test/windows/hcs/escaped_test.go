@@ -82,7 +82,7 @@ func TestProgramWithSpaces(t *testing.T) {
 	r.run("one-item", alone, []string{actArg, "args", "d"}, `["d"]`)
 }
 
-// The agent gets ArgsEscaped for an image that was stored without it.
+// If an image's stored record lacks ArgsEscaped, the agent still finds out the value.
 func TestShellFormOfStoredImage(t *testing.T) {
 	t.Parallel()
 	r, image := startAgent(t), publishWith(t, v1.Config{ArgsEscaped: true, Cmd: []string{`cmd /S /C echo "a b"`}}, 17763, build)
