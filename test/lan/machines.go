@@ -55,8 +55,10 @@ eventually() {
 	echo "never: $1"; cat attempt; return 1
 }
 reset() { for n; do on $n mezzo cluster leave --dir $dir --force --yes >/dev/null; done; }
+# A script can redefine explain, to print more after a failure. It runs while the cluster is still up.
+explain() { :; }
 trap 'status=$?; set +e
-	[ $status = 0 ] || { tail -n 20 log*; for n in ${!first[@]}; do on $n sh -c "tail -n 5 $dir/logs/*"; done; }
+	[ $status = 0 ] || { explain; tail -n 20 log*; for n in ${!first[@]}; do on $n sh -c "tail -n 5 $dir/logs/*"; done; }
 	reset ${!first[@]}; exit $status' EXIT
 set -E; trap '[ "$FUNCNAME" ] || echo "line $LINENO has failed" >&2' ERR
 `

@@ -66,8 +66,6 @@ kill_raylet() {
 	for pid in $(pgrep -x raylet); do ! grep -qzx RAY_CLOUD_INSTANCE_ID=$1 /proc/$pid/environ || kill -KILL $pid; done
 }
 explain() { grep -h "Check failed" log-*; red job status ray/; red logs --both -n 15 ray/head; workers False; }
-# After a failure, explain runs before the trap that ends the cluster.
-eval "trap -- 'failed=\$?; [ \$failed = 0 ] || explain || true; (exit \$failed) && true'\;$(trap -p EXIT | cut -d' ' -f3-)"
 `
 
 // A client that reaches only the master submits a job.

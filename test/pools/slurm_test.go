@@ -31,13 +31,12 @@ s() { red exec $head -- "$@"; }
 head -c 48 /dev/urandom | base64 | red job secret set slurm-munge-key
 install_slurm() { red install slurm --yes --set mem=512 --set max_workers=3 --set drain_timeout=10 $volume "$@" >installed; }
 submit() { s sbatch --parsable "$@"; }
-job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt || { explain; return 1; }; }
+job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
 no_workers() {
 	eventually "red job status >jobs && ! grep -v stopped jobs | grep dispatch- && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"
 }
 explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; red logs --stderr ${head%head}worker | tail -n 60; tail work/*; }
-trap '[ "$FUNCNAME" ] || { echo "line $LINENO has failed"; explain || true; } >&2' ERR
 `
 
 // Slurm's commands work from no nodes on, for a team without any rights. A shared folder needs its own user.
