@@ -85,7 +85,7 @@ func (f *Filter) Limitation() error {
 func CheckKernel() error {
 	return kernel.OnOwnThread(func() error {
 		if unix.Unshare(unix.CLONE_NEWNET) != nil {
-			return nil //nolint:nilerr // the kernel can't be checked without a namespace
+			return nil //nolint:nilerr // the kernel can't be checked without a namespace; the plugin reports that failure elsewhere
 		}
 		t := newTable("probe")
 		defer t.close()

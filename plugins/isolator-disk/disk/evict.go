@@ -95,7 +95,7 @@ func (e *evictor) step(ctx context.Context) {
 		}
 		users := e.survey(ctx, s.kind, folder)
 		now := e.supplies(folder)[s.kind]
-		if !now.short() || now.free > s.free+s.least() { // enough was freed during the survey, so don't evict yet
+		if !now.short() || now.free > s.free+s.least() { // the shortage is over, or something is being deleted, so don't evict yet
 			continue
 		}
 		worst := choose(now, users)

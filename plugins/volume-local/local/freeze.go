@@ -48,7 +48,7 @@ func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 		return nil, err
 	}
 	const script = `trap '' HUP INT TERM; read -r _ || exec "$0" --unfreeze /proc/self/fd/3`
-	guard := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", script, fsfreeze.Path) //nolint:gosec // the script is a constant
+	guard := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", script, fsfreeze.Path) //nolint:gosec // fixed script and tool
 	guard.ExtraFiles = []*os.File{top}
 	guard.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // leave the plugin's process group, which the agent kills
 	input, err := guard.StdinPipe()

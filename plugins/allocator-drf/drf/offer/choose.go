@@ -48,7 +48,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 			s.run()
 		}
 	}
-	if s.askedAll && first { // only the first search resets wasted time, because later ones offer just the leftovers
+	if s.askedAll && first { // only the first search resets the time toward MaxRound: later ones offer just the leftovers
 		ag.Forgive(now)
 	}
 	return s.client, s.offer, s.borrowed
