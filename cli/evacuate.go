@@ -141,7 +141,7 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 	e.deadline = time.Now().Add(timeout)
 	defer e.removeWindow(ctx)
 	if err := e.announce(ctx, s); refused(err) {
-		if s.needsWindow() { // without a window, say nothing: DRAIN_AGENT will fail with the same error
+		if s.needsWindow() { // if no window is needed, say nothing: DRAIN_AGENT will fail with the same error
 			e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
 		}
 		return nil

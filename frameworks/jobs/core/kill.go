@@ -19,7 +19,7 @@ func (c *Core) noteKill(s *mesos.TaskStatus) {
 	}
 	i, _ := c.containerOf(s.GetTaskId().GetValue())
 	i = cmp.Or(i, c.cache.Instances[s.GetTaskId().GetValue()])
-	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a gang may be dismissed before the GPU failure is reported
+	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a failed GPU can be the reason that a gang was dismissed
 		return
 	}
 	c.cache.Edit(i)

@@ -66,7 +66,7 @@ type Fleet struct {
 	machines map[Machine]*Agent
 	// clones maps agent IDs to host names. It only lists agents that share a host and port with another; see job.State.Clones.
 	clones   map[string]string
-	draining bool
+	draining bool // true if any agent may be draining
 	// refusals holds the recently refused launches, and notices holds the announced maintenance. Both are keyed by agent ID.
 	refusals map[string]refusal
 	notices  map[string]*notice

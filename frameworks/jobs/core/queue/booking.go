@@ -169,7 +169,7 @@ func (q *Queue) planQueue() {
 	case b == nil || before == nil || b.head != before.head:
 		q.Out.Revive = true // offers that were declined to save room for the old head may be usable now
 		q.cache.TouchAll((*cache.Entry).Wanting)
-	case was != overtaken && before.start.After(q.Now): // never postpone the start, or slow launches could delay the head forever
+	case was != overtaken && before.start.After(q.Now): // keep the earlier start, or slow launches could delay the head forever
 		b.start = step.Earlier(b.start, before.start)
 	}
 	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Admissibility != placement.LacksOffers })

@@ -30,7 +30,7 @@ const (
 
 // checkAddress fails if the master's port is in use. Without this check, the job scheduler could join another cluster on that port.
 func checkAddress() error {
-	l, err := listener.Listen(address, "the master") // unlike net.Listen, this works if a killed cluster's tasks still reserve the port
+	l, err := listener.Listen(address, "the master") // as root, this works even if a killed cluster's tasks still reserve the port
 	if err != nil {
 		return fmt.Errorf("%w; for another address, start from `mezzo local --print-config` and set listen", err)
 	}

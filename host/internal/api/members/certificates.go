@@ -23,9 +23,9 @@ type Holder struct {
 	ID string `json:"id"`
 	// Certificate is the name in the certificate, by which it can be revoked.
 	Certificate string `json:"certificate"`
+	Hostname    string `json:"hostname,omitempty"`
 	// Address is empty unless the agent is registered.
-	Hostname string `json:"hostname,omitempty"`
-	Address  string `json:"address,omitempty"`
+	Address string `json:"address,omitempty"`
 }
 
 // CertificatesRoute returns the endpoint at CertificatesPath.

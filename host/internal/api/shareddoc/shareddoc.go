@@ -170,7 +170,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	}
 	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
 	for _, c := range request.Changes {
-		if who.Scheduler && c.Key == replica.Schedulers { // schedulers may edit this list, so they can add and remove themselves
+		if who.Scheduler && c.Key == replica.Schedulers { // a master's machine signs in as a scheduler to add or remove its own scheduler
 			continue
 		}
 		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {

@@ -137,7 +137,7 @@ func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merge
 			has.drop(setFileCaps)
 		}
 		out.Capabilities, out.NoRoot, out.Traces = has.named(), has.NoRoot, m.traces(has)
-		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // emulate NoRoot: shrink the bounding set so that root gains no capabilities
+		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // emulate NoRoot: shrink the bounding set so that root gains no more capabilities
 			out.Capabilities.Bounding, out.NoRoot = out.Capabilities.Effective, false
 		}
 	}

@@ -149,7 +149,7 @@ func (a attachment) checkClosed() error {
 }
 
 // lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, a task
-// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so lowPorts opens the ports for such a task instead.
+// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened if the task has it.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
