@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Redis keeps its address through a crash and a move. The port belongs to one job for as long as the job's team may use that port.
+// Redis stays reachable at the same address after it crashes or moves to another machine. A routed TCP port belongs to
+// one job for as long as that job's team is allowed to use the port.
 func TestTCPRoute(t *testing.T) {
 	shared := t.TempDir()
 	saveHAProxyImage(t, shared)

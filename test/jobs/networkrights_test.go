@@ -17,8 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The site's agent doesn't have the network cluster, so the jobs that need it never start. `job plan` shows what the master says about
-// their tasks.
+// The test's agent doesn't have the cluster network, so jobs that need that network never start. The tests use `job plan`
+// to see whether the master would allow those jobs' tasks.
 const networkTeams = `
 team "shop" {
   owners    = ["alice"]
@@ -42,7 +42,7 @@ func routing(host string) string {
 	return fmt.Sprintf("route {\n host = %q\n port = 80\n}\n%s", host, plainTask)
 }
 
-// onJob runs `mezzo job run` or `mezzo job plan` for a job of the team shop.
+// onJob runs `mezzo job run` or `mezzo job plan` for a job of the "shop" team.
 func (s *sharedSite) onJob(who, command, name, body string) cluster.Result {
 	args := []string{"job", command, "--team", "shop", cluster.Write(s.T, s.T.TempDir(), "job.hcl", fmt.Sprintf("job %q {\n%s\n}", name, body))}
 	if command == "run" {
@@ -62,7 +62,7 @@ func (s *sharedSite) decisionAboutLabel(key, value string) remoteauth.Decision {
 	return s.Authorize(cluster.Login{Principal: "old", Secret: "old-secret"}, question).Decisions[0]
 }
 
-// lacksOnlyAnAgent checks that a plan has no denial.
+// lacksOnlyAnAgent checks that `job plan` failed only because no agent fits, and not because a policy denied the job.
 func lacksOnlyAnAgent(t *testing.T, r cluster.Result) {
 	t.Helper()
 	if text := says(t, r, 1, "no agent fits"); strings.Contains(text, "would refuse") || strings.Contains(text, "the policies") {
@@ -121,8 +121,9 @@ func frontDoorsAreForAdministrators(t *testing.T, s *sharedSite) {
 	}
 }
 
-// onlyTheSchedulerEntersAFrontDoor checks that the scheduler can update a front door's files, but a team member can't enter it.
-// The job only has a front door's task label, so that it can run without the cluster network.
+// onlyTheSchedulerEntersAFrontDoor checks that the scheduler can update files in a front door's container, but a team
+// member can't run commands there. The job isn't a real front door, which would need the cluster network. It just
+// has the label that marks a task as one.
 func onlyTheSchedulerEntersAFrontDoor(t *testing.T, s *sharedSite) {
 	says(t, s.onJob("operator", "run", "keys", fmt.Sprintf(`task {
 		command = "while sleep 0.1; do cat count; done"

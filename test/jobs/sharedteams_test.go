@@ -77,7 +77,7 @@ func (s *sharedSite) connect(addresses ...string) {
 	s.documents = replica.Client{Masters: masters}
 }
 
-// as runs a command that knows only the master's address.
+// as runs a mezzo command as the named user. The command is given the master's address, but no scheduler's address.
 func (s *sharedSite) as(name string, args ...string) cluster.Result {
 	return s.MezzoAs(cluster.Login{Principal: name, Secret: name + "-secret"}, args...)
 }
@@ -92,7 +92,7 @@ func (s *sharedSite) runSleeper(who, name string) {
 	says(s.T, s.as(who, "job", "run", cluster.Write(s.T, s.T.TempDir(), "job.hcl", text)), 0)
 }
 
-// tasks returns the IDs of the running tasks that somebody sees.
+// tasks returns the IDs of the running tasks that the given user can see.
 func (s *sharedSite) tasks(who string) (ids []string) {
 	s.T.Helper()
 	var all []struct{ ID string }
@@ -103,7 +103,7 @@ func (s *sharedSite) tasks(who string) (ids []string) {
 	return ids
 }
 
-// join starts a scheduler, lists it, and waits until it has a vote.
+// join starts a scheduler, adds it to the cluster's list of schedulers, and waits until it's a Raft voter.
 func (s *sharedSite) join(settings string) *cluster.Jobs {
 	s.T.Helper()
 	raft := cluster.FreeAddress(s.T)
@@ -119,7 +119,7 @@ func (s *sharedSite) join(settings string) *cluster.Jobs {
 	return j
 }
 
-// removeFirst takes the first scheduler off the list, and waits until the others have dropped it.
+// removeFirst removes the first scheduler from the cluster's list of schedulers, and waits until it has left the Raft group.
 func (s *sharedSite) removeFirst() {
 	s.T.Helper()
 	first := s.listed.Schedulers[0]
@@ -184,7 +184,8 @@ func TestSharedTeams(t *testing.T) {
 	says(t, s.as("bob", "logs", site[0]), 1)
 	says(t, s.as("bob", "job", "status", "--team", "shop"), 1, "isn't a member")
 
-	// Only ml subscribes again, because a change of members doesn't concern the master.
+	// Change the shop team's members and the ml team's DNS setting. The shop team must not resubscribe to the master,
+	// because a change of members doesn't affect its subscription.
 	says(t, s.apply("team \"shop\" { members = [\"old\"] }\nteam \"ml\" {\n members = [\"bob\"]\n dns = false\n}", "--yes"), 0, `members: ["alice"] -> ["old"]`, "keeps the quota")
 	says(t, s.as("alice", "job", "status"), 1, "isn't a member")
 	says(t, s.as("old", "job", "status"), 0, "site")
@@ -206,7 +207,7 @@ func TestSharedTeams(t *testing.T) {
 	says(t, s.apply(shop, "--yes", "--reuse-name", "shop"), 0, "an earlier team was named shop", "mezzo doctor --security")
 	s.runSleeper("alice", "again")
 
-	// Without a master, the scheduler starts with the last teams.
+	// If the master is down, a restarted scheduler uses the teams that it last knew about.
 	s.Master.End(syscall.SIGTERM)
 	j.End(syscall.SIGTERM)
 	j.Start()
@@ -236,7 +237,8 @@ func laterTeamGetsNothingUnasked(t *testing.T, s *sharedSite, block string) {
 	says(t, s.as("alice", "job", "status"), 0, "site")
 }
 
-// A team moves from its block to the shared teams. Then the scheduler with the block is replaced, and one of the two others dies.
+// A team that's defined in one scheduler's configuration file becomes a shared team. Then two new schedulers replace
+// that scheduler, and one of the two dies.
 func TestSharedSchedulers(t *testing.T) {
 	t.Parallel()
 	s := startSharedSite(t)

@@ -41,7 +41,7 @@ func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 	}
 }
 
-// peersIn makes one attempt at Directory.peers. It returns early = true if the asker needs an address that isn't known yet.
+// peersIn does the lookup for Directory.peers in one state, without waiting. early is true if a needed address isn't known yet.
 func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
 	var own []Endpoint
 	for _, j := range a.findInGroup(state, dnsName) {

@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The job name label is "job_name", because Prometheus sets "job" itself. There are no labels for individual instances,
-// runs or dispatches, so the limit on a team's jobs also limits the number of series.
+// The job name label is "job_name", because Prometheus sets "job" itself. No label identifies a single instance, run or
+// dispatched copy of a job, so the limit on a team's jobs also limits the number of series.
 var (
 	leader      = newGauge("leader", "1 if this scheduler is the leader, and 0 otherwise.")
 	hasLeader   = newGauge("has_leader", "1 if this scheduler knows a leader and has caught up with it, and 0 otherwise.")

@@ -101,7 +101,7 @@ func TestFilesAndSizes(t *testing.T) {
 	}
 }
 
-// Without a mode label, the agent gives a file mode 0400, which programs require for a private key.
+// If a task has no label for a file's mode, the agent creates the file with mode 0400. Programs require that mode for a private key.
 func TestOldJobsKeepTheModeOfTheirFiles(t *testing.T) {
 	t.Parallel()
 	for fields, want := range map[string]string{

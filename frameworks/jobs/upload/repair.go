@@ -107,7 +107,7 @@ func (g *Group) lacking(uploads []reference) []reference {
 // lost isn't an error, because the job reports the loss when it starts an instance.
 func (g *Group) obtainAll(ctx context.Context, uploads []reference) (failures []error) {
 	if len(uploads) > 0 {
-		g.survey(ctx) // a new scheduler may not know the others yet
+		g.survey(ctx) // a new scheduler may not have discovered the other schedulers yet
 	}
 	for _, u := range uploads {
 		if ctx.Err() != nil { // obtain would start a copy even though ctx has ended

@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// checkSecurity reads the cluster's setup, and returns the security findings.
 func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error) {
 	c, err := o.Client()
 	if err != nil {

@@ -51,7 +51,7 @@ func seedRegistry(conf *config.Master, log *slog.Logger, changes ...document.Cha
 	return createRegistry(conf, log, registry.Snapshot{State: state})
 }
 
-// createRegistry fills the empty data_dir of a stopped master, including its copy of the documents.
+// createRegistry restores a snapshot into a stopped master's empty data_dir. It also writes the master's copy of the shared documents.
 func createRegistry(conf *config.Master, log *slog.Logger, content registry.Snapshot) error {
 	if err := daemon.MakeDataDir(conf.DataDir); err != nil {
 		return err

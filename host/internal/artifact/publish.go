@@ -47,7 +47,7 @@ func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Stateme
 	}))
 }
 
-// Copy copies a version with all its platforms. It checks the programs against the statement. Only the daemons verify the signature.
+// Copy copies a version with all its platforms, and verifies each program's checksum. It leaves verifying the signature to the daemons.
 func (p Place) Copy(ctx context.Context, version string, to Place) (*Statement, error) {
 	files, err := p.statement(ctx, version)
 	if err != nil {

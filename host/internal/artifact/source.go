@@ -17,7 +17,7 @@ import (
 // Source says where to get the plugin for a plugin block, and which name, signing keys and version the operator expects.
 type Source struct {
 	Place
-	// Kind and Name are the labels of the block.
+	// Kind and Name are the two labels of the plugin block in the configuration file.
 	Kind, Name string
 	// Keys are the trusted public keys.
 	Keys []string
@@ -31,8 +31,8 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns a version's verified statement. Upgrading Mezzo rewrites the lock file, and that must work while
-// the registry is down. So for a pinned version, Statement looks in s.Caches first.
+// Statement returns the vendor's signed statement for a version, after verifying it. For a pinned version, it looks in s.Caches
+// first, so that a Mezzo upgrade can rewrite the lock file even while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
 	if version == s.Version && s.Pins != nil {
 		for _, dir := range s.Caches {

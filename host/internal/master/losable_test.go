@@ -26,8 +26,8 @@ func (r *rig) wantReliable(what string, step func()) {
 	}
 }
 
-// Nobody retries the updates that the master itself generates. So if they're about a task that an earlier master launched,
-// they must not be dropped.
+// After a failover, the new master's own status updates about a task that the previous master launched must not be
+// droppable, because nobody retries the updates that a master generates.
 func TestNewsOfProvenTasksArrives(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, withSecret)

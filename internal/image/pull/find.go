@@ -46,7 +46,7 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 		}
 		p.report(fmt.Sprintf("The mirror %s doesn't have image %s, so it's pulled from its registry: %v", mirror, p.job.Name, err))
 	}
-	return p.findAt(ctx, ref, p.job.Digest != "") // Digest is set only to refresh a cached image's metadata, and that step is optional
+	return p.findAt(ctx, ref, p.job.Digest != "") // a pull with a Digest is optional: it only refreshes a cached image's metadata
 }
 
 // parseName parses an image's name. As in Docker, each part of the repository must begin with a letter or a digit.

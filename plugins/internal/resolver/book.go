@@ -64,8 +64,8 @@ type addressBook struct {
 	reported time.Time // when the book last reported a problem
 }
 
-// openBook adds a container to the book for its network, which may be restored from a saved copy. A container on the
-// machine's network gets no book. The caller holds f.mu.
+// openBook adds a container to its network's addressBook. If it has to create the book, it restores any saved copy. A container
+// on the machine's network gets no book. The caller holds f.mu.
 func (f *forwarder) openBook(c *container) {
 	network, err := c.network.Stat()
 	if err != nil {
@@ -164,7 +164,8 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records an address from a DNS answer, and reports whether its entry changed. The narrowest Scope seen for an instance wins.
+// give records an address from a DNS answer, and reports whether its entry changed. If several answers name the same
+// instance, the entry keeps the narrowest Scope (other than Nobody), which lets the fewest instances take over the address.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {

@@ -101,7 +101,7 @@ func (f *Filter) Close() {
 func Destroy(instance string) error {
 	t := newTable(instance)
 	defer t.close()
-	if err := stopForwarding(instance); err != nil { // do this first: without the table, the machine would route for its neighbors
+	if err := stopForwarding(instance); err != nil { // do this first, or the machine would forward other machines' packets unfiltered
 		return err
 	}
 	return errors.Join(t.remove(), removePassage(instance))
@@ -117,7 +117,7 @@ func (f *Filter) SetView(view lease.View) error {
 		older, newer = f.leases, f.leases.next(view)
 		f.leases = newer
 	})
-	if older.loses(newer) { // the block's next owner must not inherit its flows
+	if older.loses(newer) { // an address block was released or reassigned; its next owner must not inherit the old connections
 		f.endFlows(flowsOfLostBlocks(older, newer))
 	}
 	return err

@@ -165,7 +165,7 @@ func (t *tracer) contains(table *nftables.Table, name string, key []byte) (found
 		return false, false
 	}
 	elements, err := t.conn.GetSetElements(set)
-	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // the set's key may have several fields
+	if err != nil || len(elements) > 0 && len(elements[0].Key) != len(key) { // lengths can differ if the set's keys have several fields
 		return false, false
 	}
 	// A set stores each interval as a start and an end element. So find the greatest element that's less than or equal to the key.

@@ -105,7 +105,7 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 	return &loaded{Jobs: jobs, Dir: filepath.Dir(file.path)}, nil
 }
 
-// loadCompose translates a project, and prints its notes.
+// loadCompose translates a Compose project into jobs, and prints the translator's notes for the user.
 func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, error) {
 	options := s.compose
 	options.Env = os.Environ()
@@ -171,8 +171,8 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 	return preview, err
 }
 
-// translateGuessedPreview translates a project as a preview when the user didn't pass --preview. The project might not
-// really be a preview, so it's an error if the project is new and would get empty volumes in place of real data.
+// translateGuessedPreview translates a project that looks like a preview, although the user didn't pass --preview. Since that
+// guess could be wrong, it returns an error if the project is new and would get empty volumes in place of real data.
 func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
 	l, err := translate(ctx, options)
 	if err != nil || len(l.Project.Replaced) == 0 {

@@ -91,7 +91,7 @@ func (u *uploader) prepareOne(ctx context.Context, spec *job.Spec, up *job.Uploa
 	if err != nil {
 		return err
 	}
-	if os.Remove(file.Name()) != nil { // unlink it now, so that a kill leaves nothing; Windows can't remove open files
+	if os.Remove(file.Name()) != nil { // unlink it now, in case we're killed; this fails on Windows while the file is open
 		defer os.Remove(file.Name())
 	}
 	defer file.Close()

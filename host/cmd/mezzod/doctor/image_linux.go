@@ -86,7 +86,7 @@ func registryWith(layer []byte) (_ http.Handler, digest string) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
-// removeImages asks this machine's agent to remove the trial images, and fails if any remain. The agent's API can only
+// removeImages asks this machine's agent to remove the doctor's test images, and fails if any remain. The agent's API can only
 // prune all unused images except for a given list, so removeImages puts every other stored image on that list.
 func removeImages(ctx context.Context, c *client.Client, at *client.Agent, workDir string) error {
 	ofTrials, others := storedImages(workDir)

@@ -88,7 +88,7 @@ func (c *Calls) ReadSized(r *http.Request, _ auth.Principal, call proto.Message)
 	if err != nil {
 		return 0, nil, err
 	}
-	if t := admit.From(r.Context()); r.ContentLength < 0 && len(body) < 32*shortBody { // give back the seats reserved for a maximum-size body
+	if t := admit.From(r.Context()); r.ContentLength < 0 && len(body) < 32*shortBody { // release the capacity reserved for a maximum-size body
 		class, _ := t.Seated()
 		if err := t.Resume(class); err != nil {
 			return 0, nil, err

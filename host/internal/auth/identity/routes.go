@@ -24,7 +24,7 @@ const (
 	// DiscoveryPath and KeySetPath are for the services that check tokens. Every master answers them, without a login or a leader.
 	DiscoveryPath = "/.well-known/openid-configuration"
 	KeySetPath    = "/.well-known/jwks.json"
-	// KeysPath returns a Listing. A POST applies a Change first.
+	// KeysPath is the endpoint that responds with a Listing. A POST applies the Change in its body, and then responds the same way.
 	KeysPath = "/identity/keys"
 )
 

@@ -44,7 +44,7 @@ func (s Store) Follow(conf *tls.Config) {
 	conf.GetClientCertificate = func(wanted *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := s.pair()
 		if err == nil && wanted.SupportsCertificate(pair) != nil {
-			return &tls.Certificate{}, nil // send none: a master's API may ask for a certificate, but would refuse this one
+			return &tls.Certificate{}, nil // send no certificate: a master's API may ask for one, but would reject the agent's
 		}
 		return pair, err
 	}

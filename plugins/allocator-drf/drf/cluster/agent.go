@@ -29,7 +29,7 @@ type Agent struct {
 	Passed   bits
 	Restarts int              // how often Passed was cleared before all clients had been asked
 	Index    int              // the agent's index in State.AgentList
-	wastes   map[string]waste // by principal
+	wastes   map[string]waste // how long each principal has held offers on this agent without using them
 
 	occupants []occupant
 	Ended     time.Time // when a task last ended
@@ -37,13 +37,13 @@ type Agent struct {
 	ports map[string]uint64 // cached results of portsOf, or nil
 	// longest is the length of the longest string on this agent that a constraint could be matched against.
 	longest int
-	// Weight scales the Effort charged for checking this agent against a client. It grows with the agent's number of resources.
+	// Weight multiplies the cost (Client.Effort) of checking this agent for a client. It grows with the agent's number of resources.
 	Weight int
 
 	Candidate bool // the agent is in State.Candidates
 	Prompt    bool // the agent is in State.Prompt
 	Declined  bool // the agent is in State.Prompt only because of declined offers
-	declines  int  // how many more declined offers may put the agent in State.Prompt
+	declines  int  // how many more declines may get the agent offered again early, by putting it in State.Prompt
 	Held      bool // the agent is in State.held
 	Gone      bool
 }
@@ -194,7 +194,7 @@ func (st *State) RemoveAgent(id string) {
 	st.orphan(ag)
 	st.countTotal(ag, -1)
 	st.forgetLoans(ag)
-	ag.Gone, ag.Filters = true, nil // drop the filters, because State.Expiries can keep the agent in memory
+	ag.Gone, ag.Filters = true, nil // free the filters now, because entries in State.Expiries may still point to the agent
 	delete(st.Agents, id)
 	last := st.AgentList[len(st.AgentList)-1]
 	st.recheck(ag.Index)
@@ -283,7 +283,7 @@ func (a *Agent) occupy(now time.Time, c *Client, amounts vector.Vector) {
 	}
 }
 
-// vacate clears what a client occupies on the agent once the client has no Use left there. It doesn't wait for the
+// vacate removes a client from a.occupants if the client no longer holds any resources on the agent. It doesn't wait for the
 // host's InUse update, because that update may come too late.
 func (a *Agent) vacate(now time.Time, c *Client) {
 	if len(a.occupants) > 0 && a.UseOf(c) < 0 {

@@ -7,9 +7,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues holds the launcher's work queues. In each queue, every principal waits in its own line, so one principal can't
-// delay another, no matter how many frameworks it has. A framework without a principal gets its own line. To avoid
-// deadlock, never wait for a turn while holding another turn, unless the held turn has a time limit.
+// queues limits how much of each kind of work runs at once. Every principal has its own slots in each queue, so one principal
+// can't delay another, no matter how many frameworks it has. A framework without a principal gets its own slots. To avoid
+// deadlock, never wait for a slot while holding another slot, unless the held slot has a time limit.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
 	// blocked limits how many threads a principal can block in file system calls (see queues.look). Unlike the other
@@ -22,7 +22,7 @@ const (
 	// because far fewer launches already saturate two cores. It would even slow launches down, because the runtime
 	// would have thousands of open files, and each child process has to close them all.
 	launchesAtOnce = 16
-	// launchTurn is the longest that a launch keeps its turn. If a launch takes longer, it's only waiting for a
+	// launchTurn is how long a launch can count against launchesAtOnce. If a launch takes longer, it's only waiting for a
 	// download or a plugin, so the next launch can begin.
 	launchTurn = time.Second
 	// downloadsAtOnce is how many mezzo-fetch processes one principal can run at a time, using its containers' own
@@ -31,8 +31,8 @@ const (
 	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. The limit exists because that work competes
 	// with other principals' launches for plugins and kernel locks. Keep it at least as high as launchesAtOnce, or short tasks pile up.
 	endsAtOnce = 16
-	// endTurn is the longest that a signal or a cleanup keeps its turn. With endsAtOnce turns, 160 containers can end
-	// per second, even if an isolator hangs.
+	// endTurn is how long signaling or cleaning up a container can count against endsAtOnce. Together, the two values let
+	// 160 containers end per second, even if an isolator hangs.
 	endTurn       = 100 * time.Millisecond
 	blockedAtOnce = 16
 )
