@@ -67,8 +67,8 @@ func (j Job) onAgents(vacancies []client.Vacancy) (best []*mesos.Request) {
 	return best
 }
 
-// exceedsShare reports whether the allocator is setting resources aside for this job, and the job needs more than its role's fair
-// share. The excess can only come from ordinary offers, so the job must hold its offers for as long as the allocator allows.
+// exceedsShare reports whether the allocator is setting resources aside for this job, but the job needs more than its role's fair share.
+// The job can only collect the excess from ordinary offers, so it must keep holding its offers for as long as the allocator allows.
 func (r *runner) exceedsShare(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

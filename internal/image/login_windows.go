@@ -2,5 +2,5 @@ package image
 
 import "os/exec"
 
-// killAsGroup does nothing: on Windows, a command's context ends only the command.
+// killAsGroup does nothing. On Windows, canceling a command's context kills only the command, not its child processes.
 func killAsGroup(*exec.Cmd) {}

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/csidriver"
 )
 
-// A reader's volume is published read-only, so a writer that comes later gets it at a second path.
+// If a task that only reads comes first, the volume is published read-only. So for a later writer, it's published again at a second path.
 func TestCSIReaderBeforeWriter(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "csi") // a short path

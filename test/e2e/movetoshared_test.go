@@ -22,7 +22,7 @@ const movedService = `job "site" {
 }
 `
 
-// A cluster with files follows docs/move-to-shared.md, and its service keeps its task.
+// The test follows docs/move-to-shared.md on a cluster that's configured with local files. The service's task must keep running.
 func TestMoveToSharedGuide(t *testing.T) {
 	t.Parallel()
 	c, dir, alice := newPushSite(t), t.TempDir(), cluster.Login{Principal: "alice", Secret: "alices-secret"}

@@ -16,7 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// An array and an update succeed beside an agent whose disk is full. Operators see why it gets no work, until it has room again.
+// An array job and a job update succeed even though one agent's disk is full. Operators can see why that agent gets no
+// work, until its disk has free space again.
 func TestJobsBesideFullAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 2, NoAuthorizer: true})

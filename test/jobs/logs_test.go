@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// logSite is a cluster with a scheduler, and a user whose commands reach both.
+// logSite starts a cluster with a job scheduler. It also returns a user whose commands can reach both the master and the scheduler.
 func logSite(t *testing.T, site cluster.Site) (*cluster.Cluster, *user) {
 	site.NoAuthorizer = true
 	c := newCluster(t, site)

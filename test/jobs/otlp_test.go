@@ -27,7 +27,7 @@ func newCollector(t *testing.T, address, file string) *cluster.Daemon {
 		t.Fatalf("there is no %s: run `scripts/deps e2e`", program)
 	}
 	d := cluster.NewDaemon(t, "collector", t.TempDir())
-	d.Through = []string{"sh", "-c", `exec "$0" "$1" "$2"`, program, address, file} // drops the path of mezzo, which a Daemon appends
+	d.Through = []string{"sh", "-c", `exec "$0" "$1" "$2"`, program, address, file} // sh ignores the mezzo command that Daemon appends
 	t.Cleanup(func() {
 		if d.Running() {
 			d.Kill()

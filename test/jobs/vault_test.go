@@ -31,7 +31,7 @@ func startVaultSite(t *testing.T) *vaultSite {
 			return c.Plugin("secret", "vault", fmt.Sprintf("config { address = %q }", s.vault.URL))
 		},
 	})
-	must(t, os.Chmod(filepath.Dir(s.Dir), 0o755)) // tasks run as nobody, and get their token's absolute path
+	must(t, os.Chmod(filepath.Dir(s.Dir), 0o755)) // tasks run as the user nobody, and must be able to open their token by its absolute path
 	s.connect(s.masters...)
 	says(t, s.apply(`
 		admins = ["operator"]
@@ -64,7 +64,7 @@ func (s *vaultSite) read(who, job, secret string, length int) cluster.Result {
 	return s.as(who, "job", "run", cluster.Write(s.T, s.T.TempDir(), "job.hcl", text))
 }
 
-// eachTeamReadsOnlyItsOwn runs jobs whose names begin with round.
+// eachTeamReadsOnlyItsOwn checks that each team can read its own secret, but not the other team's. round is a prefix for the job names.
 func (s *vaultSite) eachTeamReadsOnlyItsOwn(round string) {
 	s.T.Helper()
 	says(s.T, s.read("alice", round+"-own", "web/db", len(webPassword)), 0)
@@ -90,7 +90,7 @@ func TestVault(t *testing.T) {
 	says(t, s.as("operator", "identity", "rotate"), 0)
 	s.eachTeamReadsOnlyItsOwn("rotated")
 
-	// The first leader is the issuer. Vault has to get the next keys from another master.
+	// The issuer URL points to the first leader. Once that master is frozen, Vault has to fetch new keys from another master.
 	former := s.Address
 	s.SignalMaster(former, syscall.SIGSTOP)
 	defer s.SignalMaster(former, syscall.SIGCONT)
@@ -126,7 +126,7 @@ func (s *vaultSite) outagesAreNamed() {
 	s.administer("vault operator seal")
 	says(s.T, s.read("alice", "sealed", "web/db", len(webPassword)), 1, "Vault at "+s.vault.URL+" is sealed")
 
-	// A launch that waits succeeds once Vault is back.
+	// A launch that starts while Vault is sealed waits, and succeeds once Vault is unsealed.
 	waiting := make(chan cluster.Result, 1)
 	go func() { waiting <- s.read("alice", "unsealed", "web/db", len(webPassword)) }()
 	cluster.Eventually(s.T, "the launch waits", func() error {

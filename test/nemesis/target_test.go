@@ -23,13 +23,13 @@ var (
 	volumeMachine    = target{"the database's machine", func(g *game, _ int) int { return g.database.machine }}
 )
 
-// machineAt returns the number of the machine that has an address.
+// machineAt returns the number of the machine with the given address.
 func machineAt(address string) (n int) {
 	_, _ = fmt.Sscanf(address, "10.9.0.%d", &n)
 	return n
 }
 
-// machineNamed returns the number of the machine that has a host name.
+// machineNamed returns the number of the machine with the given host name.
 func machineNamed(host string) (n int) {
 	_, _ = fmt.Sscanf(host, "m%d", &n)
 	return n

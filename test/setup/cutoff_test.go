@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// machinesPrelude starts a master and a job scheduler at 10.9.0.1, with default timeouts. `machine N` starts an agent at 10.9.0.N. It has
-// a join token, and listens on loopback.
+// machinesPrelude starts a master and a job scheduler at 10.9.0.1, with default timeouts. `machine N` starts an agent
+// at 10.9.0.N. The agent has a join token, and listens on loopback.
 const machinesPrelude = `
 ip link add lan up type bridge
 ip address add 10.9.0.1/24 dev lan

@@ -16,7 +16,7 @@ type Caller struct {
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string
-	// HeadOf is set if the caller authenticated with a head job's task token. It's the job that the token belongs to.
+	// HeadOf is the job whose task token the caller used, if any. Such a job is called a head job, and may start worker jobs.
 	HeadOf *job.Job
 
 	// team is the team that the request is for, if any.
@@ -45,7 +45,7 @@ type Standing struct {
 	Owner bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
-	// Workers is set only if the caller is a head job, and lists the jobs that the head may dispatch. A head has no other rights.
+	// Workers lists the parameterized jobs that the caller may start. It's set only for a head job (see HeadOf), which has no other rights.
 	Workers []string
 }
 
@@ -54,7 +54,7 @@ func (s Standing) IsMember() bool {
 	return s.Membership == authorizer.MembershipMember || s.Membership == authorizer.MembershipAdmin
 }
 
-// InTeam reports whether the caller is a member, an admin, a viewer, a deployer or a head.
+// InTeam reports whether the caller is a member, an admin, a viewer, a deployer, or a job that may start worker jobs.
 func (s Standing) InTeam() bool { return s.IsMember() || s.Viewer || len(s.Deploys)+len(s.Workers) > 0 }
 
 // Covers reports whether s gives at least the same rights as other.

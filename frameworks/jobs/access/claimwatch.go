@@ -40,9 +40,9 @@ type claimCheck struct {
 	doubted []string
 }
 
-// WatchClaims revokes the hosts, ports and front doors of a team's jobs when the team loses the right to them. It
-// restores hosts and ports when the team regains the right. Nothing changes while the policies are unavailable. Only
-// the leader may call WatchClaims, which returns when ctx ends.
+// WatchClaims revokes the hosts, ports and front doors (ingress proxies) of a team's jobs when the team loses the right
+// to them. It restores hosts and ports when the team regains the right. Nothing changes while the policies are
+// unavailable. Only the leader may call WatchClaims, which returns when ctx ends.
 func WatchClaims(ctx context.Context, t *scheduler.Team, teamsRevision func() string) {
 	w := &claimWatch{claimant: newClaimant(t, "")}
 	for backoff.Sleep(ctx, claimRound) == nil {
@@ -93,7 +93,7 @@ func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	next := j.Claims.Checked(r.denied)
 	check := claimCheck{asked: time.Now(), version: j.Current(), claims: j.Claims}
 	isNews := func(claim string) bool { return !j.Claims.HasLost(claim) && !slices.Contains(last.doubted, claim) }
-	// An automatic rollback can restart a front door whose claim was revoked. In that case, call SetClaims to stop it again.
+	// An automatic rollback can restart a front door (ingress proxy) that the team may no longer run. If so, SetClaims stops it again.
 	revived := next.HasLost(job.DoorClaim) && !j.Stopped && j.Current().Spec.Task.FrontDoor != nil
 	switch {
 	case r.frozen || next.Equal(j.Claims) && !revived:

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// maxTags limits a team's image tags. Tags are stored as notes, and must leave room for the team's other notes.
+// maxTags limits a team's image tags. Tags are stored in job.State.Notes, and must leave room for the other entries there.
 const maxTags = 1000
 
 // PinImages adds the digest to each cluster image that has only a tag, so that a version always runs the same image. PinImages

@@ -12,12 +12,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// subscribe connects the agent's copy of the documents to its link. Until ctx ends, it updates the subscription
-// whenever the plugins need different documents. Call it before the link's client runs.
+// subscribe syncs the agent's copy of the shared documents over its connection to the master. Until ctx ends, it
+// updates the subscription whenever the plugins need different documents. Call it before a.client starts running.
 func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	if a.besideMaster {
 		s := a.client.Subscribe(nil)
-		a.plugins.SendEntriesTo(s) // the leader, which may be another master, must see the agent's writes; see Witness
+		a.plugins.SendEntriesTo(s) // send writes through the leader, which may be another master, so that linkHandler.Witness sees them
 		return s
 	}
 	s := a.client.Subscribe(a.documents)

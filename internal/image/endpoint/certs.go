@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// CertsFolder returns the folder for a registry's certificates, or "" if there can be none.
+// CertsFolder returns the folder for a registry's certificates. It returns "" if CertsDir isn't set or the name isn't a safe path.
 func (s Settings) CertsFolder(registry string) string {
 	name := Canonical(registry)
 	if runtime.GOOS == "windows" {

@@ -41,7 +41,7 @@ func (w whole) Collect(ch chan<- prometheus.Metric) {
 	Gate{Stats: w.gate.Stats(), Named: func(string) bool { return true }}.Collect(ch)
 }
 
-// Describe sends nothing, because a Gate is only used for a single scrape.
+// Describe sends nothing, so Prometheus treats the Gate as an unchecked collector. That's enough, because a Gate serves only one scrape.
 func (Gate) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

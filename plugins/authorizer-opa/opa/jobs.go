@@ -20,8 +20,8 @@ const (
 	markerRule = "`" + marker + " := true`"
 )
 
-// jobRules returns whether the policies fully govern jobs or can only deny access. The marker rule must be a constant,
-// because it applies to the whole revision.
+// jobRules returns whether the policies fully govern jobs or can only deny access. To govern jobs, they must set
+// governs_jobs to true unconditionally, because the result applies to every request until the policies change.
 func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
 	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
 		return authorizer.JobsGoverned
@@ -40,7 +40,7 @@ func (p *policy) byMembership(kind authorizer.Kind) bool {
 	return p.jobs != authorizer.JobsGoverned && kind.OfScheduler()
 }
 
-// memberDecision handles job scheduler objects when the policies lack the marker. It allows members, unless a deny rule applies.
+// memberDecision decides on job scheduler objects if the policies don't set governs_jobs. It allows members, unless a deny rule applies.
 func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, denied []string) authorizer.Decision {
 	if len(denied) > 0 {
 		excused := p.excused(ctx, subject, action)
@@ -85,7 +85,7 @@ func (p *policy) excused(ctx context.Context, subject *ast.Term, action authoriz
 	return excused
 }
 
-// errExcused means that no filter can be built, because partial evaluation can't skip the excused deny rules.
+// errExcused means that no filter can be built: some deny rules must be ignored for jobs, and partial evaluation can't skip them.
 var errExcused = errors.New("without " + markerRule + ", some of the deny rules don't count for jobs")
 
 // verdictRules returns the Rego source of the `permitted` rules, which combine allow and deny into a verdict.

@@ -31,10 +31,10 @@ type request struct {
 	Mount   *isolator.ChangeMountRequest  `json:",omitempty"`
 	Replace *isolator.ReplaceFilesRequest `json:",omitempty"`
 	Inspect bool                          `json:",omitempty"`
-	Nest    bool                          `json:",omitempty"` // the connection stays open until the container ends
+	Nest    bool                          `json:",omitempty"` // sent for a nested container; the connection stays open until the parent ends
 }
 
-// reply is a holder's answer. It embeds [first.Answer], because the first process answers visits directly.
+// reply is a holder's answer. It embeds [first.Answer], because the container's first process answers Visit requests itself.
 type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`

@@ -89,7 +89,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	switch {
 	case i.Phase == job.Succeeded:
 		run.Succeeded++
-		e.ForgetFailures() // clear any backoff from lost instances now, since a short task never runs long enough to reach cache.Proven
+		e.ForgetFailures() // reset the backoff from lost instances now, because a short task ends before the usual reset (see cache.Proven)
 	case i.Phase != job.Failed:
 		a.Again = append(a.Again, again)
 	case i.Failures < limits.RetryLimit():

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/packing"
 )
 
-// SizeOf returns the resources of a need that matter for packing.
+// SizeOf converts a task's resource needs to the amounts that matter for packing: CPUs, memory and GPUs.
 func SizeOf(n *fleet.Need) packing.Size {
 	size := sizeOf(n.Amounts)
 	size.GPUs += int64(n.Part)
@@ -48,7 +48,7 @@ func (p *Placer) comparePacking(a, b *Candidate) int {
 	)
 }
 
-// Awaited is a demand's best agent according to the agent list. The demand waits for this agent's offer, or for an equally good one.
+// Awaited is the best known agent for some pending instances. They wait for an offer from this agent, or from an equally good one.
 type Awaited struct {
 	Agent string
 
@@ -69,8 +69,8 @@ func (p *Placer) Await(best *Candidate) *Awaited {
 	return &Awaited{best.Agent.ID, best, p.cost(best)}
 }
 
-// expect makes the placer skip offers that are worse than the awaited agent. It does nothing once that agent's offer
-// has arrived, even if the offer has fewer resources than the agent list showed.
+// expect makes the placer skip offers that are worse than the agent it's waiting for. It does nothing once that agent's
+// offer has arrived, even if the offer has fewer resources than expected.
 func (p *Placer) expect(a *Awaited, offers []*Site) {
 	if a != nil && !slices.ContainsFunc(offers, func(s *Site) bool { return s.Agent.ID == a.Agent }) {
 		p.awaited = a

@@ -8,12 +8,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// tally counts instances by the value of an attribute. For spread, only Constraint.Attribute is set.
+// tally counts instances by the value of an agent attribute. If it's for a job's spread setting, Constraint has only Attribute set.
 type tally struct {
 	job.Constraint
 
 	counts map[string]*int
-	// open has the counters of the attribute values that can take instances. least is the lowest count among them.
+	// open has a counter for each attribute value whose agents could run the job. least is the lowest of these counts.
 	open         []*int
 	least, total int
 	// leaving counts the instances that are being replaced or are ending.
@@ -93,7 +93,7 @@ func (ps *Placers) tallies(s *job.Spec, rules []fleet.Rule, byAgent map[string]*
 	return all
 }
 
-// findOpen fills t.open with the attribute values that can take instances. It must check all agents, not just those with offers.
+// findOpen fills t.open with the attribute values of usable agents that match the rules. It must check agents without offers too.
 func (ps *Placers) findOpen(t *tally, rules []fleet.Rule) {
 	looks := len(ps.fleet.Agents)
 	for _, a := range ps.fleet.Agents {

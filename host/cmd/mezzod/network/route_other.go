@@ -2,5 +2,5 @@
 
 package network
 
-// kernelRoutes returns nothing, because only Linux has containers on the network.
+// kernelRoutes returns nil, because containers can join the cluster network only on Linux.
 func kernelRoutes() Routes { return nil }

@@ -22,7 +22,7 @@ const pageSize = 200
 // framework's other calls don't wait for the pages. A reconciler is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint
-	ctx      context.Context //nolint:containedctx // it's the subscription's context, which carries its ticket
+	ctx      context.Context //nolint:containedctx // it's the subscription's context, which hold needs for memory accounting
 	events   *stream.Stream
 	who      auth.Principal
 
@@ -84,7 +84,7 @@ func (r *reconciler) add(state *master.State, call master.Reconcile, tasks []*sc
 	}
 }
 
-// hold charges the tasks' memory to the subscription's ticket. A sign of -1 releases it.
+// hold counts the tasks' memory toward the subscription's admission limits. Pass a sign of 1 to add the memory, or -1 to release it.
 func (r *reconciler) hold(tasks []master.Asked, sign int) error {
 	const overhead = 64
 	size := 0

@@ -9,7 +9,7 @@ import (
 // keepIndex is how long the census index keeps running after the last page closes. It matches the length of the index's history.
 const keepIndex = time.Hour
 
-// demand runs the census index only while the UI is in use, because the index costs time and memory for every task.
+// demand runs the UI's search index (census.Index) only while the UI is in use, because the index costs time and memory for every task.
 type demand struct {
 	wanted chan struct{} // has a value if the index should start
 

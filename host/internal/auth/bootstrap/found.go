@@ -32,7 +32,7 @@ const (
 type Cluster struct {
 	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
-	// CA is a change that stores the CA's private key in a document. The caller must write this change, because the key
+	// CA is a pending write that stores the CA's private key in the registry. The caller must commit it, because the key
 	// exists nowhere else.
 	CA document.Change
 }

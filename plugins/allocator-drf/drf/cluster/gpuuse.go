@@ -20,7 +20,7 @@ func (a *Agent) GPUUse(gpus int) (use GPUUse) {
 	return use
 }
 
-// Compare sorts the best agents for ordinary tasks first, and the best agents for borrowing tasks last.
+// Compare orders agents by their GPU use. Ordinary tasks prefer agents that sort first, and borrowing tasks prefer those that sort last.
 func (u GPUUse) Compare(other GPUUse) int {
 	return cmp.Or(cmp.Compare(other.Ordinary, u.Ordinary), cmp.Compare(u.Borrowed, other.Borrowed))
 }

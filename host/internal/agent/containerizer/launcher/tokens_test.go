@@ -28,7 +28,8 @@ func (m *tokenMaster) sign(_ context.Context, r containerizer.TokenRequest) (con
 	return containerizer.Token{JWT: fmt.Sprint(r.Task, " ", r.Audience, " ", m.signed), Renew: time.Now().Add(10 * time.Minute)}, nil
 }
 
-// launching returns a launcher that gets its tokens from m, and a task's container with one secret volume per reference.
+// launching returns a launcher and a task's container. The launcher gets its tokens from m. The container has one
+// secret volume per reference.
 func (m *tokenMaster) launching(all ...containerizer.SecretReference) (*Launcher, *container) {
 	s := containerizer.Spec{Task: "web", Scheduled: true}
 	for n := range all {

@@ -9,7 +9,7 @@ import (
 	"fmt"
 )
 
-// backupCipher derives the cipher for private documents in backups from a line of the key file.
+// backupCipher returns the cipher that encrypts private documents in backups. Its key is derived from secret, a line of the key file.
 func backupCipher(secret string) (cipher.AEAD, error) {
 	derived, err := hkdf.Key(sha256.New, []byte(secret), nil, "mezzo backup v1", 32)
 	if err != nil {
