@@ -167,7 +167,7 @@ func (e *evacuation) announce(ctx context.Context, s *evacuationState) error {
 	return err
 }
 
-// withdrawNotice takes back the notice of a drain that has failed or was interrupted, even if ctx has ended.
+// withdrawNotice cancels the drain notice on the master after a drain has failed or was interrupted. It works even if ctx has ended.
 func (e *evacuation) withdrawNotice(ctx context.Context) {
 	if !e.noticed {
 		return
@@ -275,7 +275,7 @@ func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent)
 		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
 			return err
 		}
-		if !e.removeWindow(ctx) && tries > 1 { // retry once even without a window: another drain may have just removed it
+		if !e.removeWindow(ctx) && tries > 1 { // if no window was found, still retry once: another drain may have just removed it
 			return err
 		}
 	}

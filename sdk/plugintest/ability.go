@@ -81,7 +81,7 @@ func (p *ablePlugin) restart() {
 	next, unknown := p.bench.isolator(p.dir, p.instance, known...)
 	p.launcherPlugin = &launcherPlugin{next, isolatorv1.NewLauncherServiceClient(next.conn), isolatorv1.NewRuntimeServiceClient(next.conn)}
 	for _, c := range unknown {
-		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // sessions may leave containers behind
+		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // a session started by Enter may leave its container behind
 			p.bench.errorf("Recover returns a container that nobody has asked for: %v", c)
 		}
 	}
@@ -119,7 +119,6 @@ func (p *ablePlugin) create(c *launched) *launched {
 	return c
 }
 
-// run launches and starts a container.
 func (p *ablePlugin) run(c *launched) *launched {
 	p.start(p.create(c))
 	return c

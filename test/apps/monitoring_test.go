@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// saveMonitoringImage saves an image with a program from a Debian package in dir. Like the stock image, it has the program as its
-// entrypoint, runs as nobody, and has a folder for its data. The remaining arguments name more files to copy from the package.
+// saveMonitoringImage builds an image around a program from a Debian package, and saves the image in dir. Like the official image,
+// it has the program as its entrypoint, runs as nobody, and has a data folder. The last arguments name more files to copy from the package.
 func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string) {
 	t.Helper()
 	check := func(err error) {
@@ -73,7 +73,7 @@ func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string
 	check(tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
 }
 
-// alertReceivers starts a webhook and a mail server beside the cluster. They write what they get to the files hooked and mailed.
+// alertReceivers starts a webhook and a mail server next to the cluster. They write what they receive to the files "hooked" and "mailed".
 const alertReceivers = `
 cat >receive.py <<-'END'
 import http.server, socketserver, threading

@@ -52,7 +52,7 @@ func TestRuntimeParameterNeedsPlugin(t *testing.T) {
 	}
 }
 
-// pathAsName mounts a Docker volume whose name is a path at /data, as mesos-compose does.
+// pathAsName mounts a Docker volume at /data. Like mesos-compose, it uses a host path as the volume's name.
 func pathAsName(path string) cluster.Change {
 	return func(t *mesos.TaskInfo) {
 		t.Container.Volumes = append(t.Container.Volumes, &mesos.Volume{Mode: mesos.Volume_RO.Enum(), ContainerPath: new("/data"), Source: &mesos.Volume_Source{
@@ -61,7 +61,7 @@ func pathAsName(path string) cluster.Change {
 	}
 }
 
-// Masters and agents both authorize a volume whose name is a path as a host path.
+// If a volume's name is a path, both masters and agents apply the policy for host paths to that volume.
 func TestVolumeNamedByPath(t *testing.T) {
 	t.Parallel()
 	image, folder, policies := serveApp(t), t.TempDir(), t.TempDir()

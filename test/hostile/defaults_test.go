@@ -27,7 +27,7 @@ var ownSettings = []string{
 
 // defaults are the settings that `mezzo cluster init` writes.
 type defaults struct {
-	// settings has the lines of the blocks master and agent, by the block and the setting.
+	// settings holds the lines of the "master" and "agent" blocks, keyed by block name and then by setting name.
 	settings map[string]map[string]string
 	// plugins holds the volume and isolator plugins, except for isolator-cluster.
 	plugins []pluginBlock
@@ -42,8 +42,8 @@ var newMachine struct {
 
 // withDefaults gives a site the settings and plugins of a new machine, except for those that the site sets itself.
 //
-// It leaves out the network "cluster". The tenants here run frameworks, so they may use the machine's network, which parallel
-// tests share. The network's protections are tested in test/network.
+// It leaves out the "cluster" network. The tenants in these tests run frameworks, so they're allowed to use the machine's
+// network, which parallel tests share. The protections of the "cluster" network are tested in test/network.
 func withDefaults(t *testing.T, s cluster.Site) cluster.Site {
 	t.Helper()
 	newMachine.once.Do(func() { newMachine.defaults = readDefaults(t) })
@@ -58,7 +58,7 @@ func withDefaults(t *testing.T, s cluster.Site) cluster.Site {
 		}
 	}
 	own := s.Isolators
-	s.NoIsolator = true // it's among the plugins below
+	s.NoIsolator = true // don't add isolator-cgroups twice: newMachine.plugins already includes it
 	s.Isolators = func(c *cluster.Cluster) (blocks string) {
 		var more string
 		if own != nil {

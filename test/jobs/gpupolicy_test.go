@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Rules about GPUs apply to a part of a GPU, whether they are about jobs or about tasks.
+// GPU rules also apply to fractional GPUs, in both job policies and task policies.
 func TestPoliciesSeePartsOfAGPU(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)

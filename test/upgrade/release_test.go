@@ -33,7 +33,7 @@ func releaseBin(t *testing.T) string {
 	return recorded.Programs(t, *releaseCommit)
 }
 
-// run runs the command `mezzo` of a folder. Any goroutine can call it. The status is -1 if the command hangs or can't start.
+// run runs the `mezzo` binary in the bin folder. Any goroutine can call it. The status is -1 if the command hangs or can't start.
 func run(bin string, env []string, stdin string, args ...string) cluster.Result {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*cluster.Timeout)
 	defer cancel()
@@ -75,7 +75,7 @@ func TestReleasePlugins(t *testing.T) {
 		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
 		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
 	}
-	if fromOldest() { // its volumes take their whole size at once, and the checks make dozens
+	if fromOldest() { // that release allocates a volume's full size up front, and the checks create dozens of volumes
 		small := strings.Replace(string(text), `plugin "volume" "local" {}`, `plugin "volume" "local" {
 			config { size = "16MiB" }
 		}`, 1)

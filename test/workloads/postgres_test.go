@@ -102,7 +102,7 @@ func TestPostgreSQLLosesNoRow(t *testing.T) {
 	}
 }
 
-// database reaches the job db with Debian's psql.
+// database connects to the "db" job, using Debian's psql.
 type database struct {
 	team               *user
 	program, libraries string

@@ -15,7 +15,7 @@ const (
 	namedMember   = `port "http" {} health {} member_env = { ME = "x" }`
 )
 
-// withMembers returns a world in which the job db has a member on each of three agents. At least two must serve from now on.
+// withMembers returns a world in which the "db" job has a member on each of three agents. The test fails if fewer than two are serving.
 func withMembers(t *testing.T) *world {
 	t.Helper()
 	return withMembersOf(t, checkedMember)

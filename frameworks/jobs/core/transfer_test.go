@@ -36,7 +36,8 @@ func (w *world) stopJobs(run transfer.Run) {
 	w.Fatal("the jobs don't stop")
 }
 
-// fill creates an operation's copies, and returns their IDs. Each copy contains the given writes, or by default its original's writes.
+// fill creates the destination volumes of a transfer, and returns their IDs. Each one holds the data in the writes argument.
+// If that argument is omitted, each one holds the same data as its source volume.
 func (w *world) fill(run transfer.Run, writes ...string) (ids []string) {
 	for _, c := range run.Copies {
 		content := writes
@@ -317,7 +318,8 @@ func TestRestoredStoreFindsANewVolume(t *testing.T) {
 	w.equal(w.state.Notes[job.RestoredNote], "")
 }
 
-// An import replaces a volume while its machine is off. The store is restored as soon as that machine returns, so both copies still exist.
+// An import replaces a volume while the volume's machine is off. Right after that machine returns, the scheduler's store is
+// restored from a backup. Both the old and the imported copy still exist, so the job waits until the user picks one.
 func TestRestoredStoreUsesNoReplacedCopyUnasked(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]map[string][]string{

@@ -15,7 +15,7 @@ import (
 // dayStep is the time between data points in a job.Day. It must match the 5m in the queries below.
 const dayStep = 5 * time.Minute
 
-// In these queries, METRIC is a placeholder for one job's series. They drop the "instance" label, because it changes with the leader.
+// METRIC is a placeholder for one job's series. The queries drop the "instance" label, because its value changes with each new leader.
 const (
 	average = `max(avg_over_time(METRIC[5m]))`
 	peak    = `max(max_over_time(METRIC[5m]))`

@@ -13,7 +13,7 @@ import (
 // because a policy that doesn't know about the label would allow the task.
 var labelActions = map[string]authorizer.Action{"mezzo.expose": authorizer.ExposePort, "mezzo.front_door": authorizer.RunFrontDoor}
 
-// withLabelActions amends a run_task verdict. It denies a task if the caller isn't allowed to use one of the task's network labels.
+// withLabelActions updates the run_task verdict v to also deny each task that has a network label that the caller may not use.
 func (c *Control) withLabelActions(ctx context.Context, who Principal, v Verdict, tasks []Object) (Verdict, error) {
 	places, asked := map[authorizer.Action][]int{}, map[authorizer.Action][]Object{}
 	for n, task := range tasks {

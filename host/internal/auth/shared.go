@@ -104,7 +104,7 @@ func (s *Shared) isDerived(name, given string) bool {
 	})
 }
 
-// isSchedulers reports whether a login name belongs to the job schedulers. The secret of such a login is derived from their key.
+// isSchedulers reports whether a login name belongs to the job schedulers. Such a login's secret is derived from the schedulers' key.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams
 	_, isTeam := teams.Teams[name]

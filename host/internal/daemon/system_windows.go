@@ -19,7 +19,7 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 	if name != "" && name != "windows" {
 		return nil, fmt.Errorf("launcher = %q doesn't work on Windows: remove it", name)
 	}
-	// The agent handles Ctrl-C even if it was started with Ctrl-C ignored.
+	// Re-enable Ctrl-C, in case the agent inherited the "ignore Ctrl-C" setting from its parent process.
 	_, _, _ = windows.NewLazySystemDLL("kernel32.dll").NewProc("SetConsoleCtrlHandler").Call(0, 0)
 	c.Sandboxes, c.SwitchUser = "", false
 	return launcher.New(c)

@@ -22,7 +22,7 @@ type decoding[T any] struct {
 	err   error
 }
 
-// Decode returns a Decoded that follows the document with the given key.
+// Decode returns a cache that always provides the current decoded value of the document with the given key.
 func Decode[T any](r *Replica, key document.Key) *Decoded[T] {
 	return &Decoded[T]{replica: r, key: key}
 }

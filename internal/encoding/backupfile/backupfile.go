@@ -24,7 +24,7 @@ const (
 	Registry = "registry"
 	// Jobs is a backup of the job scheduler's store.
 	Jobs = "jobs.json"
-	// Uploads is the prefix of each upload's part name: uploads/TEAM/DIGEST. The part is empty if the schedulers had lost the upload.
+	// Uploads is the name prefix of the parts that hold uploads: uploads/TEAM/DIGEST. A part is empty if the schedulers had lost the upload.
 	Uploads = "uploads/"
 )
 

@@ -9,7 +9,7 @@ import (
 // mostUnsent limits the bytes that the kernel queues for a client. Data in flight doesn't count, so fast clients aren't slowed down.
 const mostUnsent = 32 << 10
 
-// limitUnsent tries to limit a socket's unsent data. Otherwise, an unread response could use 4 MB of kernel memory that the gate can't see.
+// limitUnsent tries to cap a socket's unsent data. Otherwise, an unread response could use 4 MB of kernel memory unknown to admit.Gate.
 func limitUnsent(c net.Conn) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

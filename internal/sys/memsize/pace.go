@@ -14,7 +14,7 @@ type Pacing int
 const (
 	// Thrifty never takes extra memory.
 	Thrifty Pacing = iota
-	// Bursty takes extra memory while the heap is small. It's for programs that run next to tasks and call ReturnWhenIdle.
+	// Bursty uses extra memory while the heap is small. It's for programs that share a machine with tasks. They should call ReturnWhenIdle.
 	Bursty
 	// Generous takes extra memory while plenty is available. A small heap gets none, so that an idle daemon stays small.
 	Generous

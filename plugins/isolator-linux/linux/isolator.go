@@ -105,10 +105,10 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	return i.names.Remove(r.Container.ID)
 }
 
-// Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise that score for
-// containers that can exceed their request. If the new process kept a lower score, the kernel would kill other containers' processes first.
+// Charge copies the parent container's oom_score_adj to a new process that will use the parent's memory. Isolators raise the score of
+// containers that can exceed their memory request, so that the kernel kills them first. A process with a lower score would escape that.
 func (*system) Charge(c *initclient.Container) error {
-	if c.Guest && c.Parent == c.Root() { // the guest inherited the score from its host
+	if c.Guest && c.Parent == c.Root() { // the process already inherited the score from the root container's mezzo-init
 		return nil
 	}
 	const file = "/proc/%d/oom_score_adj"

@@ -81,8 +81,8 @@ func (e *exports) of(name string) exportState {
 	return state
 }
 
-// open opens the top folder of a volume or a draft. For an image, it makes a detached mount that lasts until the folder
-// is closed or the process ends. If the image is also mounted for tasks, both mounts share one file system.
+// open opens the top folder of a volume, even an unfinished one. If the volume is a disk image, open makes a detached mount that lasts
+// until the folder is closed or the process ends. If the image is also mounted for tasks, both mounts share one file system.
 func (v *Volumes) open(ctx context.Context, path string) (*os.File, error) {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// Format tests that a type can still read its stored JSON. In recording mode, it saves the value with every field
-// filled in. Otherwise, it decodes each recording and checks that no field is lost. If no read function is given, it
-// uses json.Unmarshal. The trailing arguments name fields that may be lost, in the form ".Outer.Inner".
+// Format tests that a type can still decode the JSON that earlier commits stored. In recording mode, it saves the value with every
+// field filled in. Otherwise, it decodes each recording and checks that no field is lost. It decodes with the read function, or with
+// json.Unmarshal if read is nil. The unused argument lists the fields that may be lost, in the form ".Outer.Inner".
 func Format[T any](t *testing.T, name string, value T, read func([]byte) (T, error), unused ...string) {
 	t.Helper()
 	Value(t, name, Filled(value), read, unused...)

@@ -18,7 +18,8 @@ type Placers struct {
 
 	// Workload is the mix of GPU tasks for which placers minimize fragmentation.
 	Workload packing.Workload
-	// GPUUsers helps keep borrowing and non-borrowing instances apart. An ended instance counts until the next agent list arrives.
+	// GPUUsers records the agents where the team uses GPUs, so that instances on borrowed GPUs can be kept apart from the others.
+	// An instance that has ended stays in GPUUsers until the next agent list arrives.
 	GPUUsers GPUUsers
 	Images   Images
 
@@ -39,7 +40,7 @@ type Placer struct {
 	listed bool
 	// gang and batch describe the job. For a gang, the placer fills equal-cost candidates in order.
 	gang, batch bool
-	// size and workload are the inputs for GPU packing. If awaited is set, the placer skips offers that are worse than the awaited agent.
+	// size and workload are the inputs for GPU packing. awaited, if set, is the best-known agent; offers from worse agents are skipped.
 	size     packing.Size
 	workload packing.Workload
 	awaited  *Awaited
@@ -65,7 +66,7 @@ type Placer struct {
 	// take instances that can't run elsewhere. rejected maps each of the other machines to the reason why it was excluded.
 	byMachine map[fleet.Machine][]*Candidate
 	rejected  map[fleet.Machine]string
-	// exhausted is set once an index that isn't tied to a machine fails to fit. Other such indexes won't fit either.
+	// exhausted is set once an instance that isn't tied to a machine fails to fit. No other such instance will fit either.
 	exhausted, explained bool
 }
 
@@ -90,9 +91,9 @@ type Candidate struct {
 	misses int
 	// lacksImage is true if the agent probably has to pull one of the job's images. pulled is the agent's entry in Demand.Pulled.
 	lacksImage, pulled bool
-	// growth is nil until Placer.growthOn needs it.
+	// growth caches how much GPU fragmentation one more instance would add. It's nil until Placer.growthOn computes it.
 	growth *float64
-	// Suspicion is the agent's rank in Demand.Suspects, or 0.
+	// Suspicion is nonzero if the job has just failed on this agent. The value comes from Demand.Suspects, and higher is worse.
 	Suspicion int
 	// earlier is how many launches the site had before this placement.
 	earlier int
@@ -122,7 +123,7 @@ func (ps *Placers) ForPlan(v *job.Version, sites []*Site, peers []*job.Instance)
 	return ps.placerFor(&v.Spec, sites, peers, nil, ps.volumes.PlannedClaimsOf(v, peers))
 }
 
-// AssumeHomes records where p put new local volumes, so that the plan's later placers find them there.
+// AssumeHomes records the agents that p chose for new local volumes, so that later placers in the same plan see the volumes as existing.
 func (ps *Placers) AssumeHomes(p *Placer) { ps.volumes.AssumeHomes(p.claims) }
 
 // ForDemand returns a placer for a demand, given the job's current instances.
@@ -212,11 +213,11 @@ func (p *Placer) add(at *Candidate, own *int, affinities []fleet.Rule, leaving b
 
 func (p *Placer) measure(at *Candidate) {
 	crowded := len(at.Launches) >= maxLaunches || at.Ports >= maxLaunchedPorts
-	if p.gang { // count instances, because a simulation adds no launches but must match a real placement
+	if p.gang { // a simulated placement adds nothing to at.Launches, so count instances to get the same result as a real one
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
 	var elsewhere []int
-	if len(p.claims) == 0 { // with volume claims, the available ports depend on the index
+	if len(p.claims) == 0 { // with volumes, the ports available on other agents differ per instance, so they're checked later
 		elsewhere = p.ports.offered
 	}
 	at.misses, at.growth = at.Room.Misses(at.Need), nil
@@ -255,8 +256,8 @@ func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
 	for _, cl := range p.claims {
 		cl.Take(i, at.Agent.Machine())
 	}
-	p.exhausted = p.exhausted && len(p.tallies) == 0 // a group_by constraint may now admit more instances
-	if at.Reservation != "" {                        // residencesOf has counted it; only the site's free room changed
+	p.exhausted = p.exhausted && len(p.tallies) == 0 // after a placement, a group_by constraint may allow instances that didn't fit
+	if at.Reservation != "" {                        // residencesOf already counted this instance, so only recheck the site's free room
 		for _, other := range p.candidates {
 			if other.Site == at.Site {
 				p.measure(other)
@@ -277,7 +278,7 @@ func (p *Placer) count(at *Candidate, change int) {
 	}
 }
 
-// Uniform reports whether all indexes can run in the same places. That is true unless the job has volumes or kept ports.
+// Uniform reports whether all instances can run on the same agents. It's false if volumes or Keep ports tie instances to agents.
 func (p *Placer) Uniform() bool {
 	return len(p.claims) == 0 && p.residences == nil && len(p.returns) == 0
 }

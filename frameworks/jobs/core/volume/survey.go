@@ -22,9 +22,9 @@ const (
 	surveyLife = 24 * time.Hour
 )
 
-// survey is the state of the survey after a restore. job.RestoredNote stores its progress.
+// survey tracks the search for volumes on all agents after the store is restored. Its progress is saved in job.RestoredNote.
 type survey struct {
-	// pending is set while launches wait for the survey. Once pending is cleared, the survey continues until surveyUntil.
+	// pending is set while launches wait for agents to list their volumes. After that, late agents are still asked until surveyUntil.
 	pending            bool
 	began, surveyUntil time.Time
 	// prefixes has the prefixes of the team's volume names. It's empty if the prefixes are defined only in the access policies.

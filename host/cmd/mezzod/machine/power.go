@@ -32,7 +32,7 @@ func (m *Machine) syncFolders() error {
 	return nil
 }
 
-// syncTree syncs a folder and its subfolders. It skips lost+found, and anything that was set aside.
+// syncTree syncs a folder and its subfolders. It skips lost+found, and the folders of old data that setAside created.
 func syncTree(dir string) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		switch {

@@ -68,7 +68,7 @@ func (l *listener) Addr() net.Addr { return l.address }
 
 // keyedConn reports its socket's key as the remote host, so that per-host limits apply to each principal.
 type keyedConn struct {
-	*net.UnixConn // the server needs the file descriptor to detect a hangup
+	*net.UnixConn // not a plain net.Conn, because the server needs the file descriptor to detect a hangup
 
 	from net.Addr
 }

@@ -125,7 +125,7 @@ func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *remot
 	return auth.Ruling{Verdict: v, Jobs: e.Control.Revision().Jobs}, nil
 }
 
-// addTask copies the question's task into the "task" field of each of its objects.
+// addTask sets the "task" field of every object in q.Objects to the task that q asks about.
 func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
 	if len(q.Objects)*(len(q.Tasks[0])+len(q.Framework)+len(q.Executor)) > remoteauth.MaxQuestion {
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "Each object gets a copy of the task, and together they can have %d bytes", remoteauth.MaxQuestion)

@@ -66,8 +66,8 @@ func TestRuntimeEndsDuringLaunch(t *testing.T) {
 	}
 }
 
-// Reloading the runtime kills all processes of a running check in a guest (a nested container without its own mezzo-init).
-// That doesn't count as a failed check.
+// A check runs in a guest, which is a nested container without its own mezzo-init. Reloading the runtime kills all of the
+// check's processes. That doesn't count as a failed check.
 func TestReloadSkipsRunningCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
