@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
 
-// gpuSite has one agent with the stand-in driver. alice's team vision and bob's team speech may use GPUs, and vera's team web may not.
+// gpuSite has one agent with a fake GPU driver. The teams "vision" (alice) and "speech" (bob) may use GPUs, but "web" (vera) may not.
 type gpuSite struct {
 	governedSite
 
@@ -51,8 +51,8 @@ func startGPUSite(t *testing.T, d *nvml.Driver) gpuSite {
 func (s gpuSite) lockFile() string { return filepath.Join(s.driver.Root, "lock") }
 
 // gpuJob returns a job whose instances print what they know about their GPU, and run until the file NAME.done exists.
-// Parts hold a shared lock on a file, and a task with the whole GPU holds an exclusive one. An instance that can't get its lock
-// writes its ID into the file.
+// An instance with a fraction of the GPU takes a shared lock on lockFile, and an instance with the whole GPU takes an
+// exclusive lock. An instance that can't get its lock writes its ID to lockFile.
 func (s gpuSite) gpuJob(name, settings string, gpus float64) string {
 	mode := "--shared"
 	if gpus == 1 {
@@ -93,7 +93,8 @@ func (s gpuSite) awaitStatus(who, name, text string) {
 
 const twoWithoutRetries = "type = \"batch\"\ncount = 2\nrestart { retries = 0 }"
 
-// Two tasks share one device while their holder, their scheduler and their agent fail. Another team gets it only afterward.
+// Two tasks share one GPU. The test kills the task that holds the GPU for them, and then the scheduler and the agent.
+// Another team gets the GPU only after all tasks that share it have finished.
 func TestTasksShareAGPU(t *testing.T) {
 	t.Parallel()
 	s := startGPUSite(t, nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa", Utilization: 50}))
@@ -135,7 +136,7 @@ func TestTasksShareAGPU(t *testing.T) {
 	s.awaitTasks("alice", "late", 0)
 	s.awaitTasks("bob", "train", 0)
 
-	// The last parts end while the scheduler is down. The next one releases the GPU.
+	// The last tasks that share the GPU end while the scheduler is down. After its restart, the scheduler releases the GPU.
 	s.jobs.Kill()
 	s.finish("infer")
 	s.awaitTasks("alice", "infer", 0)
@@ -144,7 +145,8 @@ func TestTasksShareAGPU(t *testing.T) {
 	s.awaitTasks("operator", "GPU-holder", 0)
 }
 
-// A drain sends SIGTERM to the holder and its parts together. The holder must outlast the parts, and then end without delay.
+// A drain sends SIGTERM to the task that holds a GPU and, at the same time, to the tasks that share that GPU.
+// The holder must keep running until those tasks have ended, and then end without delay.
 func TestPartsOfAGPUGetTheirKillTimeoutInADrain(t *testing.T) {
 	t.Parallel()
 	s := startGPUSite(t, nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"}))
@@ -161,7 +163,8 @@ func TestPartsOfAGPUGetTheirKillTimeoutInADrain(t *testing.T) {
 	}
 }
 
-// Without a scheduler, the agent still ends the parts of a holder. The next scheduler replaces them.
+// If the task that holds a GPU is killed while the scheduler is down, the agent still ends the tasks that share the GPU.
+// After its restart, the scheduler replaces those tasks.
 func TestGPUHolderIsKilledWithoutAScheduler(t *testing.T) {
 	t.Parallel()
 	s := startGPUSite(t, nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"}))
@@ -173,7 +176,7 @@ func TestGPUHolderIsKilledWithoutAScheduler(t *testing.T) {
 	s.jobs.Start()
 	_, holder = s.awaitParts("infer", 2, holder)
 
-	// Both teams now want the GPU at the moment at which the holder ends.
+	// Kill the task that holds the GPU while bob's job is waiting, so that both teams compete for the GPU as it becomes free.
 	s.submit("bob", s.gpuJob("train", `type = "batch"`, 1))
 	s.finish("train")
 	says(t, s.as("operator", "kill", holder), 0)

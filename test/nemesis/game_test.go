@@ -34,7 +34,7 @@ type workload interface {
 	judge()
 	// whole returns an error unless the workload is at full strength, and has worked since the given time.
 	whole(ctx context.Context, since time.Duration) error
-	// finish returns an error while work is under way that must end before the game does.
+	// finish returns an error if the workload still has work to complete before the test run can end.
 	finish(ctx context.Context) error
 }
 
@@ -64,14 +64,14 @@ type game struct {
 	repaired chan struct{}
 }
 
-// sickness is a period in which a machine had a fault, or was recovering from it. Machine 0 means none.
+// sickness is a period in which a machine had a fault, or was recovering from it. If the fault affected no machine, machine is 0.
 type sickness struct {
 	period
 
 	machine int
 }
 
-// affects reports whether any of the sicknesses is on the given machine and overlaps p.
+// affects reports whether the list has a period for the given machine that overlaps p.
 func affects(all []sickness, machine int, p period) bool {
 	return slices.ContainsFunc(all, func(s sickness) bool { return s.machine == machine && s.overlap(p) >= 0 })
 }
@@ -117,7 +117,7 @@ func (g *game) judge() bool {
 	return len(g.broken[g.wanted]) == 0
 }
 
-// client runs a function whose context ends with the game.
+// client calls run in a new goroutine. It cancels run's context when the test run ends.
 func (g *game) client(run func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(g.t.Context())
 	g.clients.Go(func() { run(ctx) })

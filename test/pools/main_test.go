@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package pools tests Ray, Dask, Slurm and Spark on a cluster that teams share, and the Python client.
+// Package pools tests the Python client. It also tests Ray, Dask, Slurm and Spark on a cluster that several teams share.
 package pools
 
 import (

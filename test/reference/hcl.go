@@ -26,8 +26,8 @@ func jobFile() parts {
 
 type normalizer interface{ Normalize() error }
 
-// addHCL adds a part for a struct with hcl tags, and a part for each nested block. Each part is named after its Go type. To find
-// the defaults, addHCL calls Normalize on each sample. A field's default is the first value that Normalize fills in for it.
+// addHCL generates a reference table for a struct with hcl tags, and one for each nested block. Each is named after its Go type. To
+// find the defaults, addHCL calls Normalize on each sample. A field's default is the first value that Normalize fills in for it.
 func (p parts) addHCL(dir, root string, samples ...normalizer) {
 	defaults := map[string]string{}
 	for _, sample := range samples {

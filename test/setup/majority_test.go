@@ -38,7 +38,8 @@ func TestClusterLosesItsMajority(t *testing.T) {
 		`2 of 2 healthy`, `agent-[0-9a-f]+, is revoked`)
 }
 
-// systemctlWithDir does what docs/cluster.md says to do with --dir, in place of systemctl.
+// systemctlWithDir defines a shell function that replaces systemctl. It runs the equivalent commands that docs/cluster.md
+// lists for a machine that was set up with --dir.
 const systemctlWithDir = `
 systemctl() {
 	if [ $1 = start ]; then
@@ -69,7 +70,8 @@ func recoverySteps(t *testing.T) string {
 	return strings.NewReplacer("/etc/mezzo", "$dir", "10.0.0.", "10.7.0.", "master1", "m1", "master3", "m4").Replace(steps.String())
 }
 
-// Two of three masters are lost, among them the first, which had the only login. Before that, a job scheduler freezes for a while.
+// The test freezes a job scheduler for a while, and then crashes two of the three masters. One of the two is on the first
+// machine, which is the only machine with a saved login.
 func TestLostMajorityGuide(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+"cat >steps <<'END'"+systemctlWithDir+recoverySteps(t)+"END"+`
 		for n in 1 3 4 5; do boot $n; done

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// builderPrelude stands in for `docker save`. Every local image is "box".
+// builderPrelude installs a fake `docker save`, which writes the test image "box" no matter which image is asked for.
 const builderPrelude = `
 printf '#!/bin/sh\ncp "%s" "$3"\n' "$PWD/shared/box:latest.tar" >builder
 chmod +x builder

@@ -22,7 +22,7 @@ var (
 	spaceOrQualifier = regexp.MustCompile(`\s+|\b[a-z][a-z0-9]*\.\b`)
 )
 
-// A line is new unless the baseline has it in some file, so code can move without being wrapped.
+// A long line is allowed if it appears in any Go file of the widthBaseline commit, so old code can move without being wrapped.
 func TestNewLinesAreShort(t *testing.T) {
 	t.Parallel()
 	old := longLinesOfBaseline(t)
@@ -40,7 +40,7 @@ func TestNewLinesAreShort(t *testing.T) {
 	}
 }
 
-// longLinesOfBaseline returns the keys of the baseline's long lines.
+// longLinesOfBaseline returns the set of long lines in the widthBaseline commit, normalized by lineKey.
 func longLinesOfBaseline(t *testing.T) map[string]bool {
 	t.Helper()
 	longLine := fmt.Sprintf("^.{%d}", maxColumns+1)

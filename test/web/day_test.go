@@ -35,8 +35,8 @@ const prometheusJob = `job "monitoring" {
   }
 }`
 
-// lastNight returns the metrics of the last ten hours. Six hours ago, the shop's job store/web ran out of memory three times, and after
-// that, there are no metrics for an hour. The team bank has a larger job of the same name.
+// lastNight returns the metrics of the last ten hours. Six hours ago, the job store/web of team "shop" ran out of memory three times.
+// After that, the metrics have a gap of about an hour. Team "bank" has a larger job of the same name.
 func lastNight() string {
 	const minutes, crash = 600, 240
 	var text strings.Builder

@@ -9,7 +9,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// unchanging lists the keys that are expected to change neither the jobs nor the notes, each with the reason.
+// unchanging lists the Compose keys that should have no effect on the translated jobs or on the notes for the user.
+// Each value explains why.
 var unchanging = map[string]string{
 	"name": "it's the key of the service", "profiles": "compose-go applies it", "extends": "compose-go applies it",
 	"env_file": "compose-go applies it", "label_file": "compose-go applies it", "init": "every container has one",

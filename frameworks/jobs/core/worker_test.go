@@ -13,7 +13,8 @@ import (
 
 const headJob = `job %q { task { command = %q; dispatches = [%s] } %s }`
 
-// newPool runs a head with two workers, and a dispatch of another job.
+// newPool runs the job "head", which controls the workers of the parameterized job "worker". It then dispatches "worker"
+// twice, and an unrelated job once.
 func newPool(t *testing.T, command, more string) *world {
 	t.Helper()
 	t.Parallel()
@@ -55,7 +56,7 @@ func TestStoppingAHeadStopsItsWorkers(t *testing.T) {
 			w.contains(w.state.Job("worker/dispatch-x").LastRun().Message, "its head head")
 			w.contains(w.CheckHead("head", "worker"), "has ended")
 
-			// People can still dispatch the job, and the old head no longer matters.
+			// Users can still dispatch "worker". The new worker keeps running, even though the job "head" has stopped.
 			_, err = w.dispatch("worker", "z", "1")
 			w.must(err)
 			w.restart()
@@ -120,7 +121,8 @@ func (c *counter) markIdle(ids ...string) {
 	c.step()
 }
 
-// newBorrowingWorkers runs a worker with 2 borrowed GPUs on each of the given agents. The workers' dispatch IDs count from 0.
+// newBorrowingWorkers dispatches the job "w" once for each of the given agents. Each of these workers borrows 2 GPUs on its agent.
+// The workers are named w/dispatch-0, w/dispatch-1, and so on.
 func newBorrowingWorkers(t *testing.T, agents ...int) *counter {
 	t.Helper()
 	c := newCounter(t)

@@ -33,7 +33,7 @@ func TestSearchesForTasksOfReturningAgents(t *testing.T) {
 	}
 }
 
-// The scheduler must reconcile all tasks before it tells the core that an instance that writes to a volume is gone.
+// If an instance writes to a volume, the scheduler must reconcile all tasks before it reports the instance to the core as gone.
 func TestSearchesBeforeReplacingAWriter(t *testing.T) {
 	t.Parallel()
 	with := func(name string, volumes ...job.Volume) *job.Job {

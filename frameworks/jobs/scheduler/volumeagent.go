@@ -28,7 +28,7 @@ const callTimeout = 20 * time.Second
 // noRoute is how an agent responds if it lacks an API route. Users see the tooOld message instead.
 const noRoute, tooOld = "404 Not Found.", "the agent is too old to copy volumes; upgrade it"
 
-// volumeAgent manages the local volumes of one agent, through the master and with the team's own rights.
+// volumeAgent manages the local volumes of one agent. It sends its requests through the master, using the team's credentials.
 type volumeAgent struct {
 	masters *leader.Client
 	id      string
@@ -122,7 +122,7 @@ func (a volumeAgent) do(ctx context.Context, c volume.Chore) error {
 	return a.call(ctx, http.MethodPost, a.path("rename", c.Name, "id", c.ID, "to", c.To), nil)
 }
 
-// failureOf marks an error as final if access was denied or a component is too old. An old authorizer says "unknown action".
+// failureOf marks an error as final if access was denied or a component is too old, such as an authorizer that answers "unknown action".
 func failureOf(err error) volume.Failure {
 	old := leader.IsStatus(err, http.StatusNotImplemented) || err.Error() == tooOld || strings.Contains(err.Error(), "unknown action")
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
@@ -174,7 +174,7 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 			return c, fmt.Errorf("read the volume's size: %w", err)
 		}
 	}
-	if err := a.checkCopies(ctx, name); err != nil { // this also finds the leader, since a stream can't be resent after a redirect
+	if err := a.checkCopies(ctx, name); err != nil { // also finds the leader: the stream below can't be resent after a redirect
 		return c, err
 	}
 	request := leader.Request{Method: http.MethodPut, Path: a.path("import", name, "size", fmt.Sprint(int64(bytes))), Stream: archive}

@@ -252,7 +252,7 @@ func (r *rollout) rows() cli.Rows {
 		names[version] = append(names[version], t.agent.Name)
 	}
 	for _, a := range r.silent {
-		if len(a.Plugins) == 0 { // an agent with plugins is a skipped target, and was listed above
+		if len(a.Plugins) == 0 { // otherwise, the agent answered at first, so it's in r.targets and was listed above
 			names["unknown"] = append(names["unknown"], a.Name)
 		}
 	}

@@ -20,8 +20,8 @@ func (o *Options) runtime(value string) error {
 	return nil
 }
 
-// runtime sets RuntimeLabel. An agent that lacks the runtime would just ignore the label, so the task also keeps its
-// Docker parameter, which makes such an agent refuse the task.
+// runtime sets RuntimeLabel from Docker's runtime parameter. The task also keeps the parameter, so that an agent without
+// that runtime refuses the task. With only the label, such an agent would ignore the label and run the task.
 func (t *translation) runtime(value string) {
 	var o Options
 	if o.runtime(value) == nil && o.Runtime != "" && !t.labels[RuntimeLabel] {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ledger holds the totals of all accounts. It doesn't count a shed ticket's bytes, because they're about to be freed.
+// ledger holds the totals of all accounts. It leaves out requests canceled to shed load, because their memory is about to be freed.
 type ledger struct {
 	bytes int64
 	open  int
@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom sheds requests from the largest account until t's cost fits in the ledger, and reports whether it fits. It gives
-// up once that account is no larger than the given minimum, or no larger than t's account would be with t's cost added.
+// makeRoom cancels requests of the largest account until t's cost fits in the ledger, and reports whether it fits. It gives up
+// once the largest account holds no more than the given minimum, or no more than t's own account would hold after admitting t.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)

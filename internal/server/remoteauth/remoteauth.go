@@ -181,7 +181,7 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 		c.outages.Add(1)
 		return c.remember(credentials, known)
 	}
-	c.forget(credentials) // this isn't an outage, so don't trust the cache: the master may just be slow to reject the credentials
+	c.forget(credentials) // the masters are up and may just be slow to reject these credentials, so don't fall back to the cache
 	return Identity{}, errForgotten
 }
 

@@ -52,7 +52,7 @@ type Lease struct {
 	// PublicKey is the agent's WireGuard key, in base64. Endpoint is the address at which WireGuard listens.
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
-	// Addresses is copied from the Request. A false address gains nothing, because other agents only use it to mark their own tasks' packets.
+	// Addresses is copied from the Request. An agent gains nothing by lying here: other agents only use it to mark their own tasks' packets.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Blocks    []Block      `json:"blocks,omitempty"`
 	// ReadsTags is copied from the Request. Other agents send tagged packets only if it's set, because an agent that

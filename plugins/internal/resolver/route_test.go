@@ -56,8 +56,8 @@ func TestWhereAnAddressLeads(t *testing.T) {
 	}
 }
 
-// If the schedulers stop right after a DNS answer, the roster never lists the instance in that answer.
-// That instance must not count as ended.
+// A DNS answer can name an instance that's newer than the roster (the resolver's list of instances). If the schedulers then
+// stop, the roster never gets that instance. The instance must not count as ended just because it's missing.
 func TestRosterOlderThanTheAnswerEndsNothing(t *testing.T) {
 	t.Parallel()
 	r := newRoster([]taskdns.Member{member(2, 0, taskdns.Ready)}, nil)

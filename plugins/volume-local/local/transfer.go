@@ -116,7 +116,7 @@ func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) error 
 	return syncAll(top)
 }
 
-// readBack exports a draft and returns the archive's SHA-256 hash. An image is read from the disk, not from the page cache.
+// readBack exports a newly written volume and returns the archive's SHA-256 hash. It first evicts a disk image from the page cache.
 func (v *Volumes) readBack(ctx context.Context, draft string) (string, error) {
 	if err := dropCache(ctx, draft); err != nil {
 		return "", err
@@ -131,7 +131,7 @@ func (v *Volumes) readBack(ctx context.Context, draft string) (string, error) {
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
-// dropCache makes the next mount of an image read from the disk. It does nothing for a folder.
+// dropCache evicts a disk image from the page cache, so that the next mount reads from the disk. It does nothing for a folder.
 func dropCache(ctx context.Context, image string) error {
 	file, err := os.Open(image)
 	if err != nil {
@@ -144,5 +144,5 @@ func dropCache(ctx context.Context, image string) error {
 	if err := errors.Join(awaitDetached(ctx, image), file.Sync()); err != nil {
 		return err
 	}
-	return unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED) //nolint:gosec // a descriptor
+	return unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED) //nolint:gosec // a file descriptor fits in an int
 }

@@ -18,7 +18,7 @@ type Allowance struct {
 	Total fleet.Amounts
 	// byAgent has the per-agent limits. Agents without an entry have no limit.
 	byAgent map[string]fleet.Amounts
-	// shared maps a holder to the free fraction of its GPU. It lists only the holders that were already deducted from the allowance.
+	// shared has the free fraction of each shared GPU that was already deducted from the allowance, by the ID of the GPU's holder task.
 	shared map[string]resource.Scalar
 }
 
@@ -43,7 +43,7 @@ func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
 	return a.Total.Covers(cost) && (!limited || left.Covers(cost))
 }
 
-// cost returns what a task takes from the allowance. If the task's GPU fraction needs a new shared GPU, the cost includes a holder.
+// cost returns what a task takes from the allowance. If its GPU fraction needs a new GPU, that includes the task that holds the whole GPU.
 func (a *Allowance) cost(n *fleet.Need) fleet.Amounts {
 	if _, held := a.shared[n.Holder]; held || n.Part == 0 {
 		return n.Amounts
@@ -88,7 +88,7 @@ type Fit struct {
 	excludes bool
 }
 
-// Try simulates placing the given indexes of a demand. It assumes that the job's old instances have ended, except for d.Present.
+// Try simulates placing a job's instances with the given indexes. It assumes that the old instances have ended, except for d.Present.
 func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowance) (best Fit) {
 	s, groups := &d.Version.Spec, [][]*Site{sites}
 	excludes := false
@@ -118,7 +118,7 @@ func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowan
 	return best
 }
 
-// Fill places the indexes, subtracting their resources, and returns the indexes that don't fit.
+// Fill places one instance per index, and subtracts its resources from the chosen site. It returns the indexes that don't fit.
 func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 	for _, index := range indexes {
 		at := p.BestFor(index)
@@ -134,7 +134,7 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 	return left
 }
 
-// SimulatePart subtracts a task's GPU fraction, if any, from the site. If the fraction needs a new holder, the holder gets a made-up ID.
+// SimulatePart subtracts a task's GPU fraction, if any, from the site. If that takes a new GPU, the GPU's holder task gets a made-up ID.
 func (s *Site) SimulatePart(n *fleet.Need) job.GPUPart {
 	part := s.Room.PartFor(n, strconv.Itoa(len(s.Room.Shared))+" on "+s.Agent.ID)
 	s.Room.TakePart(part)

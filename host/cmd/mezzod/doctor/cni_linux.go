@@ -45,8 +45,8 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	return all
 }
 
-// setAside matches hidden files, and backup copies such as web.conf.bak. isolator-cni skips such a file unless its name
-// ends in .conflist, .conf or .json.
+// setAside matches hidden files, and backup copies such as web.conf.bak. isolator-cni skips these files, with one
+// exception: it always reads a file whose name ends in .conflist, .conf or .json, even a hidden one.
 var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
 
 // checkCNI looks for the programs that the networks need. It skips invalid files, because checkConfiguration reports them.

@@ -199,7 +199,7 @@ func (m *Machine) newClient(r *record, principal, secret string) (*client.Client
 	return &client.Client{Client: c}, err
 }
 
-// keyClient signs in with the cluster's key, as job schedulers do, so a master's machine can join and leave without a user's login.
+// keyClient signs in with the cluster's key, as job schedulers do. That lets a master's machine join or leave with no user logged in.
 func (m *Machine) keyClient(r *record) (*client.Client, error) {
 	keys, err := listener.ReadSharedKeys(m.keyFile())
 	if err != nil {

@@ -60,7 +60,7 @@ func (v *Inventory) AskHooks(ctx context.Context, hooks pluginhook.Chain) error 
 	return nil
 }
 
-// Attributes returns the agent's attributes: the configured ones, the hooks' changes, and the operating system.
+// Attributes returns the agent's configured attributes with the hooks' changes applied. It adds os and os_version if they aren't set.
 func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	all, err := resource.ParseAttributes(v.Conf.Attributes)
 	set := v.changes.Attributes
@@ -72,7 +72,7 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 }
 
 // Compatible returns an error if the agent has changed too much to keep its saved ID. Detected resources, such as the
-// machine's memory, may change. An isolator's resources may change only because some of them have failed.
+// machine's memory, may change. For resources that an isolator provides, the only allowed change is that some have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
 	saved := v.Store.Agent()
 	if saved.ID == "" {

@@ -27,7 +27,7 @@ func (b Body) IsStream(r *http.Request) bool {
 	return b == MessageOrStream && (isRecords(r) || r.Method == http.MethodPut)
 }
 
-// InterruptReads makes reads of a stream fail when its request ends, even if the client is silent. Call stop before the handler returns.
+// InterruptReads makes a blocked read of r's body fail when the request's context ends. Call stop before the handler returns.
 func InterruptReads(w http.ResponseWriter, r *http.Request) (stop func()) {
 	return server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 }
