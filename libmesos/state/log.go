@@ -14,7 +14,7 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// A log is a folder in ZooKeeper. Numbers in its nodes have 8 bytes, big-endian.
+// A log is a ZooKeeper folder with the following nodes. Each number in a node's data is a big-endian uint64.
 //
 //	writer            empty; its version is the term of the only writer that may change the log
 //	bounds            the first and the last position

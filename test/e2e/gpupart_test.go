@@ -85,7 +85,8 @@ os.execl("/bin/sleep", "/bin/sleep", "100000")`, d.Root + "/dev/nvidia0"}
 	mustSee(other, a, "next", "GPU-aaaa")
 }
 
-// Tasks that use parts of a GPU end with the task that holds the GPU, even if the plugin or the agent misses the holder's exit.
+// When the task that holds a GPU exits, the tasks that use fractions of that GPU must end too, even if the plugin or the
+// agent misses the exit.
 func TestGPUHolderEndsUnnoticed(t *testing.T) {
 	t.Parallel()
 	s, _ := withGPUs(t, twoGPUs[0])

@@ -44,7 +44,7 @@ func mustHold(f *cluster.Framework, a *cluster.Agent, want string) {
 	}
 }
 
-// Tasks get GPUs that are close to each other, or the first free ones if the driver can't tell.
+// Tasks get GPUs that are close to each other. If the driver doesn't report the topology, they get the first free GPUs.
 func TestGPUTopology(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -97,7 +97,8 @@ func mustHaveGPUAttributes(c *cluster.Cluster, want string) {
 	}
 }
 
-// Constraints can choose GPUs. The attributes follow the machine, and the agent keeps its ID and its tasks when they change.
+// Constraints can select GPUs by the agent's gpu_* attributes. The attributes change when the machine's GPUs change,
+// but the agent keeps its ID and its tasks.
 func TestGPUAttributes(t *testing.T) {
 	t.Parallel()
 	first, second := nvml.GPU{UUID: "GPU-0", Name: "NVIDIA L40S", Memory: 46068}, nvml.GPU{UUID: "GPU-1", Minor: 1, Name: "NVIDIA L40S", Memory: 46068}

@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Packages and `make install` add the shipped policies only to a folder that has none. Next to a site's rules, they could allow more.
+// Packages and `make install` add the shipped policies only to a folder that has no policies yet. Adding them to a site's
+// own policies could allow requests that the site means to deny.
 func TestInstallKeepsTheSitesPolicies(t *testing.T) {
 	t.Parallel()
 	const (

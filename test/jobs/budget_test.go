@@ -17,7 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// startBudgetedSite has the shipped example of budgets. The team ml may use CPUs for about two seconds, and the team shop without limit.
+// startBudgetedSite starts a cluster with the budget policy from examples/budget. Team "ml" has a budget of about two
+// CPU-seconds, and team "shop" has no limit.
 func startBudgetedSite(t *testing.T) governedSite {
 	s := governedSite{sharedSite: startSharedSiteWith(t, cluster.Site{Allocator: `config {
 		record_usage          = true
@@ -87,7 +88,8 @@ func checkUsageReports(t *testing.T, s governedSite) {
 	if len(lines) != 2 || strings.Join(lines[0], ",") != "start,end,team,person,cpus_hours,gpus_hours,mem_hours,disk_hours,cost,currency" || lines[1][3] != "bob" {
 		t.Fatalf("got the lines %q", lines)
 	}
-	// A CPU-second costs 1. The scheduler also counts the launches that were denied.
+	// At a price of 1 per CPU-second, team ml's budget is worth 1.8. The two reported costs can differ a little, because the job
+	// scheduler also counts launches that were denied.
 	if cost, _ := strconv.ParseFloat(lines[1][8], 64); report.Records[0].Role != "ml" || cost < 1.8 || math.Abs(report.Records[0].Cost-cost) > 2 {
 		t.Errorf("the job scheduler's cost is %v, and the masters have %+v", cost, report.Records)
 	}

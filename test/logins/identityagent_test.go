@@ -115,7 +115,8 @@ func (a *posingAgent) launch(f *cluster.Framework, tasks ...*mesos.TaskInfo) {
 	})
 }
 
-// invent adds copies of the first task and the first executor to the next registration, with another ID and the original's proof.
+// invent forges a task and an executor for the agent's next registration. It copies the first real task and executor, and
+// changes their IDs. The copies keep the proof of launch that the master issued for the originals.
 func (a *posingAgent) invent(id string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// timeline records everything that happens in a game. It groups events into lanes, which are the rows of its picture: one
-// for each kind of request, and one for each machine's faults. It's safe for concurrent use.
+// timeline records everything that happens in a test run. It groups events into lanes, which are the rows of its SVG chart:
+// one for each kind of request, and one for each machine's faults. It's safe for concurrent use.
 type timeline struct {
 	began time.Time
 
@@ -21,7 +21,7 @@ type timeline struct {
 	lanes map[string][]event
 }
 
-// period is a part of the game. Its times count from the game's start.
+// period is a span of time. Both ends are measured from the start of the test run.
 type period struct{ from, to time.Duration }
 
 func (p period) overlap(other period) time.Duration {
@@ -65,7 +65,7 @@ func (l *timeline) events(lane string) []event {
 	return l.lanes[lane]
 }
 
-// succeeded returns an error unless each of the lanes has a successful request that began after a time.
+// succeeded returns an error unless each lane has a successful request that began at or after the given time.
 func (l *timeline) succeeded(since time.Duration, lanes ...string) error {
 	for _, lane := range lanes {
 		events := l.events(lane)

@@ -22,7 +22,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// slurmPrelude helps with a Slurm cluster of the team red. Each machine has two CPUs, so three workers fit beside the head.
+// slurmPrelude defines shell helpers for a Slurm cluster that belongs to team "red". Each machine has two CPUs, which
+// leaves room for three workers next to the head node (Slurm's controller).
 const slurmPrelude = `
 mkdir -m 777 work
 red() { as red-dev "$@"; }
@@ -39,8 +40,9 @@ no_workers() {
 explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; red logs --stderr ${head%head}worker | tail -n 60; tail work/*; }
 `
 
-// Slurm's commands work from no nodes on, for a team without any rights. A shared folder needs its own user.
-// Jobs that can't run say why, and get no workers. Without a shared folder, output outlasts its node.
+// Slurm's commands work even when the cluster starts with no nodes and the team has no special rights. To use a shared
+// folder, the team needs its own Unix user. A job that can't run reports why, and no workers start for it. Without a
+// shared folder, a job's output can still be fetched after its node is gone.
 func TestSlurm(t *testing.T) {
 	runPool(t, t.TempDir(), "", slurmPrelude+`
 		install_slurm --set idle_timeout=3
@@ -139,7 +141,8 @@ func TestSlurmTorchrun(t *testing.T) {
 		`^rank 0 of 2 on node\d: sum 3$`, `^rank 1 of 2 on node\d: sum 3$`, `^nodes: node1 node2$`)
 }
 
-// Jobs survive the loss of their worker, the head and the job scheduler. Borrowed nodes go back, and the idle one goes first.
+// Slurm jobs survive the loss of their worker, of Slurm's head node, and of Mezzo's job scheduler. When another team
+// reclaims the resources that it lent, an idle worker is stopped before a busy one.
 func TestSlurmFaults(t *testing.T) {
 	runPool(t, t.TempDir(), "", slurmPrelude+`
 		own_user red
@@ -223,7 +226,8 @@ libraries=$(ldd $files 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | cut -c 3- | s
 tar -ch --hard-dereference --exclude 'config-3*' --exclude test $files $libraries usr/lib/python3.* etc/{passwd,group,ld.so.cache} >"$1"
 `
 
-// With an image, Slurm runs in a user namespace, under another name, and has the shared folder at /shared.
+// When installed with an image, Slurm runs in a user namespace and sees the shared folder at /shared. This test also
+// installs Slurm under a custom name.
 func TestSlurmImage(t *testing.T) {
 	shared, files := t.TempDir(), filepath.Join(t.TempDir(), "files.tar")
 	if out, err := exec.CommandContext(t.Context(), "bash", "-ec", slurmImageFiles, "bash", files).CombinedOutput(); err != nil {
@@ -257,7 +261,7 @@ func TestSlurmImage(t *testing.T) {
 		`^in /shared as root\nin /shared as root$`)
 }
 
-// A Slurm without dynamic nodes is refused by its version, instead of by a line of the generated slurm.conf.
+// If Slurm is too old to have dynamic nodes, the error must name its version, not a line in the generated slurm.conf.
 func TestSlurmVersion(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]string{
@@ -275,7 +279,7 @@ func TestSlurmVersion(t *testing.T) {
 	}
 }
 
-// The head asks for as many nodes as the pending jobs would fill. The lines are as squeue prints them.
+// Slurm's head node requests as many nodes as the pending jobs would fill. Each test case is the output of squeue.
 func TestSlurmNodesNeeded(t *testing.T) {
 	t.Parallel()
 	const count = `import sys

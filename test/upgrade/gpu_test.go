@@ -16,9 +16,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// An agent upgraded from the release gains or keeps its GPU attributes, but an attribute that the operator set isn't
-// overwritten. The agent keeps its ID and its task without reconfiguration_policy, even while the plugin is down or after
-// the plugin is rolled back.
+// When an agent is upgraded from an earlier release, it gains or keeps its GPU attributes. Attributes that the operator
+// set aren't overwritten. The agent doesn't need reconfiguration_policy to keep its ID and its task, even while the
+// plugin is down or after the plugin is rolled back.
 func TestAgentGainsGPUAttributes(t *testing.T) {
 	release := releaseBin(t)
 	d := nvml.Install(t, nvml.GPU{UUID: "GPU-0", Name: "Tesla T4"}, nvml.GPU{UUID: "GPU-1", Minor: 1, Name: "Tesla T4"})
@@ -46,7 +46,7 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 	}
 	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	says(t, c.Mezzo("run", "--gpus", "1", "--constraint", "gpu_model=Tesla-T4", "--", "echo $NVIDIA_VISIBLE_DEVICES"), "GPU-1")
-	root = t.TempDir() // has no driver, so the plugin can't start
+	root = t.TempDir() // an empty driver root keeps the plugin from starting
 	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	root = d.Root
 	if fromOldest() {

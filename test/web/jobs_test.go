@@ -49,7 +49,7 @@ func (s *jobScene) submit(p *page, jobs ...string) {
 	post(p.t, s.scheduler, "/v1/jobs", `{"jobs": [`+strings.Join(jobs, ",")+`]}`)
 }
 
-// inspect checks and photographs a page.
+// inspect checks a page in dark mode and on a phone screen. It also takes screenshots if the test flags ask for them.
 func (p *page) inspect(name string) {
 	p.t.Helper()
 	defer p.use(desktop)
@@ -66,7 +66,7 @@ func (p *page) agree() {
 	p.until("(e => !e.disabled && (e.click(), true))(document.querySelector('dialog[open] .danger'))")
 }
 
-// The subtests share a scheduler and a tab, and each begins where the last has ended.
+// The subtests share a scheduler and a browser tab, and each one starts where the previous one left off.
 func TestJobPages(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{NoAuthorizer: true, NoIsolator: true, Agent: `hostname = "node-1"`, Resources: "cpus:8;mem:8192;disk:10000"})
@@ -242,7 +242,7 @@ func (s *jobScene) arrays(p *page) {
 	p.shows("Succeeded", "Dispatched from encode", "INPUT=a.mov")
 }
 
-// The pages show an image and its arguments even if it can't be pulled.
+// The pages show a task's image and arguments even if the image can't be pulled.
 func (s *jobScene) image(p *page) {
 	registry := httptest.NewServer(http.NotFoundHandler())
 	defer registry.Close()

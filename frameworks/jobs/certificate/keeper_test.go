@@ -68,7 +68,7 @@ func (w *world) setSecret(team, value string) {
 	w.apply(team, job.Change{Secrets: map[string][]byte{"tls": []byte(value)}})
 }
 
-// after lets some time pass, and returns the hosts that are due then.
+// after lets d pass, and returns the hosts that are then due for a certificate order.
 func (w *world) after(d time.Duration) []string {
 	w.now = w.now.Add(d)
 	return must(w.keeper.pass(w.now))
@@ -140,7 +140,7 @@ func TestFirstTeamOfHostChooses(t *testing.T) {
 	w.setSecret("first", ofFirst)
 	w.setSecret("second", ofSecond)
 	w.after(0)
-	w.demand.Claims = []Claim{second, first} // replacing its job makes the first team's claim the newer one
+	w.demand.Claims = []Claim{second, first} // the first team has replaced its job, so its claim is now the newer one
 	w.after(time.Second)
 	w.expect(first, ofFirst, "")
 	w.expect(second, ofFirst, "another team had this host first")
@@ -151,7 +151,7 @@ func TestFirstTeamOfHostChooses(t *testing.T) {
 	w.expect(second, "", "needs one private key")
 }
 
-// No order is carried out here, so the directory is never contacted.
+// unusedServer is an ACME server for tests that never actually order a certificate, so it's never contacted.
 var unusedServer = &job.ACME{Directory: "https://127.0.0.1:1/"}
 
 func TestOrdersWaitForDoors(t *testing.T) {

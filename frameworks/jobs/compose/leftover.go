@@ -90,7 +90,7 @@ func (r *report) walkFields(k key, v reflect.Value) {
 		switch {
 		case field.Anonymous:
 			r.walkFields(k, value)
-		case !field.IsExported() || name == "-" || name == "#extensions" || isUnset(value): // keys with x- are for other tools
+		case !field.IsExported() || name == "-" || name == "#extensions" || isUnset(value): // x-* keys are for other tools
 		case slices.Contains(sections, name):
 			r.walk(k.with(name), value)
 		default:

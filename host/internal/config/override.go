@@ -70,7 +70,7 @@ func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 	return out
 }
 
-// overrideAll applies override at every depth. It skips the contents of plugins' config blocks, because merging them takes a schema.
+// overrideAll applies override at every depth, except inside a plugin's config block, which can't be merged without the plugin's schema.
 func overrideAll(body *hclsyntax.Body) {
 	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // package hclfile merges locals
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })

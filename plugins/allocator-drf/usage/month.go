@@ -18,7 +18,7 @@ type monthTotals struct {
 	Roles map[string]amounts `json:"roles"`
 }
 
-// mayPublish reports whether the month's totals are due. Changes are due once per PolicyInterval, but a new month is due right away.
+// mayPublish reports whether it's time to publish the month's totals: at most once per PolicyInterval, or right away in a new month.
 func (r *Recorder) mayPublish(now time.Time) bool {
 	t := &r.term
 	newMonth := !ledger.MonthOf(now).Equal(ledger.MonthOf(t.published))

@@ -98,7 +98,7 @@ func (l *Leaser) lead(ctx context.Context) {
 	}
 }
 
-// answer writes the changed leases, if any. The resulting document update starts the next round.
+// answer writes the changed leases, if any. The write causes a document update, which makes the leaser call answer again.
 func (l *Leaser) answer(ctx context.Context) error {
 	l.mu.Lock()
 	documents := maps.Clone(l.documents)

@@ -126,11 +126,11 @@ type container struct {
 	folder  string
 	lock    *os.File
 	process *proc.Process // nil if the container has ended
-	network *os.File      // nil on the machine's network
-	book    *addressBook  // nil on the machine's network
+	network *os.File      // nil if the container uses the machine's network
+	book    *addressBook  // nil if the container uses the machine's network
 	sockets sockets
 	queries *semaphore.Weighted
-	seen    [2]unix.Timespec // the ctimes of the machine's files when keepMounts last checked them
+	seen    [2]unix.Timespec // the ctimes of the machine's resolv.conf and nsswitch.conf when keepMounts last checked them
 	stale   staleReplies
 	local   localSubnets
 }

@@ -58,7 +58,7 @@ type Mesh struct {
 	advanced chan struct{}
 
 	// These fields make up the agent's request to the masters.
-	self     lease.Request // the request, except for its wants and findings
+	self     lease.Request // the request, except for the parts that come from the wants and findings fields below
 	selfID   string        // the agent ID that the WireGuard key belongs to
 	wants    map[lease.Group]*want
 	retried  time.Time          // when askAgain last changed the request

@@ -89,7 +89,7 @@ func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io
 	return nil
 }
 
-// onlyWriter keeps io.Copy from using splice, which some runtimes don't support for the machine's files.
+// onlyWriter keeps io.Copy from using splice, which some runtimes don't support for files from outside the container.
 type onlyWriter struct{ io.Writer }
 
 func (c *child) give(pipe *os.File, stream int) {

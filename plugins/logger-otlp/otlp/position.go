@@ -58,7 +58,7 @@ func loadPosition(file string) (position, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return p, fmt.Errorf("read how much output was sent: %w", err)
 	}
-	if json.Unmarshal(data, &p) != nil { // the stream is new, or a power cut has torn the file
+	if json.Unmarshal(data, &p) != nil { // the stream is new, or a power failure left the file half-written
 		return position{}, nil
 	}
 	return p, nil
@@ -88,7 +88,7 @@ func (p *position) unseen(offset int64, data []byte) []byte {
 	return data[min(p.Offset-offset, int64(len(data))):]
 }
 
-// advance takes the next request's lines from the start of data, up to the given number of lines. It moves the position past them.
+// advance returns up to limit lines from the start of data for the next request, and moves the position past them.
 func (p *position) advance(data []byte, limit int) (lines []string, rest []byte) {
 	p.Tried = time.Time{}
 	text := slices.Concat(p.Unsent, data)

@@ -48,7 +48,7 @@ func (s *session) diagnose(err error) (sdk.Code, string) {
 
 func diagnoseRefusal(e *api.ResponseError) (sdk.Code, string) {
 	reason := strings.Join(strings.Fields(strings.Join(e.Errors, "; ")), " ")
-	if e.RawError || reason == "" { // a proxy's page can quote the request
+	if e.RawError || reason == "" { // don't show a raw body: it may be a proxy's error page that quotes the request
 		reason = http.StatusText(e.StatusCode)
 	}
 	text := fmt.Sprintf("answers %d: %s", e.StatusCode, reason)

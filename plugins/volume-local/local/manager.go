@@ -110,8 +110,8 @@ func (v *Volumes) DeleteVolume(ctx context.Context, r volume.DeleteVolumeRequest
 	return refusal(v.remove(ctx, r))
 }
 
-// remove deletes a volume. A folder is first renamed to a draft, so that a crash can't leave a half-deleted volume for
-// tasks to mount. Recover deletes any draft that remains.
+// remove deletes a volume. It first renames a folder to a temporary name, so that a crash can't leave a half-deleted volume
+// for tasks to mount. After a crash, Recover deletes the renamed folder.
 func (v *Volumes) remove(ctx context.Context, r volume.DeleteVolumeRequest) error {
 	path := filepath.Join(v.folder, r.Volume)
 	info, err := find(path, r.ID)

@@ -47,7 +47,7 @@ func TestNamesAreResolvedInEachRound(t *testing.T) {
 
 func TestConnectNamesTheUnknownServer(t *testing.T) {
 	t.Parallel()
-	_, err := URL{Servers: []string{"no..such:2181"}}.Connect(t.Context(), time.Second) // such a name fails without a query
+	_, err := URL{Servers: []string{"no..such:2181"}}.Connect(t.Context(), time.Second) // an invalid name fails without a DNS query
 	if err == nil || !strings.Contains(err.Error(), "no..such") {
 		t.Errorf("got %v", err)
 	}

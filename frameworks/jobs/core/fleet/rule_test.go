@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A rule's description must be short. Every review builds it, and uses it as a map key for each agent that breaks the rule.
+// A rule's description must be short, because the scheduler builds it every time it reviews the job. The description is
+// also used as a map key for each agent that breaks the rule.
 func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
 	t.Parallel()
 	rules := new(patterns).compile([]job.Constraint{{Attribute: "rack", Is: strings.Repeat("x", 60_000)}})

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// byIndex reports whether each new instance replaces the old instance with the same index. For at_most_one, it checks
-// the job's current version instead of the goal's, because that setting also covers the instances of older versions.
+// byIndex reports whether each new instance replaces the old instance with the same index. It reads at_most_one from the
+// job's current version, not from g.version, because that setting also applies to instances of older versions.
 func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }

@@ -90,7 +90,7 @@ func teamsOf(name string, u user.User, teams team.Document) []string {
 	return names
 }
 
-// mentions describes each place in the teams document that names a user, such as "the admins".
+// mentions returns the places where the teams document lists a user, as phrases such as "the admins" or "team shop".
 func mentions(name string, teams team.Document) (places []string) {
 	if slices.Contains(teams.Admins, name) {
 		places = append(places, "the admins")

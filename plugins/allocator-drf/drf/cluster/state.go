@@ -1,5 +1,5 @@
-// Package cluster holds the allocator's state: agents, frameworks, their uses, loans and filters, and the proposals that the host
-// hasn't answered yet. It keeps shares and quotas up to date, but makes no decisions. It may import share, quota and vector.
+// Package cluster holds the allocator's state: agents, frameworks, used and borrowed resources, offer filters, and proposed allocations
+// that await the host's answer. It keeps shares and quotas up to date, but makes no decisions. It may import share, quota and vector.
 package cluster
 
 import (
@@ -38,7 +38,7 @@ type State struct {
 
 	// These say which agents the next cycle looks at; see mark.go.
 	Candidates []*Agent // marked for the next cycle
-	Prompt     []*Agent // marked for the next cycle, even if that comes before the interval is over
+	Prompt     []*Agent // marked for an early cycle, which doesn't wait for the full allocation interval
 	held       []*Agent // agents on which a quota is holding resources back
 	Urgent     bool     // the next cycle doesn't have to wait for the interval
 
@@ -47,28 +47,28 @@ type State struct {
 	Throttled []*Effort          // the principals that have used up their budget
 	Reorder   bool               // Throttled has changed since the tree was last sorted
 	Visits    uint64             // number of times that a cycle has looked at an agent
-	Asked     int                // number of clients that the current call of Allocate has asked
+	Asked     int                // number of clients that the current Allocate call has considered for an offer
 
 	// These track when filters expire; see filter.go.
 	Expiries  expiries
 	compactAt int       // number of expiries at which to call Compact
-	recounted time.Time // when a principal at its limit last caused a Compact
+	recounted time.Time // when Compact last ran because a principal exceeded its filter limits
 	Expires   uint64    // number of calls of Expire
 
 	Proposed map[uint64]proposal // by ID, until answered
-	Orphans  map[string][]uint64 // IDs of uncounted proposals, by agent, for agents that were removed
+	Orphans  map[string][]uint64 // IDs of unanswered proposals on removed agents, by agent; they don't count as allocated
 	lastID   uint64
 
-	BorrowingTasks int              // number of loans held by tasks, as opposed to offers
+	BorrowingTasks int              // number of tasks that use borrowed resources; offers don't count
 	borrowed       vector.Vector    // what the borrowing tasks use in total
 	constrained    map[*Client]bool // the clients that have cached which agents satisfy their constraints
-	DiskOnly       map[*Client]bool // the clients whose own minimum allows an offer of nothing but disk
+	DiskOnly       map[*Client]bool // the clients whose minimum offer size can be met by disk alone
 	Slots          slots
 	numbers        uint64
 	Scratch        vector.Vector
 }
 
-// Reset forgets all agents and frameworks. It keeps the lending terms, and doesn't reuse proposal IDs.
+// Reset forgets all agents and frameworks. It keeps the operator's lending settings (Terms), and doesn't reuse proposal IDs.
 func (st *State) Reset() {
 	st.Names = vector.NewNames()
 	excluded := make(map[int]bool)
@@ -120,7 +120,7 @@ func (st *State) charge(ag *Agent, c *Client, r resource.Resources, shared []sha
 	}
 }
 
-// sharedUses returns the shared volumes among the resources, once for each copy.
+// sharedUses returns the shared volumes in r. A volume that r contains several times is listed that many times.
 func (st *State) sharedUses(ag *Agent, r resource.Resources) []share.SharedUse {
 	var uses []share.SharedUse
 	for x := range r.Shared().All() {

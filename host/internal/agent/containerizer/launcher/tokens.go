@@ -128,7 +128,7 @@ func spread(t time.Time) time.Time {
 	return t.Add(-rand.N(max(time.Until(t)/10, 1))) //nolint:gosec // jitter doesn't need secure randomness
 }
 
-// keepTokensValid renews the tokens of a running container in the background, until it ends.
+// keepTokensValid renews a running container's tokens in the background until the container ends.
 func (l *Launcher) keepTokensValid(c *container) {
 	for _, f := range c.recorded().Tokens {
 		l.spawn(func() {
