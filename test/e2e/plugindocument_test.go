@@ -25,7 +25,7 @@ func TestPluginsShareDocuments(t *testing.T) {
 	t.Cleanup(c.Stop)
 	c.Master.Start()
 	awaitText(t, onMaster, `rights: \{Leading:true Entry:\}`)
-	awaitText(t, onMaster, `wrote mesh/leader.*error <nil>`) // an agent's entry can't be the first document
+	awaitText(t, onMaster, `wrote mesh/leader.*error <nil>`) // the master must write a document before any agent may
 	a.Start()
 	awaitText(t, onAgent, `wrote mesh/agents/.*error <nil>`)
 	awaitText(t, onMaster, both)

@@ -11,7 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// startLab has the team lab, with the members alice and bob, the owner vera, and more settings.
+// startLab starts a cluster with a team named "lab". Its members are alice and bob, and its owner is vera. The settings
+// are added to the team's block.
 func startLab(t *testing.T, settings string) governedSite {
 	s := governedSite{sharedSite: startSharedSiteWith(t, cluster.Site{Allocator: "config { record_usage = true }"})}
 	s.jobs = s.join("")

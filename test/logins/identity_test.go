@@ -163,7 +163,7 @@ func TestTokensVerifyAcrossRotation(t *testing.T) {
 	c.checkNothingLeaks()
 }
 
-// checkNothingLeaks looks for the tokens and the private keys wherever people can read.
+// checkNothingLeaks checks that no token or private key appears in the log, a backup, the CLI's output or the HTTP endpoints.
 func (c *issuing) checkNothingLeaks() {
 	t, backup := c.T, filepath.Join(c.Dir, "backup")
 	expect(t, c.Mezzo("registry", "backup", backup), 0, "mezzo/identity")
@@ -180,7 +180,8 @@ func (c *issuing) checkNothingLeaks() {
 	}
 }
 
-// privateKeys returns the keys in the master's copy of the documents, and that document in base64, as backups would have it.
+// privateKeys returns the private keys in the master's identity document. It also returns the whole document in base64,
+// which is how it would appear in a backup.
 func (c *issuing) privateKeys() (secrets []string) {
 	copied, err := replica.Open(filepath.Join(c.Dir, "master", "documents"))
 	if err != nil {
@@ -221,7 +222,8 @@ func TestRefusedTokens(t *testing.T) {
 		t.Errorf("want an audit record for each refusal and no others, got %q", records)
 	}
 
-	// The next leader knows the tasks only from the agent's report, and from the proofs in that report.
+	// After a restart, the master learns about tasks only from the agent. It trusts only the tasks that come with proof that
+	// a master launched them.
 	service := c.verifier()
 	c.agent.invent("invented")
 	c.Master.Kill()

@@ -26,7 +26,7 @@ const arraySize = 4
 type arrays struct {
 	*game
 
-	// rendered has a key such as "3/0" for each index of each array that has done its work.
+	// rendered records which indexes have done their work. The key "3/0" stands for index 0 of array 3.
 	rendered sync.Map
 	// unfinished says what the current array waits for. It's nil after the last one.
 	unfinished atomic.Pointer[string]
@@ -145,10 +145,10 @@ func (g *gang) whole(ctx context.Context, _ time.Duration) error {
 	return g.succeeded(0, "gang starts")
 }
 
-// finish returns an error until the shop's latest job that takes its resources back has succeeded.
+// finish returns an error until the latest "reclaim" job has succeeded. The shop team runs that job to take its resources back.
 func (g *gang) finish(ctx context.Context) error {
 	if g.succeeded(0, "reclaims") != nil {
-		return nil // the game ended before any reclaim job was submitted
+		return nil // the test run ended before any reclaim job was submitted
 	}
 	s, err := g.members[shop].status(ctx, "reclaim")
 	if err == nil && s.Runs[len(s.Runs)-1].Phase != job.Succeeded {

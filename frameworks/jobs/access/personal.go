@@ -23,8 +23,9 @@ const (
 	personalProof = "these policies protect personal tasks"
 )
 
-// person returns the name of the person whose personal jobs the caller may use. A personal head job acts as the person
-// who owns it. Any teammate can get the token of a head job that isn't personal, so for such a job, person returns "".
+// person returns the name of the person whose personal jobs the caller may use. If the caller is a head job (a job that
+// dispatches other jobs), that's the job's owner. If the head job isn't personal, person returns "", because any
+// teammate can get that job's token.
 func (c Caller) person() string {
 	if c.HeadOf != nil {
 		return c.HeadOf.Spec().Person
@@ -35,9 +36,9 @@ func (c Caller) person() string {
 // Owns reports whether the caller of t is the owner of a job.
 func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
 
-// markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. If Spec.Person
-// already names the stored job's person, it stays, so that a team owner can restart someone else's job without taking
-// it over. If the team has personal_users, tasks that don't name a user run as Spec.Person.
+// markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. The exception is a spec
+// that names the same person as the existing job. It keeps that person, so a team owner can restart someone else's job
+// without taking it over. If the team has personal_users, tasks that don't name a user run as Spec.Person.
 func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
 	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
@@ -87,7 +88,7 @@ func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) e
 			launches = append(launches, n)
 		}
 	}
-	if len(launches) == 0 || t.caller.HeadOf != nil { // for a head job, this check ran when its workers were submitted
+	if len(launches) == 0 || t.caller.HeadOf != nil { // if the caller is a job, the jobs it dispatches were checked when they were submitted
 		return nil
 	}
 	protected, err := protectsPersonalTasks(ctx, t)
@@ -191,7 +192,7 @@ func userRefusal(s *job.Spec, users []string) string {
 		return fmt.Sprintf("the team's tasks run as the person who starts them, but %s isn't among its users in teams.hcl", s.Person)
 	}
 	for _, task := range s.Task.AllTasks() {
-		if task.User != s.Person { // skip Docker parameters: a job is invalid if they name a user other than Task.User
+		if task.User != s.Person { // no need to check Docker parameters: a valid job can't set a different user there
 			return fmt.Sprintf("the team's tasks run as the person who starts them, so this job can only run as %s; remove its user", s.Person)
 		}
 	}

@@ -29,7 +29,7 @@ func TestFailuresDuringAnotherJobsPullDoNotCount(t *testing.T) {
 		w.equal(w.state.Job("other/web").Deployment.Phase, "failed")
 
 		pulling.away = false
-		w.pass(45) // the proxy's backoff stayed short, so 45 seconds is enough
+		w.pass(45) // enough time, because the proxy's restart backoff was capped during the pull
 		w.equal(w.state.Job("shop/proxy").Deployment.Phase, "failed")
 	}
 }

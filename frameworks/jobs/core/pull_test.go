@@ -215,7 +215,8 @@ func TestEndlessPullFailsTheUpdate(t *testing.T) {
 	w.equal([]any{w.images("db"), w.pulling()}, "[[v1 on a0] 0]")
 }
 
-// An update must go on if a policy refuses the pull, if an old agent fails to run it as a command, or if there is no room for it.
+// An update must continue even if its image pull can't run. A policy may refuse the pull, an old agent may try to run the pull
+// as a command and fail, or no agent may have room for the pull.
 func TestUpdateGoesOnWithoutAPull(t *testing.T) {
 	t.Parallel()
 	for end, size := range map[mesos.TaskState]string{

@@ -48,7 +48,7 @@ func (j *Job) CheckPersistent(next *Spec) error {
 	return nil
 }
 
-// Residences returns the locations of a job's reservations, by instance index. Pass "" to get the reservations being released.
+// Residences returns the locations of a job's reservations, by instance index. If job is "", it returns those that are being released.
 func (s *State) Residences(job string) []Home { return s.Homes[job+" "] }
 
 // OnlyRoles returns Roles if the job is limited to reserved resources. It returns nil if the job can use unreserved resources.

@@ -22,8 +22,8 @@ func (p *prober) noteAgents(agents []*fleet.Agent) {
 	}
 }
 
-// addMachineProbe adds a probe of the agent's own port. It's the fallback for an instance that has clients on the
-// "cluster" network, but has no forwarded port to probe. Pass the instance's existing probe, or nil if it has none.
+// addMachineProbe checks whether an instance is reachable by probing its agent's own port. It's the fallback for an instance on
+// the "cluster" network that has no forwarded port to probe. The known argument is the instance's existing probe, or nil.
 func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
 	switch {

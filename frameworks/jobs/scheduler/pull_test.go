@@ -9,8 +9,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Agents of release 0.2.0 find a pull secret only in a container of type MESOS. So a task with a pull secret must
-// keep that type if those agents could run the task.
+// Version 0.2.0 agents find a pull secret only if the container type is MESOS. So if those agents could run a task with a
+// pull secret, its container type must stay MESOS.
 func TestPullSecret(t *testing.T) {
 	t.Parallel()
 	type form struct {

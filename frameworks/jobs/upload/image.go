@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// imagesSuffix is added to a team's name by ImagesOf. The result can't be another team's name, because team names have no dots.
+	// imagesSuffix is what ImagesOf appends to a team's name. Team names have no dots, so the suffixed name can't collide with one.
 	imagesSuffix = ".images"
 	maxManifest  = 128 << 10
 	maxConfig    = 4 << 20

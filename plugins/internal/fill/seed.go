@@ -31,8 +31,9 @@ const (
 	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
 )
 
-// These extended attributes on a volume's top folder store fingerprints of the seeded files. They're set only right after a seed is
-// copied. A mere match with the seed isn't enough, because the files may be a task's own output that a user then uploaded as the seed.
+// These extended attributes on a volume's top folder store fingerprints of the seeded files. They're set only right after a seed
+// is copied, and not when the volume merely matches the seed. In that case, the files may be a task's own output, which a user
+// then uploaded as the seed.
 const (
 	seedAttribute  = "user.mezzo.seed"  // the last seed
 	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
@@ -118,7 +119,7 @@ func (f *filler) update(from, to *os.Root, replace replacer) error {
 	return nil
 }
 
-// mark stores the listings' summaries in the volume's extended attributes. If that fails, later seeds just won't update the volume.
+// mark stores fingerprints of the seeded files in the volume's extended attributes. If that fails, Seed just won't update the volume later.
 func mark(top int, seed, all listing) {
 	_ = unix.Fsetxattr(top, filesAttribute, []byte(all.sum().String()), 0)
 	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)

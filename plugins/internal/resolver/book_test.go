@@ -33,7 +33,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newClient returns a container with a book, in a network that has only loopback. Its scheduler never answers.
+// newClient returns a container with an addressBook, in a network namespace that has only loopback. Its scheduler never answers.
 func newClient(t *testing.T, f *forwarder) *container {
 	zone := Zone{Servers: []netip.AddrPort{netip.AddrPortFrom(at(254), 1)}}
 	c := &container{folder: t.TempDir(), Record: Record{Address: at(255), Zone: zone}}
@@ -57,7 +57,7 @@ func answer(c *container, job string, scope taskdns.Scope, members ...taskdns.Me
 	c.book.note(&dns.Msg{Extra: []dns.RR{origin.Record()}}, c.Zone.Servers[0])
 }
 
-// tell gives a book a roster of the job "web", as its watch would.
+// tell updates a container's addressBook with the instances of the job "web", as if the scheduler had reported them.
 func tell(t *testing.T, c *container, members ...taskdns.Member) {
 	t.Helper()
 	w := watchOf(c, "web")
@@ -173,7 +173,7 @@ func TestBooksAndWatchesAreBounded(t *testing.T) {
 	for range 2 {
 		c := newClient(t, f)
 		answer(c, "web", taskdns.AnyIndex, members...)
-		tell(t, c, member(1, 0, taskdns.Ready)) // the kernel must accept a full book's routes in one transaction
+		tell(t, c, member(1, 0, taskdns.Ready)) // the addressBook is full, and the kernel must accept all its routes in one transaction
 		if len(c.book.given) != maxGiven || watches() != 1 {
 			t.Errorf("got %d addresses and %d watches, want %d and one for all clients", len(c.book.given), watches(), maxGiven)
 		}

@@ -16,7 +16,7 @@ import (
 // all forwarded packets. On such machines, the Filter adds a passage: two iptables rules that accept packets from and to the
 // agent's veths. The passage goes as late in the chain as possible, so the operator's own rules for containers still apply.
 
-// withChains calls the given function with other programs' filter chains that are attached to IPv4 netfilter hooks.
+// withChains passes other programs' filter chains to the callback. It includes only chains attached to an IPv4 netfilter hook.
 func withChains(use func(*tracer, []*nftables.Chain) error) error {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 
 // Abilities returns the abilities that the isolator declares.
 //
-// The isolator can't deny root its capabilities, because OCI has no securebits. It doesn't create user namespaces, because the
-// runtime would own them and only new runtimes support ID-mapped mounts. The agent has a fallback for every other missing ability.
+// CanDenyRoot is missing because OCI has no securebits. CanMapUsers is missing because the runtime would own the user namespaces,
+// and only new runtimes support ID-mapped mounts. The agent has a fallback for every other missing ability.
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
@@ -28,7 +28,7 @@ func Abilities() []isolator.Ability {
 	}
 }
 
-// maxAnswer limits the size of a first process's answers, because the container may control that process.
+// maxAnswer limits the size of replies from a container's init process, because the container may have taken over that process.
 const maxAnswer = 4 << 10
 
 func (i *Isolator) ask(ctx context.Context, c isolator.Container, r request) (reply, error) {
@@ -45,7 +45,7 @@ func (i *Isolator) ask(ctx context.Context, c isolator.Container, r request) (re
 	return answer, err
 }
 
-// Input writes to the command's input, which the holder keeps open.
+// Input writes to the command's standard input. The container's holder process keeps that input open.
 func (i *Isolator) Input(ctx context.Context, r isolator.InputRequest) error {
 	_, err := i.ask(ctx, r.Container, request{Input: &r})
 	if sdk.CodeOf(err) == sdk.FailedPrecondition {
@@ -78,7 +78,7 @@ func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	if !r.Grace || m.Signal == syscall.SIGKILL {
 		return i.Keeper.Signal(ctx, r)
 	}
-	const patience = time.Second // a timeout is OK: if the command hasn't started, the holder forwards the signal later
+	const patience = time.Second // a timeout is OK: if the command hasn't started yet, it gets the signal once it does
 	brief, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	_, err := i.ask(brief, r.Container, request{Tell: &m})

@@ -10,7 +10,6 @@ import (
 	"io"
 )
 
-// decompress returns the plain form of an archive that may be compressed.
 func decompress(ctx context.Context, from io.Reader) (io.Reader, error) {
 	buffered := bufio.NewReaderSize(from, 64<<10)
 	if !beginsGzip(buffered) {

@@ -113,7 +113,6 @@ func lastBackup(b job.Backups) string {
 	return clock(b.Last)
 }
 
-// volumeNote says what is unusual about a volume.
 func volumeNote(v job.VolumeStatus) string {
 	var parts []string
 	if v.State != job.VolumePresent {

@@ -10,7 +10,7 @@ import (
 type Holder struct {
 	ID, Agent string
 	Borrowed  bool
-	// Parts has the instances that haven't ended. A holder without parts is being killed.
+	// Parts lists the instances that share the GPU and haven't ended. If it's empty, the holder is being killed.
 	Parts []*job.Instance
 }
 
@@ -36,7 +36,7 @@ func (hs *Holders) Add(i *job.Instance) {
 	h.Parts, hs.shared = append(h.Parts, i), nil
 }
 
-// Update must be called after an instance changes phase. It reports whether the instance has ended and was its holder's last part.
+// Update must be called after an instance changes phase. It reports whether the instance has ended and was the last one on its shared GPU.
 func (hs *Holders) Update(i *job.Instance) (last bool) {
 	h := hs.ByID[i.GPU.Holder]
 	if h == nil {

@@ -27,10 +27,11 @@ func Workload(c *cache.Cache) packing.Workload {
 	return packing.NewWorkload(counts)
 }
 
-// awaitBest makes a demand wait up to packPatience for an offer that packs as well as the best known agent. Waiting helps because offers
-// rotate among frameworks, so the first offer that fits is often for an empty machine. The placer must be built from the agent list.
+// awaitBest makes a job wait up to packPatience for an offer that packs GPUs as tightly as the best known agent would.
+// Waiting helps because offers rotate among frameworks, so the first offer that fits is often for an empty machine.
+// The caller must build p from the agent list.
 func awaitBest(c *cache.Cache, e *cache.Entry, d *placement.Demand, p *placement.Placer) {
-	if !p.Uniform() { // the job's volumes or Keep ports determine the agent, not packing
+	if !p.Uniform() { // the job's volumes or Port.Keep settings determine the agent, so packing doesn't apply
 		return
 	}
 	if e.Packing.Since.IsZero() {

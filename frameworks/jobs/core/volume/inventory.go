@@ -18,7 +18,7 @@ import (
 const (
 	// usualPause is the normal interval between visits. shortPause is the interval while a launch or a chore is waiting.
 	usualPause, shortPause = 30 * time.Second, time.Second
-	// checkLife is how long launches trust an agent's volume list. It matters only for agents that might not verify volume IDs themselves.
+	// checkLife is how long an agent's volume list is fresh enough for a launch. Agents known to verify volume IDs need no list.
 	checkLife = 5 * time.Second
 	maxVisits = 32
 )
@@ -45,7 +45,7 @@ type Stored struct {
 	Size, Used uint64
 }
 
-// Failure describes why an agent couldn't do a chore or list its volumes.
+// Failure describes why an agent couldn't rename, delete or list volumes.
 type Failure struct {
 	Message string
 	// Final is set if retrying won't help: the agent or its plugin is too old, or the policies deny the call.
@@ -57,7 +57,7 @@ type Findings struct {
 	// Volumes has the agent's volumes, by name. It's nil if Failure is set.
 	Volumes map[string]Stored
 	Failure Failure
-	// Undone maps the Key of each failed chore to its failure.
+	// Undone has the renames and deletions that failed, by Chore.Key.
 	Undone map[string]Failure
 }
 
@@ -104,7 +104,7 @@ func (in *inventory) lookAgain(key string) {
 	in.nextRound = time.Time{}
 }
 
-// sightingOf returns a volume's latest sighting. It returns the zero value if the volume's current agent hasn't been visited yet.
+// sightingOf returns what a volume's current agent last reported about it, or the zero value if that agent hasn't been asked yet.
 func (rs *Records) sightingOf(r *job.LocalVolume) sighting {
 	s, a := rs.sightings[r.Key], rs.fleet.AgentAt(r.At)
 	if a == nil || a.ID != s.agent {
@@ -165,7 +165,7 @@ func (rs *Records) unchecked(r *job.LocalVolume) string {
 		return ""
 	}
 	s := rs.sightingOf(r)
-	// If the agent's ID hasn't changed, the agent still has its data folder. So a failure to list its volumes doesn't block the job.
+	// Even a failed attempt to list the volumes is enough if the agent's ID is unchanged, because the agent then still has its data folder.
 	if rs.Now.Before(s.vouchesUntil) && (s.failure == "" || a.ID == r.At.Agent) {
 		return ""
 	}
@@ -179,7 +179,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a fresh volume list, because an ended instance's volumes can be deleted at any time.
+// NoteEnded makes the next launch wait for a fresh volume list. Once an instance has ended, its volumes can be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]
@@ -188,7 +188,7 @@ func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	}
 }
 
-// Recheck schedules a visit to an instance's agent. Call it if the instance never ran, because the agent may have refused a volume.
+// Recheck requests a fresh volume list from an instance's agent. Call it if the instance never ran: the agent may have refused a volume.
 func (rs *Records) Recheck(i *job.Instance, t *job.Task) {
 	if t.HasVolume(job.Volume.Local) {
 		rs.want(i.Agent)

@@ -57,7 +57,7 @@ type Plan struct {
 	// Unnamed lists the existing teams that the file doesn't mention. These teams are kept.
 	Unnamed  []string `json:"unnamed"`
 	Warnings []string `json:"warnings"`
-	// Teams is the new teams document. Quotas maps roles to the quotas that change.
+	// Teams is the new teams document. Quotas has only the changed quotas, by role.
 	Teams  team.Document    `json:"-"`
 	Quotas map[string]Quota `json:"-"`
 

@@ -22,7 +22,7 @@ func (a auditor) Post(e agent.Event) {
 	a.rig.Post(e)
 }
 
-// A framework relies on a result once it has heard of it, so a crash must not undo it.
+// Once a framework has been told an operation's result, it relies on that result. So the result must survive a crash.
 func TestResultsAreSavedBeforeTheyAreReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

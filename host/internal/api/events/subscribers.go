@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns an empty set of at most the given size. Subscribers must be admitted by the gate for each batch of events.
+// NewSubscribers returns an empty set of at most the given size. Each batch of events goes through admission control at the gate.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

@@ -64,7 +64,8 @@ func TestEventsArriveInOrder(t *testing.T) {
 	}
 }
 
-// Events from SendLosable never end a stream, no matter how many there are. Other events end it once the gate's memory ledger is full.
+// Events from SendLosable never end a stream, no matter how many there are. Other events end the stream once they reach the
+// admission gate's memory limit.
 func TestLedgerIsTheLimit(t *testing.T) {
 	t.Parallel()
 	const memory = 8 << 20
@@ -182,7 +183,7 @@ func (l *oneConn) Accept() (net.Conn, error) {
 func (l *oneConn) Close() error   { return nil }
 func (l *oneConn) Addr() net.Addr { return &net.TCPAddr{} }
 
-// Short events for a client that is behind arrive unchanged.
+// If a client falls behind, the short events that pile up for it still arrive unchanged.
 func TestBacklogArrivesUnchanged(t *testing.T) {
 	t.Parallel()
 	const events = 3000

@@ -18,11 +18,11 @@ const (
 	ordinaryOffers
 	notifiedTask
 	runningTask
-	otherOwnersTask // the task has a notice for another owner, whose wait would start over
+	otherOwnersTask // already being preempted for another role, which would have to start waiting all over again
 	victimKinds
 )
 
-// victim is something that could be freed for an owner: a borrowing task, or all offers of a client on an agent.
+// victim is something that preemption could free: a task on borrowed resources, or all of one client's offers on an agent.
 type victim struct {
 	victimKey
 	kind     victimKind
@@ -42,7 +42,7 @@ type victimKey struct {
 	task            *cluster.Loan // nil for offers
 }
 
-// victimsOn returns the offers and the borrowing tasks on an agent that haven't been taken for another owner.
+// victimsOn returns an agent's offers and its tasks on borrowed resources. It skips those already chosen for another waiting client.
 func (sim *simulation) victimsOn(ag *cluster.Agent, o *Owner) (victims []*victim) {
 	sim.work += 1 + len(ag.Loans) + len(ag.Uses)
 	add := func(v victim) {
@@ -119,9 +119,9 @@ func (sim *simulation) count(ag *cluster.Agent, role string, amounts vector.Vect
 	}
 }
 
-// mayTake reports whether a victim may be freed for the owner. A victim in another role qualifies if that role is over
-// its guarantee for a resource that the owner needs and has a guarantee for. A victim also qualifies if it's entirely
-// outside its role's guarantee, so that an owner can get CPUs to go with its GPUs.
+// mayTake reports whether a victim may be freed for the waiting client o. A victim in another role qualifies in two cases:
+// 1. Its role is over its guarantee for one of the victim's resources. Also, o needs that resource and has a guarantee for it.
+// 2. None of its resources are within its role's guarantee. This case lets o get CPUs to go with its GPUs.
 func (sim *simulation) mayTake(o *Owner, v *victim) bool {
 	if v.role == o.Client.Role { // in the owner's role, take only borrowed offers and the offers of frameworks that have no request
 		if v.task != nil || o.request == nil {
@@ -174,7 +174,7 @@ func (sim *simulation) takeUntil(o *Owner, victims []*victim, lacking func() vec
 	return taken
 }
 
-// fillBack puts back the victims that turn out to be unnecessary, the most costly first. It returns the victims that are still needed.
+// fillBack spares the victims that turn out not to be needed, starting with the most costly. It returns the remaining victims.
 func (sim *simulation) fillBack(victims []*victim, lacking func(*victim) vector.Vector) []*victim {
 	sortVictims(victims)
 	for _, v := range slices.Backward(victims) {

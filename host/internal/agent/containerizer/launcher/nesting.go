@@ -33,7 +33,7 @@ type heritage struct {
 	Traces bool `json:"traces,omitempty"`
 }
 
-// sharedPath is the machine's path for something in a parent's sandbox.
+// sharedPath says where a file or folder in a parent container's sandbox is on the machine.
 type sharedPath struct {
 	Source   string `json:"source"`
 	ReadOnly bool   `json:"read_only,omitempty"`
@@ -82,7 +82,7 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	}
 	for _, v := range m.volumes {
 		if slices.ContainsFunc(m.persistent, func(a attachment) bool { return a.Source == v.Source }) {
-			continue // persistent volumes can change, so the record lists them instead
+			continue // persistent volumes can change, so they're tracked separately, in record.Persistent
 		}
 		if path, ok := strings.CutPrefix(v.Destination, h.Inside+separator); ok && v.Type == "bind" {
 			path = strings.Clone(path) // otherwise, the record would keep the whole destination string in memory
