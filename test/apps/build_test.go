@@ -181,7 +181,7 @@ m job plan shop | grep 'shop/web: new job'
 echo "after bad input and a plan: $(m job status -o json | jq length) jobs, $(m image list -o json | jq .used) bytes"
 `
 
-// goodBuilds resets the first image upload after 5 MB, and then changes the project.
+// goodBuilds breaks the first image upload with a TCP reset after 5 MB, and resumes it. Then it changes the project.
 const goodBuilds = `
 on 9 nft -f - <<-END
 table ip cut {

@@ -9,7 +9,8 @@ import (
 )
 
 // An agent on another machine gets uploads over TLS, even from a scheduler that listens on all addresses and advertises none.
-// The project would fail if HOST or PORT were set in its environment. It also publishes a port that nothing listens on.
+// The Compose project covers two more cases. Its server would fail if Mezzo set HOST or PORT in its environment, and it
+// must become ready even though nothing listens on its first published port.
 func TestUploadsReachOtherMachines(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

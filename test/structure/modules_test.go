@@ -12,7 +12,7 @@ import (
 
 const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
 
-// `go install` builds with the SDK that go.mod requires, not with the folder beside it. Both must be the same.
+// `go install` builds with the SDK version that go.mod requires, not with the repository's sdk folder. The two must match.
 func TestPinnedSDK(t *testing.T) {
 	t.Parallel()
 	const remedy = "run `make pin-sdk`, and commit the result"

@@ -28,8 +28,8 @@ type demands struct {
 	mainImages, profiles []string
 }
 
-// describeTasks returns the "users", "audiences" and "task" fields of a job's policy input. A Docker parameter could hide
-// a setting from the policies, so describeTasks first rewrites the tasks in place into the form that the master would get.
+// describeTasks returns the "users", "audiences" and "task" fields of a job's policy input. It first modifies the tasks: it
+// translates their Docker parameters into regular fields, as the master would get them. Otherwise, the policies could miss a setting.
 func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[string]any {
 	d := demands{lists: map[string][]string{}, amounts: map[string]float64{}}
 	for _, t := range tasks {

@@ -14,7 +14,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 		return
 	}
 	if e.Claims != nil && slices.ContainsFunc(e.Claims.Lost, func(claim string) bool { return !claims.HasLost(claim) }) {
-		e.Resumed = c.Now // the job regains a lost claim; date its routes from now, since another job may have taken them
+		e.Resumed = c.Now // the job regains a claim; treat its routes as new, so that it can't displace a job that took them meanwhile
 	}
 	e.Claims = claims
 	c.cache.Touch(e)
@@ -24,7 +24,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 	}
 }
 
-// SetGrantor records the person whose permissions a head job will use from now on.
+// SetGrantor records the user whose permissions a head job will use from now on. A head job is one that starts other jobs.
 func (c *Core) SetGrantor(name string, g *job.Grantor) {
 	if e := c.cache.Jobs[name]; e != nil {
 		e.Grantor = g

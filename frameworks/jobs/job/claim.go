@@ -12,7 +12,7 @@ import (
 // DoorClaim is the claim of a front door. It can't collide with a route's claim, because host names have no underscores.
 const DoorClaim = "front_door"
 
-// Claims records the claims of a job that the policies don't allow the job's team to make. A Claims value is never modified.
+// Claims tracks a job's disallowed claims: the routes or front door status that its team has no permission for. It's never modified.
 type Claims struct {
 	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`
@@ -48,8 +48,8 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the new Claims after the policies have allowed a user to make claims. The "made" argument lists all
-// of these claims, and "exempt" lists those that the team itself isn't allowed to make. c can be nil.
+// Renewed returns the updated Claims after the policies have granted claims to a user. The made argument lists all of the
+// granted claims. The exempt argument lists the subset that the user has permission for but the team doesn't. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {
@@ -79,7 +79,8 @@ func (j *Job) Claiming() (versions []*Version) {
 	for _, v := range j.Versions {
 		inUse := v == j.Current() || v.Number == j.Stable
 		isDoor := v.Spec.Task.FrontDoor != nil
-		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) { // old front doors still get TLS keys
+		// An old version of a front door gets TLS keys for as long as it has rendered templates, so it still needs its claim.
+		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) {
 			versions = append(versions, v)
 		}
 	}

@@ -66,8 +66,8 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the key in State.Notes that marks a team's state as restored from a backup. Its value is JustRestored
-// until the agents have listed their volumes. After that, it's the deadline for listing the volumes of agents that connect late.
+// RestoredNote is the key in State.Notes that marks a team's state as restored from a backup. Its value is JustRestored while
+// launches wait for the agents to list their volumes. After that, it's the time when the scheduler stops asking agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
 // Doubt returns the warning to show for an Unexpected volume, whose data may be newer than the copy that the jobs use.

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
-// listedGroup has schedulers that follow one list.
+// listedGroup is a Raft group of schedulers that all take their membership from the same List.
 type listedGroup struct {
 	ledger
 
@@ -30,7 +30,7 @@ type listedGroup struct {
 	stops   []func()
 }
 
-// newListedGroup starts the founder, and prepares more schedulers. subnet must differ between tests.
+// newListedGroup configures size schedulers, but starts only the first, which founds the group. Each test needs its own subnet.
 func newListedGroup(t *testing.T, subnet, size int) *listedGroup {
 	g := &listedGroup{t: t, stores: make([]*Store, size), stops: make([]func(), size)}
 	for n := range size {

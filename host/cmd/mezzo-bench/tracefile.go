@@ -14,7 +14,7 @@ const wholeGPU = 1000
 // traceSize is a machine's capacity or a task's request.
 type traceSize struct{ milliCPUs, memMiB, milliGPUs int }
 
-// readMachines reads every nth machine of a trace, starting with the first. The last argument is n.
+// readMachines reads a sample of a trace's machines. For example, if every is 3, it reads machines 0, 3, 6 and so on.
 func readMachines(path string, every int) (machines []traceSize, _ error) {
 	rows, err := readColumns(path, "cpu_milli", "memory_mib", "gpu")
 	if err != nil {

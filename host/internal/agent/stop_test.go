@@ -7,7 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
-// A custom executor gets a SHUTDOWN event instead of a signal. The grace period also starts for any processes that it leaves behind.
+// A custom executor gets a SHUTDOWN event instead of a signal. The agent must still start the container's grace period,
+// so that any processes that outlive the executor are stopped.
 func TestShutdownStartsGraceOfExecutorsProcesses(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -72,8 +72,8 @@ func (c idleClient) Write(p []byte) (int, error) {
 	return c.ResponseRecorder.Write(p)
 }
 
-// A request gives up its seat at the gate while it waits for a container, an isolator or its client. So even with one seat
-// in each class, it doesn't block its principal's other requests.
+// A request releases its concurrency slot (a "seat" in package admit) while it waits for a container, an isolator or
+// its client. So even if each request class has only one slot, the same principal's other requests can still run.
 func TestWaitingRequestsLeaveTheAgentsSeats(t *testing.T) {
 	t.Parallel()
 	m, folder := newMachine(t, nil), t.TempDir()
@@ -105,7 +105,7 @@ func TestWaitingRequestsLeaveTheAgentsSeats(t *testing.T) {
 			{"first record", "/api/v1?stream", ""},
 			{"launch", "/api/v1", call("LAUNCH_NESTED_CONTAINER", `"command":{"value":"true"},"container_id":{"value":"new","parent":{"value":"`+spec.ID+`"}}`)},
 			{"download", "/files/download?path=" + filepath.ToSlash(spec.Sandbox) + "/long", ""},
-			{"usage", "/containers", ""}, // this case comes last, because its request keeps a seat in the Streams class
+			{"usage", "/containers", ""}, // must be last: while it waits, it still counts against the concurrency limit for admit.Streams
 		} {
 			client := idleClient{httptest.NewRecorder(), ctx.Done()}
 			r := httptest.NewRequestWithContext(ctx, http.MethodPost, c.path, strings.NewReader(c.body))

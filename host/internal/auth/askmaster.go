@@ -27,7 +27,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 	if credentials == "" {
 		return Anonymous, ErrNoCredentials
 	}
-	admit.From(r.Context()).Pause() // release the admission seats; the checker takes its own if it has to ask the masters
+	admit.From(r.Context()).Pause() // release the request's concurrency slots; the checker gets its own slots if it must ask the masters
 	who, err := a.identify(r.Context(), remote, credentials)
 	if err != nil {
 		return Anonymous, err

@@ -45,7 +45,7 @@ type shadow struct {
 	running     sync.WaitGroup
 
 	mu     sync.Mutex
-	report authorizer.ShadowReport // Skipped and Differences are stored in their own fields
+	report authorizer.ShadowReport // report.Skipped and report.Differences are unused; see skipped and differences
 	real   string                  // the revision of the active policies that the report is based on
 	// differences is keyed by a Difference whose Object is cleared.
 	differences *lru.Cache[authorizer.Difference, authorizer.ShadowDifference]

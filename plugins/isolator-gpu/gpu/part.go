@@ -23,7 +23,7 @@ const (
 
 func (g GPU) isMIG() bool { return strings.HasPrefix(g.UUID, "MIG-") }
 
-// nameOf returns the holderName for a task ID. It takes the principal, framework and role from the container's spec.
+// nameOf returns the full name of a task that holds a shared GPU. The principal, framework and role come from the container's spec.
 func nameOf(task string, s isolator.Spec) holderName {
 	name := holderName{Principal: s.Principal, Framework: s.Framework, Task: task}
 	for r := range s.Resources.All() {
@@ -59,7 +59,8 @@ func (i *Isolator) acquireToShare(ctx context.Context, s isolator.Spec) ([]GPU, 
 	return gpus, handle{Shares: new(nameOf(s.Task, s))}, err
 }
 
-// awaitHolder gives a task part of its holder's GPU. It may have to wait for the holder, because the agent launches tasks concurrently.
+// awaitHolder assigns a fraction of a GPU to a task. A separate task, the holder, owns the whole GPU. The agent
+// launches tasks concurrently, so awaitHolder may have to wait for the holder to start.
 func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	fraction, err := strconv.ParseFloat(s.Labels[gpupart.FractionLabel], 64)
 	switch valid := err == nil && fraction > 0 && fraction < 1; {
@@ -77,8 +78,8 @@ func (i *Isolator) awaitHolder(ctx context.Context, s isolator.Spec) error {
 	return nil
 }
 
-// apportion returns one part's share of a GPU's usage. The driver measures only the whole GPU, so each part is charged
-// in proportion to its fraction. The sum argument is the total of all parts' fractions.
+// apportion estimates one task's usage of a shared GPU. The driver measures only the whole GPU, so the usage is split in
+// proportion to the tasks' GPU fractions. The sum argument is the total of those fractions.
 func (p part) apportion(u isolator.GPUUsage, sum float64) isolator.GPUUsage {
 	share := p.Fraction / max(sum, p.Fraction) // sum leaves out p if p was just cleaned up, so cap the share at 1
 	if u.Utilization != nil {

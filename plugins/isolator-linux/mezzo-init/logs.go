@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// logs copies the output of the container and all its guests from pipes to the sandbox files, on one thread. Commands
-// never get those files directly, because opening /dev/stdout would reopen a file and truncate or overwrite it.
+// logs copies output from pipes to the sandbox files, on one thread. It serves this container and the nested ones that share its
+// mezzo-init. Commands never get the files directly, because opening /dev/stdout would reopen a file and truncate or overwrite it.
 var logs copier
 
 type copier struct {
@@ -64,7 +64,7 @@ func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pi
 	return logs.add(s.logs)
 }
 
-// release writes the rest of a guest's output to its files, and closes them.
+// release writes a nested container's remaining output to its log files, and closes them.
 func (s *streams) release() {
 	logs.do(func() {
 		for _, l := range s.logs {
@@ -113,8 +113,8 @@ func (c *copier) do(f func()) {
 	<-done
 }
 
-// run copies output until mezzo-init exits. Its thread accesses files as the user who owns the file descriptor named
-// "owned". The loop allocates nothing, because the garbage collector is off.
+// run copies output until mezzo-init exits. The owned argument is a file descriptor, and run's thread accesses files as
+// that file's owner. The loop allocates nothing, because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()

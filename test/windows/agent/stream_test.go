@@ -32,7 +32,7 @@ func printLikeMSYS(text string) {
 	}
 }
 
-// relay prints the files 0, 1 and so on of a folder to stderr as they appear.
+// relay watches a folder for files named "0", "1" and so on. It prints each file to stderr as it appears.
 func relay(folder string) {
 	for n := 0; ; time.Sleep(50 * time.Millisecond) {
 		if text, _ := os.ReadFile(filepath.Join(folder, fmt.Sprint(n))); strings.HasSuffix(string(text), "\n") {
@@ -50,7 +50,7 @@ func checking(line string) cluster.Change {
 	})
 }
 
-// Git for Windows can print in a task, in a check, and with mezzo exec.
+// MSYS programs, such as Git for Windows, can write to stdout and stderr when run by a task, a check or `mezzo exec`.
 func TestMSYSPrints(t *testing.T) {
 	t.Parallel()
 	r := start(t, cluster.Site{})

@@ -113,8 +113,9 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 	return nil
 }
 
-// send sends the image layers that the scheduler lacks. No job uses the images yet, so the scheduler may evict one image to make room
-// for the next. To detect that, send makes a second pass in reverse order, which fails with a quota error if they don't all fit.
+// send uploads the image layers that the scheduler lacks. No job uses the images yet, so the scheduler may evict an
+// earlier image to make room for a later one. To detect that, send then pushes the earlier images again, in reverse
+// order. That second pass fails with a quota error if the images don't all fit.
 func (b *imageBuilds) send(ctx context.Context) error {
 	again := slices.Clone(b.pushes[:max(len(b.pushes)-1, 0)])
 	slices.Reverse(again)

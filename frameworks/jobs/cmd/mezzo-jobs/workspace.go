@@ -84,10 +84,9 @@ func (w workspace) notPrivate() error {
 func (w workspace) exec(s api.Status, flags []string, command ...string) *exec.Cmd {
 	task := []string{"--framework=" + s.Framework, runningIn(s).ID, "--"}
 	// No context is needed, because `mezzo exec` gets Ctrl-C itself and passes it on.
-	return exec.Command(mezzoPath(), slices.Concat([]string{"exec"}, flags, w.login, task, command)...) //nolint:gosec,noctx // ours
+	return exec.Command(mezzoPath(), slices.Concat([]string{"exec"}, flags, w.login, task, command)...) //nolint:gosec,noctx // our own CLI
 }
 
-// runningIn returns a workspace's running instance, or nil.
 func runningIn(s api.Status) *job.Instance {
 	for _, i := range s.Instances {
 		if i.Phase == job.Running && i.Run == s.LastRun().Number {
@@ -100,7 +99,6 @@ func runningIn(s api.Status) *job.Instance {
 // isStarted reports whether a workspace is running or waiting to run.
 func isStarted(s api.Status) bool { return s.LastRun().Phase.Active() }
 
-// workspaceState describes a workspace's state for the user, including why it isn't running.
 func workspaceState(s api.Status) string {
 	switch i, run := runningIn(s), s.LastRun(); {
 	case !isStarted(s):
@@ -167,8 +165,8 @@ func newWorkspaceDelete(a *app) (c *cobra.Command) {
 	return c
 }
 
-// delete removes the job, and then its home volume. The removal can't be interrupted with Ctrl-C. Stopping the job is
-// slow, so delete does that first, while Ctrl-C still works.
+// delete stops the job, purges it, and then deletes its home volume. Stopping is a separate step because it's slow, and
+// Ctrl-C is ignored once the purge begins.
 func (w workspace) delete(ctx context.Context) error {
 	stop := job.Submission{Stop: []string{w.name}}
 	if err := w.app.submit(ctx, stop); err != nil {

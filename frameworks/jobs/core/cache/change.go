@@ -45,8 +45,8 @@ func (c *Cache) Collect() {
 	clear(c.edited)
 }
 
-// unstored returns the job's versions that aren't stored yet. For the others, it adds just their numbers to the step's
-// output. That keeps each update from rewriting the job's whole history while other teams wait.
+// unstored returns the job's versions that aren't stored yet. It lists the already stored versions in Change.Kept, by
+// number only. Otherwise, each update would rewrite the job's whole history, which would delay other teams' writes.
 func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version) {
 	var kept []int
 	for _, v := range e.Versions {
@@ -56,7 +56,7 @@ func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version)
 			fresh = append(fresh, v)
 		}
 	}
-	if len(fresh) > 0 && len(kept) > 0 { // a job drops old versions only when it gets a new version
+	if len(fresh) > 0 && len(kept) > 0 { // without a new version, the job drops no old ones, so Kept isn't needed
 		c.Out.Change.Kept = step.Union(c.Out.Change.Kept, map[string][]int{e.Name: kept})
 	}
 	return fresh
@@ -84,7 +84,7 @@ func overlap[T any](old, list []T) (s job.Span) {
 	return s
 }
 
-// unstoredRenderings returns a copy of the current renderings for a job.Change, or nil if they haven't changed.
+// unstoredRenderings returns a copy of a job's rendered templates, to be stored in a job.Change. It returns nil if they haven't changed.
 func unstoredRenderings(now, stored []*job.Rendering) []*job.Rendering {
 	if slices.Equal(now, stored) {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// User identifies a job index that keeps its data in a volume. The job may have been purged. For a system job, Index is -1.
+// User identifies a volume's user by job name and instance index. The job may have been purged. For a system job, Index is -1.
 type User struct {
 	Job   string
 	Index int
@@ -61,9 +61,9 @@ func (vs *Volumes) HomeOf(u User, v job.Volume) job.Home {
 	return job.Home{}
 }
 
-// SetHome pins a user of the named volume to a machine. The zero Home unpins the user.
+// SetHome records which machine holds the named volume for u, which pins u to that machine. The zero Home unpins u.
 func (vs *Volumes) SetHome(u User, name string, h job.Home) {
-	if stem, _ := job.SplitVolumeName(name); u.Index >= 0 { // a system job has no homes
+	if stem, _ := job.SplitVolumeName(name); u.Index >= 0 { // a system job's instances are never pinned
 		vs.setHome(u.Job, stem, u.Index, h)
 	}
 }
@@ -114,9 +114,9 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the other jobs that must give up a volume when the given job abandons it. Purged jobs always must,
-// because their homes would send the given job back to the old copy. If the given job is the last writer, the readers
-// must give up the volume too, or they would keep using the old copy.
+// followers returns the other jobs that must give up a volume when the given job abandons it. This includes all purged jobs.
+// Otherwise, the scheduler would find the old copy through their records, and place the given job there again. If the given job
+// is the last writer, the result also includes the readers, or they would keep using the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -163,8 +163,8 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 	return found
 }
 
-// Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes keep their data, so Forget normally
-// keeps the job's homes for them. It may remove those homes if the job is a preview, a one-off job or a restic job.
+// Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes outlive the job, so Forget normally
+// remembers which machines hold them. It may drop that information if the job is a preview, a one-off job or a restic job.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
@@ -180,7 +180,7 @@ func (vs *Volumes) Forget(j *job.Job) {
 	}
 }
 
-// DeletedWith lists the anonymous and preview volumes of the purged job j that Forget will delete after every purged job has ended.
+// DeletedWith predicts which of j's anonymous and preview volumes Forget will delete. It assumes that all pending purges finish.
 func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {
@@ -219,7 +219,7 @@ func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
 	switch {
 	case hasOthers:
 		vs.forgetVolume(j.Name, v)
-	case isWanted || isBorrowed: // keep this job's home, since nothing else says where the data is
+	case isWanted || isBorrowed: // keep this job's entry in vs.homes, since nothing else says which machine has the data
 	default:
 		vs.forgetVolume(j.Name, v)
 		for _, r := range step.Sorted(vs.Records.byName[v.Name]) {

@@ -19,7 +19,6 @@ var (
 	deviceMinor   = regexp.MustCompile(`Device ?(?:File)?Minor:\s*(\d+)`)
 )
 
-// glob returns the paths on the machine that match any of the patterns.
 func (m machine) glob(patterns ...string) (paths []string) {
 	for _, pattern := range patterns {
 		matches, _ := filepath.Glob(m.path(pattern))

@@ -196,7 +196,6 @@ func openToAll(dir string) bool {
 	return dir == filepath.Dir(dir) || openToAll(filepath.Dir(dir))
 }
 
-// checkPrograms returns an error if a program that the machine needs is missing.
 func (m *Machine) checkPrograms(r *record) error {
 	needed := []string{"mezzod", "mezzo-init", "mezzo-fetch", "authorizer-" + authorizer}
 	if r.Kind == MasterKind {

@@ -15,8 +15,8 @@ const LargeObject = 256 << 10
 // maxStall is how long a client may take to read a piece of a response. The client gets an extra millisecond per byte.
 const maxStall = 5 * time.Minute
 
-// longResponse is a response that is built piece by piece. It charges its buffers to the request's ticket. It aborts if
-// the client stops reading, because a stalled response may keep an old state in memory.
+// longResponse is a response that is built and sent in pieces. Its buffers count against the daemon's memory limit for
+// requests. It aborts if the client stops reading, because a stalled response may keep an old snapshot of the state in memory.
 type longResponse struct {
 	http.ResponseWriter
 	ctx     context.Context //nolint:containedctx // it's the request's context
@@ -24,7 +24,7 @@ type longResponse struct {
 	written int
 	largest int // size of the largest piece
 	held    int
-	// borrowed counts the pieces that the response holds from the shared pool. The own field counts the pieces charged to its ticket.
+	// borrowed is the number of buffers taken from the shared pool. own is the number counted as this request's memory; see ownPieces.
 	borrowed, own int
 }
 
@@ -57,7 +57,7 @@ func (l *longResponse) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// setDeadline sets the write deadline. If the request has ended, it uses the deadline of server.InterruptWrites instead.
+// setDeadline sets the write deadline to t. If the request has ended, it keeps the short deadline of server.InterruptWrites instead.
 func (l *longResponse) setDeadline(t time.Time) {
 	control := http.NewResponseController(l.ResponseWriter)
 	if _ = control.SetWriteDeadline(t); l.ctx.Err() != nil {
@@ -65,14 +65,15 @@ func (l *longResponse) setDeadline(t time.Time) {
 	}
 }
 
-// hold charges memory to the request's ticket until the response is done.
+// hold counts the given bytes as memory that the request uses, until the response is done.
 func (l *longResponse) hold(bytes int) error {
 	l.held += bytes
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created charges the request for the memory used to build a piece of the response. Buffers never shrink, so only the largest piece
-// so far counts. A piece above LargeObject costs several times its size, because its object is decoded and encoded all at once.
+// created accounts for the memory needed to build one piece of the response, given the piece's size. Only the largest
+// piece so far counts, because the buffers are reused and never shrink. A piece larger than LargeObject needs several
+// times its size, because it holds a single object that is decoded and encoded all at once.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil
@@ -83,7 +84,7 @@ func (l *longResponse) created(piece int) error {
 	return l.hold(more)
 }
 
-// measured charges for a piece that was built only to measure its size. Like a write, it then yields to other read requests.
+// measured is like created, but for a piece that was built only to find its size. It then lets other read requests run, as a write would.
 func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err
