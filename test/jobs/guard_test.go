@@ -13,8 +13,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The master's error quotes the long method, so the response doesn't fit in the scheduler's buffer. To send the
-// response, the scheduler then waits for a request body that never arrives.
+// Unauthenticated clients that never send their request bodies must not block sign-ins. Each such request has a very long
+// HTTP method, which the master quotes in its error. That makes the response too large for the scheduler's buffer, so
+// the scheduler waits for the request body before it sends the response.
 func TestIdleStrangersDoNotBlockSignIn(t *testing.T) {
 	t.Parallel()
 	attack(t, map[string]func(victim){"without bodies": func(v victim) {

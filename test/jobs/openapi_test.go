@@ -92,7 +92,7 @@ func typesOf(value any) []string {
 	return []string{"null"}
 }
 
-// describedClient calls a scheduler by the IDs of operations, and compares what it sends and gets with the description.
+// describedClient calls a scheduler's API by operation ID, and checks requests and responses against the OpenAPI description.
 type describedClient struct {
 	description
 
@@ -138,12 +138,12 @@ func (c describedClient) callVolumes(u *user) {
 	says(c.t, u.run("db", writer(1)), 0)
 	other := map[string]string{"agent0": "agent1", "agent1": "agent0"}[u.serving("db", 1).Instances[0].Host]
 	c.call("moveVolume", "", "", fmt.Sprintf(`{"volume": "data", "to": %q}`, other))
-	c.call("cancelOperation", "", "", `{"volume": "data"}`) // the writer takes a second to end
+	c.call("cancelOperation", "", "", `{"volume": "data"}`) // the move is still pending, because the job takes a second to stop
 	c.call("listVolumes", "", "", "")
 	says(c.t, u.mezzo("job", "stop", "--purge", "db"), 0)
 	c.call("deleteVolume", "", "", `{"volume": "data"}`)
 	for _, id := range []string{"backUpVolume", "restoreVolume", "importVolume", "adoptVolume", "exportVolume"} {
-		c.called[id] = true // skipped: they need restic or an archive, and they respond like moveVolume or without JSON
+		c.called[id] = true // skipped: they need restic or an archive, and their responses either match moveVolume's or aren't JSON
 	}
 }
 

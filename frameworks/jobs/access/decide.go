@@ -12,16 +12,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// verdict is the final decision about an object.
 type verdict struct {
 	allowed bool
-	// reason is empty if no rule gives a reason, or if the denial comes from the caller's standing.
+	// reason is empty if no rule gives a reason, or if the caller is denied for lack of rights in the team (see Standing).
 	reason string
 	// revision is the revision of the policies. It's empty if there are no policies.
 	revision string
 }
 
-// conclude combines the policies' decision with the caller's standing.
+// conclude combines the policies' decision with the caller's rights in the team (see Standing).
 func conclude(a remoteauth.Answer, d remoteauth.Decision, action authorizer.Action, o object) verdict {
 	if !a.GovernsJobs && !o.standing().allows(action, o) {
 		return verdict{revision: a.Revision}

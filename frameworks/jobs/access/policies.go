@@ -54,7 +54,7 @@ type Policies struct {
 
 type answerKey [sha256.Size]byte
 
-// remembered is a cached authorization decision for a read. Once it expires, it's used only for essential reads during an outage.
+// remembered is a cached authorization decision for a read. Once it expires, it's only a fallback for outages; see isEssential.
 type remembered struct {
 	remoteauth.Answer
 
@@ -62,8 +62,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns the answer to use while no master is available. The caller may have lost rights if the cached answer is old
-// or the teams have changed. In that case, the answer's denials still apply, but it grants nothing beyond the caller's Standing.
+// inOutage returns the answer to use while no master is available. If the cached answer is old or the teams have changed, the caller
+// may have lost rights. Then the answer's denials still apply, but it can't grant more than the caller's rights in the team (Standing).
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():
@@ -82,7 +82,7 @@ func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 
 // ask returns the answer to a question, from the cache if possible. The error wraps job.ErrUnavailable if no master can decide now.
 func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (remoteauth.Answer, error) {
-	if c.HeadOf != nil { // the masters can't check a head job's token; see Team.grants
+	if c.HeadOf != nil { // the caller is a job that uses its task token, which the masters can't check; see Team.grants
 		return noRules(q), nil
 	}
 	q.Subject = c.subject()
@@ -130,7 +130,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q remoteauth.Questio
 		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
 	case !optional || isAboutCaller(err):
 		return answer, undecided(err)
-	case !absent && p.answered.Load() != answered: // no outage: the master answered others, so the caller's own backlog may be the cause
+	case !absent && p.answered.Load() != answered: // not an outage: the master answered others, so this caller may have too many requests
 		return answer, fmt.Errorf("%w: the master is too busy to ask the policies about this request; try again", job.ErrUnavailable)
 	default:
 		next = next.inOutage(q, epoch)
@@ -177,7 +177,7 @@ func isRead(action authorizer.Action) bool {
 }
 
 // isEssential reports whether a read must keep working while no master is available, because the read keeps traffic
-// flowing or helps to end the outage. Such a read falls back to the cached answer, or else to the caller's standing.
+// flowing or helps to end the outage. Such a read uses the cached answer. If there is none, the caller's rights in the team decide.
 func isEssential(q remoteauth.Question) bool {
 	if q.Action == authorizer.ViewScheduler && len(q.Objects) == 1 {
 		return q.Objects[0]["part"] == Metrics || q.Objects[0]["part"] == Members

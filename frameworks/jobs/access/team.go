@@ -58,7 +58,7 @@ func From(ctx context.Context) *Team {
 // Name returns the team's name.
 func (t *Team) Name() string { return t.team.Name }
 
-// IsOutsider reports whether the caller has no standing in the team. Only a policy rule can give an outsider rights to its jobs.
+// IsOutsider reports whether the caller isn't part of the team. Only a policy rule can give an outsider rights to the team's jobs.
 func (t *Team) IsOutsider() bool { return !t.standing.InTeam() }
 
 // Waiting returns why the scheduler can't run a job's instances, or "".

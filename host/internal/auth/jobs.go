@@ -54,7 +54,7 @@ func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Princi
 	switch old := at.Jobs == authorizer.JobsUnknown && action != authorizer.IssueIdentity; {
 	case !c.Enabled():
 		return uniform(Verdict{}, authorizer.Decision{Allowed: true}, len(objects)), nil
-	case old && (c.IsOPA == nil || !c.IsOPA()): // allow, because only with OPA can we tell a deny rule from a missing allow rule
+	case old && (c.IsOPA == nil || !c.IsOPA()): // allow: without OPA, a real denial looks the same as a missing allow rule
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
 	case old:
 		reason, v, err := c.ban(ctx, who, action.Access(""))

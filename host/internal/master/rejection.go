@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxRejectionPart limits the size of a Rejection's message and task description, because no principal's memory limit covers them.
+	// maxRejectionPart limits the size of a Rejection's message and task description, because their memory isn't charged to any principal.
 	maxRejectionPart = 1024
 	// maxQuotedName limits the length of the IDs and user names that explanations quote.
 	maxQuotedName = 100

@@ -34,8 +34,8 @@ func Cost(r *http.Request) int64 {
 	return body + decodedFactor*int64(len(r.RequestURI))
 }
 
-// ReadBody reads a body, checks it against maxBody and maxValues, and charges the request's admit.Ticket for the memory that
-// decoding needs. The ticket keeps its seats during the read, so a principal's uploads queue up instead of all using memory at once.
+// ReadBody reads a body, checks it against maxBody and maxValues, and charges the request's admit.Ticket for the memory to decode it.
+// The request keeps its concurrency slots during the read, so a principal's uploads queue up instead of all using memory at once.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))

@@ -54,7 +54,8 @@ func (a *Authorizer) activate(ctx context.Context) {
 		a.log.Warn("no policies; refusing all decisions", "error", err)
 	case err != nil:
 		a.log.Error("new policies rejected; still using the previous ones", "error", err, "revision", next.revision)
-	case next != previous && (previous == nil || next.revision != previous.revision || teams != a.loggedTeams): // don't log usage updates
+	case next != previous && (previous == nil || next.revision != previous.revision || teams != a.loggedTeams):
+		// The condition keeps the log quiet when only the monthly resource usage has changed.
 		for _, w := range next.warnings() {
 			a.log.Warn("warning about the policies", "warning", w)
 		}

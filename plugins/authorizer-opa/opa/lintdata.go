@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// dataChecker checks the policies' data against its schema. It runs after the linter has found which keys the rules read. If
-// the policies aren't based on the shipped ones, it reports only quoted booleans, and misspellings of keys that the rules read.
+// dataChecker checks the policies' data against its schema. It runs after the linter has found which keys the rules read. For policies
+// not based on the shipped ones, it reports only two mistakes: a boolean in quotes, and a misspelling of a key that the rules read.
 type dataChecker struct {
 	*linter
 	roots    []string   // the files and folders of the policies

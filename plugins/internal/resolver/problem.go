@@ -16,7 +16,7 @@ import (
 // reportPause is the minimum time between two problem reports from one addressBook.
 const reportPause = 10 * time.Minute
 
-// problem is a line in the problemPipe. Other releases read it, so only add fields.
+// problem is a line in the problemPipe. The reader may be from another release, so don't change or remove fields.
 type problem struct {
 	Container string `json:"container"`
 	Error     string `json:"error"`

@@ -14,7 +14,7 @@ import (
 func (f *Filter) newLayout(l *leases) (layout, error) {
 	made := layout{veths: InstanceVethPrefix(f.config.Instance), addresses: l.view.Network.Range.Masked(), blockBits: l.blockBits}
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V4)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // veths come and go all the time
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // interruptions are normal, because veths come and go all the time
 		return layout{}, fmt.Errorf("list the machine's addresses: %w", err)
 	}
 	for _, a := range addresses {

@@ -43,8 +43,8 @@ func (g *grace) cut() {
 	g.late, g.killed = true, nil
 }
 
-// commandEnded records that the command has ended. During a grace period, it returns a function that waits for the
-// remaining processes. Otherwise, it returns nil. For the look argument, see stopping.Stop.Await.
+// commandEnded records that the command has ended. During a grace period, it returns a function that waits for the remaining
+// processes. Otherwise, it returns nil. The look callback returns the orphaned processes, and whether any process is left.
 func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,7 +22,7 @@ type Agent struct {
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
-	// Pools has the non-default pools that jobs use, including reservations with persistent volumes. Total is the default pool.
+	// Pools has the non-default resource pools that jobs use, such as reservations with persistent volumes. For the default pool, see Total.
 	Pools map[Pool]Stock
 	// Closed agents take no new tasks. Draining agents also have their instances moved away.
 	Closed, Draining bool
@@ -71,7 +71,7 @@ type Fleet struct {
 	refusals map[string]refusal
 	notices  map[string]*notice
 	patterns patterns
-	// held is the index of port holds. The Holder method builds it on demand.
+	// held indexes the ports that are reserved for jobs (see Hold). The Holder method builds it on demand.
 	held *holdIndex
 }
 

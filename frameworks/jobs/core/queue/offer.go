@@ -33,8 +33,8 @@ func (q *Queue) Offered(o fleet.Offer) {
 // SetUnsent records the size in bytes of the earlier launches that haven't reached the master yet.
 func (q *Queue) SetUnsent(size int) { q.unsent = size }
 
-// Rescinded drops a rescinded offer, and reports whether the queue will answer the offer anyway. An offer that already
-// has launches is still answered in the next step, so that the master reports those launches as dropped.
+// Rescinded drops a rescinded offer, and reports whether the queue will reply to the offer anyway. If tasks were already placed
+// on the offer, the queue still accepts it in the next step, so that the master reports those tasks as dropped.
 func (q *Queue) Rescinded(offer string) (answered bool) {
 	gone := func(s *placement.Site) bool {
 		switch {
@@ -54,7 +54,7 @@ func (q *Queue) Rescinded(offer string) (answered bool) {
 	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer || a.LoanOffer == offer })
 }
 
-// Schedule lets the jobs choose from the offers, and returns the answers. If done is false, Schedule needs another step to finish.
+// Schedule places jobs on the offers, and returns the replies (accept or decline). If done is false, call it again in the next step.
 func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 	q.useOffers()
 	answers, q.answers, q.presentSites = q.answers, nil, nil
@@ -64,7 +64,7 @@ func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 // useOffers lets each job choose from the offers, which can take several steps. It answers the offers only at the end.
 // An offer can be accepted only once, so answering after each step would mean waiting for new offers each time.
 func (q *Queue) useOffers() {
-	// Replan once all jobs are reviewed, but wait a second at most: in a large cluster, reviews take many steps, and launches can't wait.
+	// Replan once the backlog of jobs to review is empty. In a large cluster, that would delay launches, so wait a second at most.
 	replanned := q.validity != fresh && (q.cache.Backlog() == 0 || q.Now.Sub(q.planned) >= time.Second)
 	if replanned {
 		q.planQueue()
@@ -128,8 +128,8 @@ func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
 	return done
 }
 
-// place launches as many of a demand's indexes as fit. It returns false if the step's budget runs out first, or if
-// another person's job must go next.
+// place launches as many of a job's missing instances as fit in the offers. It returns false if this step's work
+// budget runs out first, or if another user's job must go next.
 func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 	if q.Budget <= 0 {
 		return false

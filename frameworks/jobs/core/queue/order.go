@@ -20,7 +20,7 @@ func (q *Queue) fairQueue() *job.FairQueue {
 	fair := job.NewFairQueue(waiting)
 	for _, e := range q.cache.Jobs {
 		active := len(e.Instances)
-		if e.InReview { // during a review, e.Instances may include instances that have ended
+		if e.InReview { // the job is waiting to be updated, so e.Instances may still include instances that have ended
 			active = job.Count(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() })
 		}
 		fair.Count(&e.Job, active)
@@ -41,13 +41,13 @@ func (q *Queue) behind(e *cache.Entry) bool {
 	return b != nil && e.Spec().Type == job.Batch && (b.outranks(e) || q.turns.Compare(&e.Job, &b.head.Job) > 0)
 }
 
-// outranks reports whether job e must stay behind the head, no matter how little its owner uses now. See outrank.
+// outranks reports whether job e must stay behind the head of the queue, even if e's owner now uses few resources. See outrank.
 func (b *booking) outranks(e *cache.Entry) bool {
 	return b.outranked[e.Owner()] && job.Compete(&e.Job, &b.head.Job)
 }
 
-// outrank records the people who use clearly more resources than the head's owner. Their jobs stay behind the head
-// until the head starts an instance. Otherwise, these people would overtake the head whenever their own instances
+// outrank records the users who have clearly more resources than the owner of the job at the head of the queue. Their jobs stay
+// behind that job until it starts an instance. Otherwise, these users would jump ahead whenever their own instances
 // ended, and a large job would never start. The before argument is the previous booking, or nil.
 func (b *booking) outrank(fair *job.FairQueue, before *booking) {
 	b.outranked = map[string]bool{}

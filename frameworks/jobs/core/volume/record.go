@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unused is a placeholder job name. Imported, retired and found volumes have no job, so their homes are stored under
-// this name. If a job later asks for such a volume, these homes tell the scheduler where the volume is.
+// Unused is a placeholder job name. Imported, retired and found volumes have no job, so their locations (job.Home) are
+// stored under this name. That way, the scheduler knows where such a volume is if a job later asks for it.
 const Unused = "_unused"
 
 // recordSize is about how many bytes a job.LocalVolume takes, with its operation and its list of backups.

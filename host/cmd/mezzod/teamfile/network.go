@@ -90,7 +90,7 @@ func (c Cluster) writeNetworks(b *bytes.Buffer, name string, t team.Team) {
 	switch usual := c.newTeam(name).Networks; {
 	case t.Networks == nil && usual != nil:
 		writeAttribute(b, "networks", list([]string{anyNetwork}))
-	case t.Networks != nil: // write even the default list, since a cluster with no cluster network defaults to allowing all networks
+	case t.Networks != nil: // write even the default list, because the default is "allow all" where there is no "cluster" network
 		writeAttribute(b, "networks", list(t.Networks))
 	}
 	if may, usual := mayUseLowPorts(t), mayUseLowPorts(c.newTeam(name)); may != usual {

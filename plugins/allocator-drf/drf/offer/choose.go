@@ -48,7 +48,7 @@ func (o *Offerer) choose(now time.Time, ag *cluster.Agent, first bool) (c *clust
 			s.run()
 		}
 	}
-	if s.askedAll && first { // only the first search resets the time toward MaxRound: later ones offer just the leftovers
+	if s.askedAll && first { // later searches offer only leftovers, so they don't reset how long principals have held the agent
 		ag.Forgive(now)
 	}
 	return s.client, s.offer, s.borrowed
@@ -119,13 +119,13 @@ func (s *search) ask(c *cluster.Client) bool {
 	return s.client == nil
 }
 
-// SkipDecliners makes this visit skip the clients that have declined all of the agent's free resources. In an idle
-// cluster, that's nearly every client, and one pass over the filters is much cheaper than asking each client.
+// SkipDecliners makes the current search for offers on an agent skip the clients that have declined all of its free resources. In an
+// idle cluster, that's nearly every client, and one pass over the agent's decline filters is much cheaper than asking each client.
 func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
 	var checked *cluster.Refusal
 	var covers, coversLimited bool
 	var forLimited resource.Resources
-	var waiting *cluster.Client // a client whose principal has no effort left, so it won't be asked either
+	var waiting *cluster.Client // a client whose principal has used up its effort budget, so the search won't ask it anyway
 	for i := range ag.Filters {
 		f := &ag.Filters[i]
 		if f.Refused != checked {

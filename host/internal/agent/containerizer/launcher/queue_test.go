@@ -35,8 +35,9 @@ func (s *stuckIsolator) Cleanup(ctx context.Context, _ isolator.CleanupRequest) 
 	return nil
 }
 
-// When many containers of a principal end at once, isolators get only a few calls at a time, and other principals don't wait. Even if
-// the calls hang, each has the whole isolatorPatience before its container's end is reported.
+// When many of one principal's containers end at once, isolators get only a few cleanup calls at a time, and other
+// principals don't wait. If the calls hang, each call still gets its full timeout (isolatorPatience) before the
+// container is reported as ended.
 func TestCleanUpsTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,7 +99,7 @@ func TestLaunchesTakeTurns(t *testing.T) {
 	})
 }
 
-// A principal can run a few downloads on its containers' memory, and one more on memory borrowed from the agent.
+// A principal can run a few downloads that count against its containers' memory, plus one that borrows the agent's memory.
 // Neither kind of download waits for the other kind, or for other principals.
 func TestDownloadsTakeTurns(t *testing.T) {
 	t.Parallel()
