@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A contest tests resource requests in a cluster without guarantees. The scheduler that was the owner becomes the requester. A
+// A contest tests resource requests in a cluster without guarantees. The first scheduler, the requester, asks for resources. The
 // second scheduler, the rival, launches a small service on every offer. So the requester gets only what the allocator saves for it.
 
 // contestTimeout is how long a request may go unserved, and how long it may hold resources that it can't use.
 const contestTimeout = 3 * time.Minute
 
-// contest lets the rival fill the cluster, and then checks one of the rules for requests.
+// contest lets a rival scheduler fill the cluster. It then checks either that a request doesn't starve, or that it doesn't hoard resources.
 func (w *world) contest() {
 	requester, rival := w.schedulers[0], w.schedulers[1]
 	w.lending.stage, requester.part = stageClearing, requestingOwner
@@ -138,7 +138,7 @@ func (w *world) isFull() bool {
 	return full >= len(w.machines)
 }
 
-// ownerShare returns what the allocator says about the owner's role. It's empty while there is no allocator.
+// ownerShare returns what the allocator reports for ownerRole, the requesting scheduler's role. It's empty while there is no allocator.
 func (w *world) ownerShare() allocator.Share {
 	if w.leader != nil && w.leader.channel.a != nil {
 		for _, share := range w.leader.channel.shares() {
@@ -150,7 +150,7 @@ func (w *world) ownerShare() allocator.Share {
 	return allocator.Share{}
 }
 
-// waiter returns what the allocator says about the owner's request. It's empty if the allocator knows of none.
+// waiter returns what the allocator reports for the first scheduler's resource request. It's empty if the allocator has no such request.
 func (w *world) waiter() allocator.Waiter {
 	for _, waiter := range w.ownerShare().Waiters {
 		if waiter.Framework == w.schedulers[0].owner.id {

@@ -159,10 +159,10 @@ type ImageStore interface {
 	// OpenImages opens the store and keeps it open until ctx ends. It calls opened() once the store is open, and pulled()
 	// after each successful pull, one call at a time. Unless OpenImages is running, the other methods return sdk.Unavailable.
 	OpenImages(ctx context.Context, r OpenImagesRequest, opened func(), pulled func(took time.Duration)) error
-	// PrepareImage creates a container's own view of an image. The store keeps the image and the view until ReleaseImages, even across
-	// restarts. A repeated call replaces the view. The callback gets progress messages for the task's user, one line at a time.
+	// PrepareImage creates a view of an image: a mount for one container's use. The store keeps the image and the view until ReleaseImages,
+	// even across restarts. A repeated call replaces the view. The callback gets progress messages for the task's user, one line at a time.
 	PrepareImage(ctx context.Context, r PrepareImageRequest, progress func(line string)) (PreparedImage, error)
-	// ReleaseImages removes a container's views, including everything that the container wrote to them. It succeeds if there are none.
+	// ReleaseImages removes what PrepareImage created for a container, including the container's writes. It succeeds if nothing is left.
 	ReleaseImages(ctx context.Context, r ReleaseImagesRequest) error
 	// PruneImages removes the images that no container uses.
 	PruneImages(ctx context.Context, r PruneImagesRequest) error

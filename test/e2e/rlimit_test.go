@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A hard limit above the agent's works in every kind of container, also for exec. An agent that lacks CAP_SYS_RESOURCE says which limit it can't set.
+// A task can set a hard rlimit that's higher than the agent's own. This works in every kind of container, and for exec too.
+// If the agent lacks CAP_SYS_RESOURCE, the error says which limit it can't set.
 func TestHardLimitAboveTheAgents(t *testing.T) {
 	t.Parallel()
 	docker, c := asDocker(serveApp(t), false), cluster.New(t, cluster.Site{Isolators: withRuntimes(t, nil)})

@@ -75,7 +75,8 @@ func TestRuntimesExec(t *testing.T) {
 	awaitNoRuntimeState(t, a)
 }
 
-// A group runs in the runtime that its tasks name. They share volumes, are checked and stopped one by one, and outlive the plugin and the agent.
+// A task group runs in the runtime that its tasks ask for. The tasks share volumes, are checked and stopped
+// individually, and outlive the plugin and the agent.
 func TestRuntimesTaskGroups(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Allocator: quickOffers, Isolators: withRuntimes(t, nil)})

@@ -37,7 +37,7 @@ func (d *database) start() {
 	d.members[shop].start("db")
 }
 
-// noteStart handles an instance's report of the log's size, which the instance sends before Redis opens the log.
+// noteStart handles the request in which a new instance reports the size of Redis's log. The instance sends it before Redis opens the log.
 func (d *database) noteStart(_ http.ResponseWriter, r *http.Request) {
 	d.note("database starts", d.now(), nil)
 	d.rowsMu.Lock()
@@ -64,7 +64,7 @@ func (d *database) checkTurns(writers []string) {
 	}
 }
 
-// order appends a row, through a front door and the web service.
+// order appends a row to the database. The request goes through a front door (an ingress proxy) to the web service.
 func (d *database) order(ctx context.Context, door int) error {
 	row := fmt.Sprint("row-", d.orders.Add(1))
 	answer, err := visit(ctx, http.MethodPost, door, "/cgi-bin/order?"+row)

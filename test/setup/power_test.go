@@ -26,7 +26,7 @@ unplug() {
 }
 `
 
-// Init and join continue after a power loss at any of their steps, and don't need to repair anything for that.
+// `mezzo cluster init` and `join` can resume after a power loss at any step, without having to repair any files.
 func TestClusterPowerLoss(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunLocal(t, nil, powerPrelude+`
 		# interrupt N ARGUMENTS cuts the power as soon as the command has come to each of some files.
@@ -53,7 +53,7 @@ func TestClusterPowerLoss(t *testing.T) { //nolint:paralleltest // it starts man
 		`m1 lost .*preparing`, `m1 lost .*starting`, `m2 lost .*preparing`, `m2 lost .*starting`, `2 of 2 healthy`, `^it works$`)
 }
 
-// Release 0.2.0 could leave empty lock files. Init writes those again, but no others.
+// Release 0.2.0 could leave empty lock files. `mezzo cluster init` rewrites an empty lock file, but leaves an edited one alone.
 func TestClusterWithEmptyLockFiles(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1

@@ -100,7 +100,7 @@ func startSite(t *testing.T) *site {
 	return s
 }
 
-// shareFolder makes /srv/training, which the machines inherit. Only this package's tests see the mounts.
+// shareFolder creates /srv/training, a folder that all machines share. Its mounts are visible only to this package's tests.
 func shareFolder(t *testing.T) {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -132,7 +132,7 @@ func (s *site) enter(machine string) []string {
 	return []string{"nsenter", "--target", fmt.Sprint(s.pids[machine]), "--mount", "--net", "--uts"}
 }
 
-// start runs a daemon until the test ends, and then sends it a signal.
+// start starts a daemon on a machine. When the test ends, the daemon is stopped with the given signal.
 func (s *site) start(t *testing.T, machine, config string, end syscall.Signal, command ...string) {
 	t.Helper()
 	name := machine + "-" + command[0]
@@ -149,7 +149,7 @@ func (s *site) start(t *testing.T, machine, config string, end syscall.Signal, c
 // try runs commands on a machine, in the repository, and returns their output.
 func (s *site) try(t *testing.T, machine, script string) (string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience) // cleanups use it, too
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience) // cleanups call try after t.Context is canceled
 	defer cancel()
 	args := append(s.enter(machine), "bash", "-euo", "pipefail", "-c", `cd "$MEZZO"; `+script)
 	var complaints strings.Builder

@@ -61,7 +61,8 @@ func TestPackagedCluster(t *testing.T) {
 	sleeper.Wait()
 }
 
-// serveImage starts a registry with an image for three platforms, and returns its name. The file /platform says which one it is.
+// serveImage starts a registry with a three-platform image, and returns the image's name. In each variant, the file
+// /platform has the name of the architecture.
 func serveImage(t *testing.T) string {
 	t.Helper()
 	var index v1.ImageIndex = empty.Index

@@ -139,7 +139,7 @@ func TestFilesThatAreTemplates(t *testing.T) {
 	}
 }
 
-// FuzzTemplate checks that the only panic during rendering is the meter's deliberate one.
+// FuzzTemplate checks that rendering never panics, except for the deliberate panic that stops a template at its step limit.
 func FuzzTemplate(f *testing.F) {
 	f.Add(`%{ for n, e in endpoints("web") ~} ${e.ports["http"] % 7 > n ? join(",", [e.address, -n]) : length([])} %{ endfor }`)
 	f.Fuzz(func(t *testing.T, source string) {

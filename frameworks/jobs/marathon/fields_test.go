@@ -55,7 +55,7 @@ func TestScalingKeepsTasksOfEarlierRelease(t *testing.T) {
 		`"networks": [{"mode": "container/bridge"}]`: {
 			`{"instances": 2}`: "ScaleApplication", `{"instances": 2, "args": []}`: "ScaleApplication", `{"cmd": "y"}`: "RestartApplication",
 		},
-		// The first release accepted the same volume twice.
+		// Mezzo's first release let an app list the same volume twice. Such an app can still be scaled, but not given a new command.
 		`"portDefinitions": [], "container": {"volumes": [` + fmt.Sprintf(volume, "a") + "," + fmt.Sprintf(volume, "b") + `]}`: {
 			`{"instances": 0}`: "ScaleApplication", `{"cmd": "y"}`: "not valid",
 		},

@@ -21,7 +21,7 @@ const firstPreviewPort = 31000
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task
-	if task.GPUFraction > 0 { // setting a holder adds a label that tells the master that the task uses a GPU
+	if task.GPUFraction > 0 { // the master recognizes a task that shares a GPU by its holder label, so set a placeholder value
 		l.Instance.GPU.Holder = "plan"
 	}
 	l.Version.Secrets = map[string][]byte{}

@@ -173,7 +173,7 @@ func (g *Group) askToCopy(ctx context.Context, peer, team, digest string) error 
 // Has reports whether this scheduler has an intact copy of an upload. If so, the upload's grace period starts again.
 func (g *Group) Has(team, digest string) bool {
 	path, maxSize := g.path(team, digest), int64(anySize)
-	if isImages(team) { // hashing a large layer here would take too long, so send verifies it instead
+	if isImages(team) { // skip hashing large layers here, because it would take too long; they're verified when they're sent
 		maxSize = maxConfig
 	}
 	if _, known := g.verified.Load(path); !known {

@@ -53,7 +53,7 @@ func (m *Master) ignoreRequest(f *Framework, why error) {
 	m.complain(slog.LevelWarn, f.Principal, "resource request ignored", slog.String("framework", f.ID), slog.String("reason", truncate(why.Error())))
 }
 
-// addPiece forwards one entry of a REQUEST call to the allocator, and adds it to the map. Equal entries are counted in a single piece.
+// addPiece forwards one entry of a REQUEST call to the allocator, and adds it to pieces. Equal entries share one Piece, which counts them.
 func (m *Master) addPiece(f *Framework, entry *mesos.Request, pieces map[pieceKey]allocator.Piece) error {
 	parts := conversion.Parts(entry.GetResources())
 	m.weighParts(parts)
@@ -95,7 +95,7 @@ func requestedRole(f *Framework, roles []string) (string, error) {
 	return roles[0], nil
 }
 
-// requestsOf groups pieces into one request per role. If a role's request hasn't changed, it keeps its original Since time.
+// requestsOf groups the entries of a REQUEST call into one request per role. An unchanged request keeps its original Since time.
 func (m *Master) requestsOf(f *Framework, pieces map[pieceKey]allocator.Piece) (requests []allocator.Request) {
 	for _, key := range slices.SortedFunc(maps.Keys(pieces), pieceKey.compare) {
 		if len(requests) == 0 || requests[len(requests)-1].Role != key.role {

@@ -36,7 +36,7 @@ type Result struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// Search returns the latest records that match. It charges their memory to the request's ticket.
+// Search returns the latest records that match. Their memory counts toward the request's admission limits; see admit.From.
 func (a *Auditor) Search(ctx context.Context, q Query) (Result, error) {
 	t := a.trail
 	if t == nil {
@@ -127,7 +127,7 @@ type search struct {
 	lost int
 }
 
-// latest returns the latest matches in a series. It returns up to Limit+1, so that the caller can tell whether there are more.
+// latest returns the latest matching records in the given files. It returns up to Limit+1, so the caller can tell whether there are more.
 func (s *search) latest(ctx context.Context, files []*os.File) (found []Record, _ error) {
 	for _, f := range slices.Backward(files) {
 		info, err := f.Stat()

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// worthPredicate is the number of evaluations, for the same subject and action, after which a predicate is worth building.
+// worthPredicate is how many times the whole policy is evaluated for one subject and action before a faster filter is built for them.
 const worthPredicate = 16
 
 // comparer compares a policy's decisions with those that another policy logged. It is safe for concurrent use.

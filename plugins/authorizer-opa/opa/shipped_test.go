@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Each of these rules contradicts a shipped test.
+// siteRules are rules that an operator might add. Each one changes a decision that Mezzo's shipped policy tests check.
 var siteRules = map[string]string{
 	"labels": `deny contains "tasks need the label cost_center" if {
 		input.action == "run_task"

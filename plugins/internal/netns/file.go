@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// validHostname matches the names that hosts can have. Docker also allows underscores.
+// validHostname matches valid host names. It also allows underscores, because Docker does.
 var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$`)
 
 // Hostname returns the host name that the task asks for. The default is the container's ID.

@@ -31,7 +31,7 @@ func IsListenedOn(port clusternet.Forward) bool {
 	return errors.Is(err, syscall.EADDRINUSE)
 }
 
-// HasDoorOn reports whether a front door uses the given machine port.
+// HasDoorOn reports whether a front door (an ingress proxy's container) uses the given machine port.
 func (f *Filter) HasDoorOn(port clusternet.Forward) bool {
 	same := func(p clusternet.Forward) bool {
 		return p.MachinePort == port.MachinePort && p.Protocol == port.Protocol
@@ -45,7 +45,7 @@ func (f *Filter) members() []*member {
 	return slices.Collect(maps.Values(f.containers))
 }
 
-// Rivalry returns an error if a program or a front door has started to use a port that is already forwarded to a container.
+// Rivalry returns an error if a port that's already forwarded to a container is now also used by a program or an ingress proxy.
 func (f *Filter) Rivalry() error {
 	var programs, doors []uint16
 	for _, m := range f.members() {

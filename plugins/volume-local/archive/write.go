@@ -56,7 +56,7 @@ type writer struct {
 	buffer []byte
 }
 
-// add writes an entry of a folder, and everything below it.
+// add writes the named file or subfolder to the archive. For a subfolder, it also writes everything inside.
 func (w *writer) add(ctx context.Context, folder *os.File, name, path string) error {
 	if len(path) > maxPath {
 		return fmt.Errorf("read %.200q: its path has more than %d bytes", path, maxPath)

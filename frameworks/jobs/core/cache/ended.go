@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// trimEnded drops old ended instances. So that users can read the output, a batch job keeps the last instance of each index in its
-// latest run. If the job has more than job.MaxKeptIndexes indexes, it does this only for indexes that have failed permanently.
+// trimEnded drops old ended instances. For a batch job's latest run, it keeps each index's last instance, so users can read the output.
+// If the job has more than job.MaxKeptIndexes indexes, that applies only to the indexes that have failed permanently.
 func (e *Entry) trimEnded() {
 	run, recent := e.LastRun(), len(e.Ended)-job.RecentEnded
 	small := e.Spec().Type == job.Batch && *e.Spec().Count <= job.MaxKeptIndexes

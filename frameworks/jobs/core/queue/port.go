@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// returnPatience is how long an instance with Keep ports waits for room on its predecessor's agent. It has to wait
-	// because offers from other agents often come first, and the agent list may still count the predecessor.
+	// returnPatience is how long an instance that keeps its ports (Port.Keep) waits for room on its predecessor's agent. It must wait
+	// because other agents' offers often come first, and the agent list may still show the predecessor's resources as used.
 	returnPatience = 10 * time.Second
 	maxHolders     = 3
 )
 
-// returns maps each missing index of a service with Keep ports to the agent on which the index last ran.
+// returns maps each index that needs an instance to the agent on which it last ran. It's only for services that set Port.Keep.
 func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.Return {
 	s := &d.Version.Spec
 	if s.Type != job.Service || !s.Task.KeepsPorts() {

@@ -98,8 +98,8 @@ func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	ro.Begin(e, job.Deployment{ID: id, Before: serving, Trial: trial, AutoPromote: v.Spec.Update.AutoPromote}, job.Pending)
 }
 
-// ScaleStable applies a new count to the old instances while an update is pending or on trial. It adds a copy of the
-// stable version with the new count, so that a rollback keeps the count, too.
+// ScaleStable applies a new count to the old instances while an update is pending or awaits promotion. It adds a copy
+// of the stable version with the new count, so that a rollback keeps the count, too.
 func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
 	if !waits || e.Stopped || !e.CanGoBack() || next.Revision != e.Current().Revision || next.Spec.Autoscale != nil || *next.Spec.Count == *e.Spec().Count {
@@ -154,7 +154,7 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 	}
 }
 
-// ReviewReplacements handles instances that must be replaced because of changed files or a drain. Call it after the job's demands are set.
+// ReviewReplacements replaces instances whose template files changed or whose agent is draining. Call it after the job's demands are set.
 func (ro *Rollouts) ReviewReplacements(e *cache.Entry) {
 	ro.reviewTemplates(e)
 	ro.stopStale(e)

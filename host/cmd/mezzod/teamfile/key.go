@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// keys yields a team's settable fields with their keys. The keys are the same in the file and in the document.
+// keys yields a team's settable fields with their keys. The HCL file and the cluster's JSON teams document use the same keys.
 func keys(t *team.Team) iter.Seq2[string, reflect.Value] {
 	return func(yield func(string, reflect.Value) bool) {
 		for field, value := range reflect.ValueOf(t).Elem().Fields() {

@@ -19,15 +19,15 @@ import (
 //
 // A role lends only the part of its guarantee that isn't guaranteed to its subroles. Each subrole follows its own terms.
 
-// balance sums up the lending of a group of roles: the descendants of one role, or all roles. Several methods have a slack
-// argument, which is the group's free amount minus its unmet guarantees. Slack is negative while guarantees are lent.
+// balance holds the lending totals for a group of roles: either one role's descendants, or all roles. Several methods take a slack
+// argument. Slack is the group's free resources minus its unmet guarantees, so it's negative while guaranteed resources are on loan.
 type balance struct {
 	Lendable    vector.Vector // the part of the unmet guarantees that may be lent
 	Awaited     vector.Vector // the part of Lendable that owners are waiting for, so nobody else may get it
 	Reclaimable vector.Vector // what the roles have borrowed on active agents, beyond their own guarantees
 }
 
-// Covered returns how much can go into ordinary offers without breaking the two lending rules. A negative result means a rule is broken.
+// Covered returns how much can go into ordinary offers without breaking the rules at the top of this file. It's negative if one is broken.
 func (b *balance) Covered(name int, slack int64) int64 {
 	return slack + min(b.Lendable.Get(name), b.Reclaimable.Get(name))
 }
@@ -53,7 +53,7 @@ func (q *Set) poolOf(one *Role) *balance {
 	return &one.pool
 }
 
-// rebalance updates the balances above a role after its amounts have changed.
+// rebalance updates the lending totals of a role's ancestors and of the whole cluster. Call it after the role's amounts have changed.
 func (q *Set) rebalance(one *Role, name int) {
 	pass := func(to, passed *vector.Vector, amount int64) {
 		if change := amount - passed.Get(name); change != 0 {
@@ -104,7 +104,7 @@ func (q *Set) roomWithLending(one *Role, owner string, name int, borrow bool) (i
 	return max(room, 0), allocator.ReasonQuotaLimit
 }
 
-// roomBelow returns how much a role can get within the limit of top, which is the role, an ancestor, or nil for the whole cluster.
+// roomBelow returns how much a role can get within top's limit. top is the role itself, an ancestor, or nil for the whole cluster.
 //
 // A role uses its own guarantee first, and then those of its ancestors. It can always have the part of a guarantee that isn't lent.
 // It gets the lent part only once borrowers have returned it, because the remaining free resources must stay free for other roles.
@@ -179,8 +179,8 @@ type AwaitedAmount struct {
 // Shrank reports whether the amount that the role is waiting for has dropped since it was recorded.
 func (n AwaitedAmount) Shrank() bool { return n.quota.awaited.Get(n.name) < n.amount }
 
-// NoteAwaited records how much an owner's role and its ancestors must stop lending, so that the owner's need fits into
-// their guarantees. The owner's amounts must already be counted as consumed.
+// NoteAwaited is called when a role needs the given amounts from its guarantee. It records how much the role and its ancestors must stop
+// lending, so that the amounts fit into their guarantees. The amounts must already be counted as consumed.
 func (q *Set) NoteAwaited(one *Role, amounts vector.Vector) {
 	for ; one != nil; one = one.Parent {
 		for name, lend := range one.LendingLimit {

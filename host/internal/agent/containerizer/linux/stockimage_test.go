@@ -26,7 +26,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// firstID is the machine's ID for root in user namespaces.
+// firstID is the user ID on the machine that root in a user namespace maps to.
 const firstID = 0x70000000
 
 // entry is a file in a layer. A folder's name ends with a slash, and a symlink's content starts with an arrow (->).
@@ -134,7 +134,7 @@ func (r *rig) addImage(t *testing.T, image string, config v1.Config, layers ...[
 	}
 }
 
-// addVolume makes an empty volume in a folder that only root can enter, as drivers do. It returns its path on the machine.
+// addVolume makes an empty volume, and returns its path on the machine. As with real drivers, only root can enter the parent folder.
 func (r *rig) addVolume(volume string) string {
 	r.t.Helper()
 	path := filepath.Join(r.folder, "volumes", volume)
