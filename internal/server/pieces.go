@@ -17,8 +17,8 @@ const (
 	bookAfter = 20 * time.Millisecond
 )
 
-// Pieces runs handlers that make many small writes. It batches the writes into pieces, so that a request queues at the gate only
-// once per piece. Such handlers don't report their memory to the gate, so Pieces does that for them while a write is blocked.
+// Pieces runs handlers that make many small writes. It batches the writes into larger pieces, so that a request waits for admission
+// only once per piece. Such handlers don't report their memory use to the admission gate, so Pieces does while a write is blocked.
 type Pieces struct {
 	// Kept is how many bytes a handler holds during a write, in addition to the bytes being written.
 	Kept int64
@@ -34,7 +34,7 @@ func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket
 			return err
 		}
 		out.Kept = 0
-		ticket.Pause() // give up the seats now, so that writing the last piece doesn't queue for a new one
+		ticket.Pause() // release the admission slots now, so that the last write doesn't wait to be admitted again
 		_ = out.sendCollected()
 		return nil
 	})
@@ -47,7 +47,7 @@ type pieceWriter struct {
 	err       error // the first write error
 }
 
-// Write implements io.Writer. It sends a full piece only when more data follows, so a single-write response queues at the gate only once.
+// Write implements io.Writer. It flushes a full buffer only when more data follows, so a single-write response waits for admission once.
 func (w *pieceWriter) Write(p []byte) (int, error) {
 	_, seated := w.ticket.Seated()
 	direct := !seated || len(p) > maxCopied
@@ -88,7 +88,7 @@ func (w *pieceWriter) send(p []byte) error {
 	})
 }
 
-// wait calls the write function. While that call is blocked, the request's memory is charged to the gate.
+// wait calls the write function. While that call is blocked, the request's memory counts toward the admission gate's limit.
 func (w *pieceWriter) wait(size int, write func() error) error {
 	if w.err != nil {
 		return w.err

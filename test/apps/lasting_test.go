@@ -173,9 +173,9 @@ func TestFreshAnswerWinsInAFullRange(t *testing.T) {
 		`^after a fresh answer: other$`, `^without one: two$`)
 }
 
-// lastingScript replaces a server repeatedly, and each time measures how long the server's first address lags behind
-// DNS. It then alternates between measuring throughput to that old address and to the server's current address. Both
-// containers are on one machine, where the cost of address translation is most visible.
+// lastingScript replaces a server repeatedly. Each time, it measures the delay from when the new server is ready until it answers
+// at the first server's address. It then alternates between measuring throughput to that old address and to the server's
+// current address. Both containers are on one machine, where the cost of address translation is most visible.
 const lastingScript = lastingPrelude + `
 cluster 1
 teams shop
@@ -198,8 +198,9 @@ eventually "rate direct $own_address"
 for _ in $(seq $rounds); do echo "rates $(rate client $first_address) $(rate direct $own_address)"; done
 `
 
-// BenchmarkLastingAddress measures how soon an old address reaches a ready replacement. It also compares throughput to that
-// address with the throughput of a client without redirects. Each iteration measures both once, so use about -benchtime 9x.
+// BenchmarkLastingAddress measures how soon traffic to a replaced instance's address reaches the replacement, once that is ready.
+// It also compares the throughput of this redirected traffic with that of a direct connection. Each iteration measures both
+// once, so use about -benchtime 9x.
 func BenchmarkLastingAddress(b *testing.B) {
 	rounds := 0
 	for b.Loop() {

@@ -135,7 +135,7 @@ func TestAgentsJoinWithAToken(t *testing.T) {
 	}
 }
 
-// passesOnlyAsAgent checks that a client can't sign in with an agent's certificate, and that clients don't trust it as a server's.
+// passesOnlyAsAgent checks that an agent's certificate can't be used to sign in as a client, and isn't trusted as a server certificate.
 func passesOnlyAsAgent(t *testing.T, g group, a *cluster.Agent, ca string) {
 	t.Helper()
 	file := filepath.Join(a.WorkDir(), "joined.pem")

@@ -27,7 +27,7 @@ func (d deployer) until(target, pattern string) (groups []string) {
 	return groups
 }
 
-// serverAt returns a server that isn't started yet. It answers in place of a task on its agent's network.
+// serverAt returns an unstarted HTTP server. It stands in for a task that uses its agent's network.
 func serverAt(t *testing.T, address string) *httptest.Server {
 	s := &httptest.Server{
 		Listener: ok(net.Listen("tcp", address))(t),
@@ -53,7 +53,7 @@ func TestMarathonOnNamedAgents(t *testing.T) {
 	plain.Start()
 	port := plain.URL[strings.LastIndex(plain.URL, ":")+1:]
 
-	// A plain check goes to the task's address, on any port. Mesos's checks go to the loopback address.
+	// Marathon's own health checks go to the task's address, on any port. Mesos's checks go to the loopback address.
 	d.ask("POST /v2/apps", fmt.Sprintf(app, "plain", `"ports": [], "healthChecks": [{"protocol": "http", "intervalSeconds": 1, "port": `+port+`}],
 		"check": {"tcp": {"port": `+port+`}, "intervalSeconds": 1}`), "201")
 	d.until("/v2/apps/plain", `"alive":true}\],"checkResult":{"tcp":{"succeeded":false}}`)
@@ -68,7 +68,8 @@ func TestMarathonOnNamedAgents(t *testing.T) {
 		"healthChecks": [{"protocol": "COMMAND", "command": {"value": "test -f ok"}, "intervalSeconds": 1}]}`, `201 .*"path":"/container/forcePullImage"`)
 	d.until("/v2/apps/unique", `"tasksHealthy":2,.*"deployments":\[\]`)
 
-	// A restart waits, instead of putting two tasks on an agent. The Python client must get no extra fields, because it fails on them.
+	// A restart waits, instead of putting two tasks on an agent. The last request checks that the Python client gets no
+	// extra fields, because they would make it fail.
 	d.ask("POST /v2/apps/unique/restart", "", "200")
 	d.until("/v2/queue", `},"reason":"[^"]*limit of 1 per hostname`)
 	d.ask("GET /v2/queue", "", `200 .*"processedOffersSummary":{"reason":"[^"]*"},"since"`, "User-Agent", "python-requests/2.32.3")

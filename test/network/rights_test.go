@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// The administrator of a new cluster installs the front door with one command. Members of the team that it runs in can't
-// exec into it or stop it. A team that hides its DNS names can still expose a job.
+// The administrator of a new cluster installs the front door (the ingress proxy) with one command. It runs in the default team,
+// but that team's members can't exec into it or stop it. A team that hides its DNS names can still expose a job.
 func TestRightsOnTheNetwork(t *testing.T) {
 	shared := t.TempDir()
 	lan.ShareHAProxy(t, shared)

@@ -25,7 +25,7 @@ func (t *translator) previewDefinitions() {
 	}
 }
 
-// makePreview stops a job from using the original project's ports, data, backups and hosts. Call it after the service is translated.
+// makePreview keeps a preview job off the original project's ports, data, backups and hosts. Call it after the service is translated.
 func (s *service) makePreview() {
 	s.spec.Preview = true
 	for n := range s.task.Ports {

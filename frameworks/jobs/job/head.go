@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// The paths of a head's files, relative to the root of its image, or to its sandbox if it has no image.
+// The paths of a head job's credentials (see Spec.IsHead). They're relative to the image's root, or to the sandbox if there's no image.
 const (
 	HeadTokenFile = ".mezzo-head/token"
 	HeadCAFile    = ".mezzo-head/ca.pem"
 )
 
-// Grantor identifies the person who last ran, restarted or rolled back a head. Its fields are a snapshot from that time.
+// Grantor is a snapshot of the identity of the person who last ran, restarted or rolled back a head job (see Spec.IsHead).
 type Grantor struct {
 	Principal string            `json:"principal"`
 	Groups    []string          `json:"groups,omitempty"`
@@ -31,7 +31,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	if !s.IsHead() {
 		return
 	}
-	// A head can't have parameters. Anyone who could dispatch it would get its token, and could start its workers without a policy check.
+	// If this job had parameters, anyone allowed to dispatch it would get its token, and could start other jobs without a policy check.
 	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}
@@ -56,7 +56,7 @@ func (j *Job) Author() string {
 	return ""
 }
 
-// Workers returns the jobs that a head may dispatch now. It returns nil once the head is stopped or has ended for good.
+// Workers returns the jobs that j may dispatch now. It returns nil once j is stopped or has ended for good.
 func (j *Job) Workers() []string {
 	s := j.Spec()
 	if j.Stopped || s.Type == Batch && s.Cron == nil && len(j.Runs) > 0 && !j.Runs[len(j.Runs)-1].Phase.Active() {
@@ -65,5 +65,5 @@ func (j *Job) Workers() []string {
 	return s.Task.Dispatches
 }
 
-// DispatchName returns the name of a dispatch, given the parameterized job's name and the dispatch's ID.
+// DispatchName returns the name of a job that is dispatched from a parameterized job, given that job's name and the dispatch ID.
 func DispatchName(of, id string) string { return of + dispatchMark + id }

@@ -120,8 +120,8 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing that the job's next version inherits from the latest version. It skips versions that have
-// no Sharing and a count of 0, because their Sharing would be inferred from that count.
+// Shares returns the volume sharing rules that the job's next version inherits from the latest version. It skips versions
+// that have a count of 0 and no Sharing field, because the rules would be wrongly inferred from that count.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -161,7 +161,8 @@ type Mode string
 const ReadableMode Mode = "0444"
 
 // FileMode returns the default mode for files, or "" for the agent's default of 0400. Jobs created in store format 3 keep 0400, because
-// programs reject private keys that others can read. If such a job opts in to running as the image's user, it gets ReadableMode.
+// their files may be private keys, which programs reject if others can read them. If such a job opts in to running as the
+// image's user, it gets ReadableMode.
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode

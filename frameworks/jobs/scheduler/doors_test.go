@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// Neither request is stored yet, so only the claims can stop both teams from taking the same route.
+// Two teams ask for the same route before either submission is stored. Only the first team's claim on the route can stop the second.
 func TestTeamsThatSubmitAtOnceDoNotShareARoute(t *testing.T) {
 	t.Parallel()
 	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
@@ -24,7 +24,7 @@ func TestTeamsThatSubmitAtOnceDoNotShareARoute(t *testing.T) {
 	if err := second.take(web); !errors.Is(err, job.ErrConflict) {
 		t.Errorf("the second team gets %v", err)
 	}
-	first.release() // as if its core had refused the job
+	first.release() // as if the first team's job had then been rejected
 	must(t, second.take(web))
 }
 

@@ -42,7 +42,7 @@ func (q Query) known(s *api.Status) []*job.Instance {
 
 func (q Query) hasIndex(i *job.Instance) bool { return q.Index == AnyIndex || i.Index == q.Index }
 
-// choose returns the instances that the lister reports first.
+// choose returns the instances that match the query now. They're reported before any that start later.
 func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 	if !q.All {
 		return q.chooseOne(s, q.known(s))
@@ -122,7 +122,6 @@ func (q Query) whyNone(s *api.Status) error {
 	return fmt.Errorf("job %s has no %s; see `mezzo job status -o wide %[1]s`", s.Name, what)
 }
 
-// tasks returns the tasks of an instance that match the query.
 func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err error) {
 	base := jobtask.Task{ID: i.ID, Framework: s.Framework, Agent: i.Agent, Ended: !i.Phase.Active()}
 	if q.All {
@@ -147,7 +146,7 @@ func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err 
 		tasks = append(tasks, t)
 	}
 	switch {
-	case len(tasks) > 0 || q.group() != "": // in a group, no match isn't an error: another job may have the task
+	case len(tasks) > 0 || q.group() != "": // in a group, it's fine to find nothing here, because another job may have the task
 		return tasks, nil
 	case len(names) == 0:
 		return nil, fmt.Errorf("instance %s has only one task; leave out --task", i.ID)

@@ -32,7 +32,7 @@ type Subscriber struct {
 	mu        sync.Mutex
 	owners    []string
 	revisions *linkv1.Revisions
-	// conn is the connection on which the agent is registered, if that master supports documents. Otherwise, it's nil.
+	// conn is the agent's connection to the master. It's nil if the agent isn't registered, or the master doesn't support documents.
 	conn *connection
 	// Subscriptions are numbered. s.wanted is the number of the latest subscription, and s.sent is the last number sent
 	// to the master. s.answered is the last number that the master has begun to answer.
@@ -77,7 +77,7 @@ func (s *Subscriber) Read(owners []string) {
 	}
 }
 
-// Report sends the agent's revisions to the master if they have changed. They're sent again to each later master.
+// Report tells the master which policies, teams and logins the agent uses, if they changed. The report is repeated after a reconnect.
 func (s *Subscriber) Report(r *linkv1.Revisions) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +95,7 @@ func (s *Subscriber) report() {
 }
 
 // resubscribe starts a new subscription. The request will list the documents in the agent's copy, so the copy must not
-// change until the master answers. Pieces that arrive in the meantime are dropped. The caller must hold s.mu.
+// change until the master answers. Any update messages that arrive before then are dropped. The caller must hold s.mu.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}

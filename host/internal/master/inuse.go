@@ -27,8 +27,8 @@ func (m *Master) agentAdded(a *Agent) {
 	}
 }
 
-// reportUses tells the allocator about this step's changes in resource usage. It runs even if the step's budget is
-// used up, because each change was already counted against the budget.
+// reportUses tells the allocator about this step's changes in resource usage. It runs even if the step has reached its
+// work limit (StepBudget), because each change already counted toward that limit.
 func (m *Master) reportUses() {
 	for _, ref := range m.changedUses {
 		a := m.agents.tree.get(ref.agent)

@@ -1,8 +1,8 @@
 package jobproto
 
 const (
-	// OrderedLabel, if "true" on a default executor, lets its task groups use AfterLabel. Such an executor needs no disk, and its
-	// tasks may have DOCKER containers, as standalone tasks can. Masters reject the label if the agent doesn't support ordering.
+	// OrderedLabel lets the task groups of a default executor use AfterLabel, if its value is "true". Such an executor also needs no disk,
+	// and its tasks may have DOCKER containers, as standalone tasks can. Masters reject the label if the agent doesn't support it.
 	OrderedLabel = "mezzo.ordered"
 	// AfterLabel, on a group's first task, names an earlier task of the same executor. The group starts when that task
 	// finishes successfully, and is killed if that task ends in any other way.

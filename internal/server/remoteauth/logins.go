@@ -25,7 +25,7 @@ const (
 )
 
 // loginsWatch tracks the revision of the masters' shared logins, so that identities cached under an older revision can be ignored.
-// Otherwise, a removed user could stay cached by sending no requests, and would then be accepted the next time the masters are down.
+// Otherwise, a removed user who sent no requests would stay in the cache, and would be accepted the next time the masters were down.
 type loginsWatch struct {
 	masters *leader.Client
 

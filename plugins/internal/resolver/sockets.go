@@ -52,7 +52,7 @@ func (s *sockets) close() {
 	}
 }
 
-// serveDocker starts a DNS server at dockerAddress for the book's first container. It's idempotent. The caller holds b.mu.
+// serveDocker starts a DNS server at dockerAddress that answers on behalf of b's first container. It's idempotent. The caller holds b.mu.
 func (b *addressBook) serveDocker() error {
 	if b.docker.streams != nil {
 		return nil

@@ -42,10 +42,10 @@ const (
 
 func (s supply) short() bool { return s.free < s.kept }
 
-// critical reports whether the supply is very low. If so, surveys are cut short, and even a task within its request can be evicted.
+// critical reports whether the disk is very nearly full. If so, usage scans stop early, and even a task within its request can be evicted.
 func (s supply) critical() bool { return s.free < s.kept/2 }
 
-// exhausted reports whether the daemons on the disk are about to run out of space. By then, volumes have already stopped growing.
+// exhausted reports whether the disk is so full that even the daemons will soon be unable to write. Volumes stop growing before that.
 func (s supply) exhausted() bool { return s.free < s.kept/16 }
 
 // least returns the smallest amount of the supply that's worth evicting a container for.
@@ -102,7 +102,7 @@ func (e *evictor) step(ctx context.Context) {
 		switch {
 		case worst == nil:
 			e.spared[s.kind], e.retryAt[s.kind] = now.free, time.Now().Add(e.config.Interval)
-		case worst.container == nil || worst.evicted.Load() != nil: // this user's space is about to be freed
+		case worst.container == nil || worst.evicted.Load() != nil: // already ended or evicted, so its space is about to be freed
 			e.spared[s.kind], e.retryAt[s.kind] = now.free, time.Now().Add(settleTime)
 		default:
 			e.evict(ctx, now, worst)
@@ -136,13 +136,13 @@ func (e *evictor) supplies(folder string) [2]supply {
 	}
 }
 
-// choose returns the user to evict, or nil. It prefers the user that's furthest above its request. As a last resort, it
-// picks the largest user, because the agent may have promised more space than is left after the system, images and volumes.
+// choose returns the disk consumer to evict, or nil. It prefers the one that's furthest above its request. As a last resort, it
+// picks the largest one, because the agent may have promised more space than is left after the system, images and volumes.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
 	}
-	// Volumes will soon stop accepting data, and they matter more than a sandbox. So even a user within its request may be evicted.
+	// Volumes matter more than a sandbox, and they will soon stop accepting data. So even a task that is within its request may be evicted.
 	worst := largest(s, users, func(u *user) uint64 { return u.used.Load() })
 	if worst != nil && (s.free+worst.used.Load() >= s.kept || s.exhausted()) {
 		return worst
@@ -150,9 +150,9 @@ func choose(s supply, users []*user) *user {
 	return nil
 }
 
-// largest returns the user with the largest amount, or nil if that amount is too small to matter. It also returns nil
-// if all amounts add up to less than half of the free space, because then something else must be filling the disk. If a
-// task keeps writing, the sum will eventually be large enough.
+// largest returns the disk consumer for which the amount function is highest, or nil if that amount is too small to matter.
+// It also returns nil if all amounts add up to less than half of the free space, because then something else must be
+// filling the disk. If a task keeps writing, the sum will eventually be large enough.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

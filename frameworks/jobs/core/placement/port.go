@@ -11,13 +11,13 @@ import (
 type portRules struct {
 	fleet *fleet.Fleet
 	job   string
-	// offered lists the job's Keep port numbers that at least one suitable agent offers. byMachine groups those numbers by machine.
+	// offered lists the preferred numbers of the ports with Port.Keep set, if a suitable agent offers them. byMachine groups them by machine.
 	offered   []int
 	byMachine map[fleet.Machine][]int
 }
 
-// portRulesOf returns a job's port rules. It counts the ports of unavailable agents too, so that an outage doesn't change the job's
-// port numbers. A system job's instances can't move to another agent to get a port, so no ports are collected for such a job.
+// portRulesOf returns a job's port rules. It includes the ports of unavailable agents, so that an outage doesn't change
+// the job's port numbers. It collects no ports for a system job, whose instances can't move to another agent to get one.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -51,7 +51,7 @@ func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	}
 }
 
-// offeredTo returns the Keep ports that an index can get, considering only the machines that its volumes allow.
+// offeredTo returns the numbers in portRules.offered that an index can get on the machines where its volumes let it run.
 func (p *Placer) offeredTo(index int) (numbers []int) {
 	if len(p.ports.offered) == 0 {
 		return nil
@@ -66,7 +66,7 @@ func (p *Placer) offeredTo(index int) (numbers []int) {
 	return numbers
 }
 
-// candidateAt returns a candidate for a site. It sets Need.Withheld to exclude the ports that the job may not use at that site.
+// candidateAt returns the Candidate for one agent's resources. It sets Need.Withheld to exclude ports that the job may not use there.
 func (p *Placer) candidateAt(s *Site) *Candidate {
 	at, fl := s.candidateIn(p.pools, p.need), p.ports.fleet
 	if len(p.need.Ports) > 0 && (len(fl.Rights.Holds) > 0 || fl.Rights.Unprivileged) {
@@ -86,8 +86,8 @@ type TakenPort struct {
 	Hold *fleet.Hold
 }
 
-// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port's
-// preferred number is required if it's one of the candidate's ports, even if in use, or if it's listed in elsewhere.
+// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. If Port.Keep is set,
+// the preferred number is required when the candidate has it (even in use), or when it's in the elsewhere argument.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {

@@ -46,7 +46,7 @@ func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 			s.Name = j.Name + "/" + ts.fleet.Locate(r.At).Host
 		case n >= 0:
 			s.Name = j.Name + "/" + strconv.Itoa(users[n].Index)
-		case len(users) > 0: // skip j if only other jobs use the volume; a volume with no users (just restored or imported) gets index 0
+		case len(users) > 0: // only other jobs use the volume; if no job does (after a restore or import), the name keeps index 0
 			continue
 		}
 		s.Name = cmp.Or(r.Backups.Series, s.Name)
@@ -80,7 +80,7 @@ func scheduleOf(j *job.Job, b *job.Backup) string {
 }
 
 // isCurrent reports whether a volume's recorded backup schedule still matches the backup block. This check is cheaper
-// than seriesOf, which scans all homes.
+// than seriesOf, which scans the locations of all volumes.
 func (ts *Transfers) isCurrent(r *job.LocalVolume) bool {
 	e := ts.cache.Jobs[r.Backups.Job]
 	if e == nil || e.Stopped {

@@ -56,7 +56,7 @@ type Effort struct {
 	throttled  bool   // this Effort is in State.Throttled
 	Expiries   int    // number of the principal's entries in State.Expiries
 	Refused    int    // bytes taken by the resources in the principal's filters
-	visit      uint64 // the last visit that compared the principal's filters or skipped its clients
+	visit      uint64 // the allocator's last visit to an agent that checked this principal's filters or skipped its clients
 	Compares   int    // number of filters compared in that visit
 	Skips      int    // number of clients skipped in that visit
 }
@@ -123,7 +123,7 @@ func (st *State) Spend(now time.Time, e *Effort, work int) bool {
 // alone reports whether e's principal owns all the frameworks.
 func (st *State) alone(e *Effort) bool { return e.frameworks == len(st.Frameworks) }
 
-// hasEffortLeft refills a principal's effort for the intervals that have passed, and reports whether any effort is left.
+// hasEffortLeft refills a principal's work budget for the intervals that have passed, and reports whether any of it is left.
 func (st *State) hasEffortLeft(now time.Time, e *Effort) bool {
 	if passed := now.Sub(e.since); passed >= st.Interval || passed < 0 {
 		intervals := int(min(max(passed/st.Interval, 1), 1000))
@@ -132,7 +132,7 @@ func (st *State) hasEffortLeft(now time.Time, e *Effort) bool {
 	return e.Spent < MaxEffort
 }
 
-// Resume reactivates the throttled principals that have effort to spend again.
+// Resume stops throttling the principals whose work budget has refilled enough to continue.
 func (st *State) Resume(now time.Time) {
 	st.Throttled = slices.DeleteFunc(st.Throttled, func(e *Effort) bool {
 		if st.alone(e) {
