@@ -10,8 +10,8 @@ import (
 // Buffered is how many bytes of a response net/http buffers without waiting for the client.
 const Buffered = 2 << 10
 
-// Writer is the ResponseWriter of an admitted request. It gives up the request's seats while a write waits for the client. A request
-// in the Reads class then queues for a seat again before it produces more output. Writes fail once the request's context has ended.
+// Writer is the ResponseWriter of an admitted request. While a write waits for the client, it releases the request's seats (concurrency
+// slots). An admit.Reads request then queues for a seat before it produces more output. Writes fail once the request's context has ended.
 type Writer struct {
 	http.ResponseWriter
 	ticket  *admit.Ticket
@@ -46,7 +46,7 @@ func (w *Writer) Context() context.Context { return w.ticket.Context() }
 // Unwrap is for http.ResponseController.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// pause prepares for a write that can block. It reports whether the request had a seat in the Reads class.
+// pause releases the request's concurrency slots before a write that can block. It reports whether they were in the admit.Reads class.
 func (w *Writer) pause() (reading bool) {
 	if w.stop == nil {
 		w.stop = InterruptWrites(w.ticket.Context(), http.NewResponseController(w.ResponseWriter))

@@ -17,7 +17,8 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// lender works like follower, but marks its proposals as borrowed. It sends a notice when its documents change.
+// lender is a test allocator that extends the follower type. It marks its allocations as borrowed. After its documents
+// change, it returns one notice to take resources back.
 type lender struct {
 	follower
 	changed atomic.Bool

@@ -129,8 +129,8 @@ is closed other-dev plain2 $(inner redis):6379
 eventually visit
 `
 
-// shopCapture captures packets twice: on the network link to m2, and on all interfaces inside m2. The customers' cards
-// must appear only in the second capture.
+// shopCapture captures packets in two places: on the network link to m2, and on all interfaces inside m2. The customers'
+// card data must be readable only in the second capture, because traffic between machines is encrypted.
 const shopCapture = `
 record='tcpdump -Z root -n -U --immediate-mode'
 $record -i to2 -w cable.pcap 2>recording-cable & cable=$!

@@ -45,7 +45,7 @@ func doctorErrors(t *testing.T, file string) map[string]finding {
 	return failed
 }
 
-// The doctor finds what keeps an agent from working, and its command fixes it.
+// `mezzo doctor` finds the problems that keep an agent from working, and the commands that it suggests fix them.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	networks, plugins := t.TempDir(), t.TempDir()
@@ -97,7 +97,7 @@ func TestDoctor(t *testing.T) {
 	f.End("after", "STARTING RUNNING FINISHED")
 }
 
-// Both doctor and validate check the programs that an agent needs even though its configuration doesn't mention them.
+// An agent needs some programs that its configuration doesn't mention. Both doctor and validate check that they're installed.
 func TestRuntimeProgramsChecked(t *testing.T) {
 	t.Parallel()
 	bin, plugins := t.TempDir(), t.TempDir()

@@ -23,7 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// volumeSite is a cluster whose agent keeps its local volumes on a tmpfs, which has no reflinks. It calls the agent as the team web.
+// volumeSite is a cluster whose agent keeps its local volumes on a tmpfs, which doesn't support reflinks. The methods of
+// volumeSite call the agent with the credentials of team "web".
 type volumeSite struct {
 	*cluster.Cluster
 	f     *cluster.Framework

@@ -61,7 +61,8 @@ func TestDrainLosesNoRequest(t *testing.T) {
 	u.servesOn("app", 1, "agent0")
 	says(t, c.Mezzo("agent", "reactivate", "agent1"), 0)
 
-	// Don't visit the Marathon app. It leaves discovery only a second before it stops, and a proxy on a busy machine can miss that.
+	// Don't send requests to the Marathon app. It stops just one second after it's removed from service discovery, and a
+	// proxy on a busy machine may not notice the removal in time.
 	defer u.visit("one")()
 	defer u.visit("three")()
 	r := c.Mezzo("agent", "drain", "agent0")
@@ -78,7 +79,8 @@ func TestDrainLosesNoRequest(t *testing.T) {
 	says(t, c.Mezzo("maintenance"), 0, "No maintenance is planned")
 }
 
-// The test first changes the team's user. After that, the master refuses framework updates that don't name the original user.
+// A drain explains why some instances must stop before they're replaced. The test changes the team's user first, to check that
+// the scheduler can still report to the drain: the master refuses framework updates that don't name the original user.
 func TestDrainSaysWhatCannotMove(t *testing.T) {
 	t.Parallel()
 	c, s, u := onFirstAgent(t, cluster.Site{NoAuthorizer: true, Isolators: func(c *cluster.Cluster) string { return c.Plugin("volume", "local", "") }}, func(u *user) {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// withLogin runs a script in a shell that has read a folder's file env.
+// withLogin starts a shell, sources the file "env" from the given folder, and then runs the script.
 func withLogin(t *testing.T, shell, folder, script string) cluster.Result {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), shell, "-ec", `. "$1/env"; `+script, shell, folder)

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Heads on the network cluster, on another machine than the scheduler, call it with verified TLS and nothing but their variables.
+// A task that dispatches workers can call the scheduler over verified TLS, with no setup besides its environment variables.
+// That works from the "cluster" network, on a different machine than the scheduler's.
 func TestHeadsReachTheScheduler(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

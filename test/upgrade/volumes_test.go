@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// withVolume mounts a local volume at data. Unless id is empty, the task asks for that very volume.
+// withVolume mounts a local volume at the path "data". If id isn't empty, the task requires an existing volume, identified by id.
 func withVolume(name, id string) cluster.Change {
 	return func(task *mesos.TaskInfo) {
 		source := &mesos.Volume_Source{
@@ -31,8 +31,8 @@ func withVolume(name, id string) cluster.Change {
 	}
 }
 
-// With the volume plugin from 0.2.0, today's agent does the check that a volume exists. Today's plugin assigns IDs to
-// the old volumes, even while they're in use.
+// The volume plugin from 0.2.0 can't check that a volume exists, so the current agent checks instead. After an upgrade, the
+// current plugin assigns IDs to the old volumes, even while they're in use.
 func TestVolumesGetIDs(t *testing.T) {
 	if *releaseCommit != "58a4a171" {
 		t.Skip("the test is about the plugins of 0.2.0")

@@ -21,8 +21,8 @@ import (
 // machineAddress is on an interface that the tests make.
 const machineAddress = "10.7.0.1"
 
-// The web team has the defaults. A login named after a team may start frameworks, as `mezzo run` does. Those frameworks
-// need the "host" network, so the lab team has it.
+// Team "web" has the default settings. Team "lab" is for tests that start their own frameworks, as `mezzo run` does, using
+// the login that's named after the team. Those frameworks need the "host" network.
 const teamsFile = `
 team "web" { members = ["alice"] }
 team "lab" { networks = ["cluster", "host"] }
@@ -32,7 +32,8 @@ team "lab" { networks = ["cluster", "host"] }
 // would use the same ports.
 type site struct {
 	dir string
-	// admin is the administrator, member is in the team web, and lab is the team of that name. Neither team may be root on the machine.
+	// admin is the administrator, member belongs to team "web", and lab is the login of team "lab".
+	// Neither team may be root on the machine.
 	admin, member, lab *user
 }
 

@@ -68,8 +68,8 @@ type deniedJob struct {
 	verdict
 }
 
-// obstacle returns a job that blocks the claim, if any. To take an alias, the caller must be allowed to run every other
-// job that holds it, and also a job named after the alias. Pass the verdict on c.renamed() as the first argument.
+// obstacle returns a job that blocks the claim, if any. To take an alias, the caller needs permission to run every other job that uses
+// it. The caller also needs permission to run this job with the alias as its name; the first argument is the verdict on that.
 func (c aliasClaim) obstacle(renamed verdict, holders []deniedJob) (_ deniedJob, found bool) {
 	own := c.job.version.Spec.Name
 	for _, d := range holders {
@@ -88,8 +88,8 @@ func (d deniedJob) forAlias(alias string) verdict {
 	return verdict{reason: why, revision: d.revision}
 }
 
-// deniedHolders finds the stored jobs that use each claimed alias as a name or an alias, and returns those the caller may not
-// run. It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
+// deniedHolders maps each claimed alias to the stored jobs that already use it (as a name or an alias) and that the caller may not run.
+// It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
 func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
 	var objects []object
 	var holders []*job.Job

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// flakyScheduler aborts the second transfer. It reports each upload as still being copied for the first three requests.
+// flakyScheduler aborts the second transfer. After an upload arrives, its next three responses say that the upload is still being copied.
 type flakyScheduler struct {
 	sync.Mutex
 

@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// restartDependents gives a service a new revision if the submission replaces one of its dependencies that has restart =
-// true. It returns the given versions, followed by a new version for each restarted service that wasn't in the submission.
+// restartDependents gives a service a new revision if the submission replaces a dependency that the service marked `restart = true`.
+// It returns the given versions, followed by a new version for each restarted service that wasn't in the submission.
 func (c *Core) restartDependents(s job.Submission, versions []*job.Version) []*job.Version {
 	next := map[string]*job.Version{}
 	var replaced []*cache.Entry

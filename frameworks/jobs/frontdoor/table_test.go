@@ -123,7 +123,8 @@ func TestConflicts(t *testing.T) {
 	}
 }
 
-// While a job is stopped, another team may take its route. When the job runs again, its stable version still lists that route.
+// While a job is stopped, another team may take its route. When the job runs again, the other team must keep the route,
+// even though the job's stable version still lists it.
 func TestResumedJobDoesNotTakeARouteBack(t *testing.T) {
 	t.Parallel()
 	s := site{}

@@ -13,8 +13,8 @@ type Pull struct {
 	Agent string `json:"agent"`
 }
 
-// PullMark follows the job's name in a Pull's ID. The ID must begin like an instance ID, so that the task gets an identity
-// token for a secret store. The two kinds of IDs can't be confused, because instance IDs have no capital letters.
+// PullMark comes after the job's name in a Pull's ID. Like an instance ID, that ID must begin with the job's name, or the task gets
+// no identity token for a secret store. The capital P keeps the two kinds of IDs apart, because instance IDs are lowercase.
 const PullMark = ".Pull-"
 
 // IsPull reports whether a task ID is that of a Pull.
@@ -33,7 +33,7 @@ func (t *Task) WithImages() (tasks []*Task) {
 	return tasks
 }
 
-// PullDisk is how much disk space, in MB, a Pull asks for if neither CPUs nor memory are available.
+// PullDisk is the disk space, in MB, that a Pull requests as its only resource if the agent has no free CPUs or memory.
 const PullDisk = 1
 
 // PullerOf returns a version with no resources that only pulls the image of t, one of v's tasks. It keeps t's user, labels and networks,

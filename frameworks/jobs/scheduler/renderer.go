@@ -182,7 +182,7 @@ func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 }
 
 // evaluate renders a version's templates, given the previous rendering or nil. If ctx ends, the result is incomplete.
-// That's harmless, because the caller saves the result with the ask function, which does nothing once ctx has ended.
+// That result is never saved, because the caller saves through ask(ctx, ...), which does nothing once ctx has ended.
 func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
 	if door := v.Spec.Task.FrontDoor; door != nil {
 		return r.doorFiles(door)

@@ -151,7 +151,7 @@ func (s *session) setRoles(roles []string) {
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.FrameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	s.labels = frameworkLabels{user: s.labels.user} // this update clears the master's copy, so sendLabels must resend them
+	s.labels = frameworkLabels{user: s.labels.user} // this update clears the labels on the master, so make sendLabels resend them
 	if s.suppressed {
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// entitled reports whether the agent would get a token for a task or an executor after some time.
+// entitled reports whether the agent would get an identity token for a task or an executor, if it asked at now + after.
 func (r *rig) entitled(agent, framework, task, executor string, after time.Duration) bool {
 	_, decode := r.m.State().Launched(agent, framework, task, executor, r.now.Wall.Add(after))
 	return decode != nil
@@ -19,8 +19,9 @@ func killOf(task string) *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: taskID(task)}}
 }
 
-// A new leader can't tell that a task with a valid launch proof has already ended. The task's framework can tell, and kills
-// the task. The agent then loses the task's rights, even if it ignores the kill.
+// After a failover, an agent reports a task that has already ended, with valid proof that a master launched it. The new leader
+// can't tell that the task has ended, but the framework can, and kills it. From then on, the agent gets no identity
+// tokens for the task, even if it ignores the kill.
 func TestEndedTaskThatAnAgentReportsAgain(t *testing.T) {
 	t.Parallel()
 	for _, atOnce := range []bool{true, false} {

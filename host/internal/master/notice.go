@@ -70,7 +70,7 @@ func (m *Master) announce(n *notice) {
 	}
 }
 
-// repeatNotice announces a notice again, or withdraws it if its agent or its loans are gone.
+// repeatNotice announces a notice again. It withdraws the notice if the agent is gone, or the borrowed resources have been returned.
 func (m *Master) repeatNotice(n *notice) {
 	if m.agents.get(n.agent) == nil || n.cause == lending.TakeBack && !m.hasLoans(n) {
 		m.withdrawNotice(n.key())

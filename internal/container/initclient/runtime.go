@@ -43,9 +43,9 @@ type System interface {
 	Store(program []byte) (int, error)
 	// Null opens a null device that no container can change.
 	Null() (int, error)
-	// Complete adds namespaces and mounts to a launch's plan, and decides whether the container is a guest.
+	// Complete adds namespaces and mounts to a launch's plan, and decides whether the container is a guest (see StartGuest).
 	Complete(l *Launch) error
-	// StartGuest starts a guest. It returns the process, and our end of its start socket.
+	// StartGuest starts a guest: a nested container with no mezzo-init of its own. It returns the process and our end of the start socket.
 	StartGuest(ctx context.Context, l *Launch) (Process, *os.File, error)
 	// FindGuest returns the process of a guest that an earlier runtime started, or nil if the process has ended.
 	FindGuest(c *Container) (Process, error)
@@ -285,7 +285,7 @@ func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	return c.removeFiles()
 }
 
-// removeOrphan ends a container that has a status file but no handle. For a session, it only removes the files; see visit.
+// removeOrphan ends a container that has a status file but no handle. A session ends by itself, so only its files are removed.
 func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) error {
 	c := r.newContainer(known.Instance, known.ID)
 	if _, exists := ReadStatus(c.Status); !exists {

@@ -22,7 +22,7 @@ const (
 	DefaultSize, MinSize = 256 << 20, 2 * filesEach << 20
 	// filesEach is the maximum number of files in a series.
 	filesEach = 8
-	// Each day, a principal may write 1/sharesInSize of the total size to the regular files.
+	// Each day, a principal may write 1/sharesInSize of the files' total size. Any excess goes to separate overflow files.
 	sharesInSize = 64
 	// maxShares limits how many principals have a token bucket at a time.
 	maxShares = 4096

@@ -52,7 +52,7 @@ func (h *holder) hold(processes, each int) {
 	until(h.r.t, h.ID+" has its memory", func() bool { return h.r.i.inUse(h.r.i.hierarchy.memory(g)) >= int64(processes*each)<<20 })
 }
 
-// leave sets a cgroup's limit just above its usage, so that the free memory is the usage divided by part.
+// leave sets a cgroup's memory limit just above its usage, leaving usage/part bytes free.
 func (r *fixture) leave(g group, part int64) {
 	r.t.Helper()
 	folder := r.i.hierarchy.memory(g)
@@ -76,8 +76,8 @@ func (h *holder) wantRunning() {
 	}
 }
 
-// The victim must be "greedy". The kernel would pick the largest process, and comparing total usage would pick the largest
-// container. Both of those are in "large", which is within its request.
+// The container named "greedy" must be killed, because it's the furthest above its request. Picking the largest process (as the
+// kernel does) or the largest container would kill the container "large" instead, which is within its request.
 func TestShortageEndsTheFurthestAboveItsRequest(t *testing.T) {
 	for _, limited := range []string{"agent", "above"} {
 		t.Run(limited, func(t *testing.T) {

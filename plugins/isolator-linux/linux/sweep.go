@@ -23,8 +23,8 @@ import (
 // slow to end: most of them are gone by the time their goroutine gets the lock, and need no scan.
 var scanning sync.Mutex
 
-// longestSweepPause is the maximum time between sweeps. It's long because one executor can keep hundreds of other
-// containers from ending. Sweeping those containers doesn't help, and only uses CPU time that nobody is charged for.
+// longestSweepPause is the maximum time between sweeps. One executor can block hundreds of other containers from ending, and
+// sweeping them doesn't help. The pause is long so that those sweeps don't waste CPU time, which isn't charged to any container.
 const longestSweepPause = 5 * time.Minute
 
 // Sweep is called after a container's first process is sent SIGKILL. Until that process ends, Sweep keeps killing the
@@ -62,7 +62,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 		}
 	}
 	if c.Guest {
-		_ = c.Root().Ask(context.Background(), initproto.SweepRequest(c.ID)) // an older host doesn't support this request
+		_ = c.Root().Ask(context.Background(), initproto.SweepRequest(c.ID)) // fails if the root container runs an older mezzo-init
 	}
 }
 
@@ -70,14 +70,14 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 func (s *system) emptyNamespace(first *proc.Process) error {
 	folder := fmt.Sprint("/proc/", first.PID)
 	status, err := os.ReadFile(folder + "/status")
-	if err != nil || !bytes.Contains(status, []byte("\t1\nNSpgid:")) { // NSpid, the line before NSpgid, must end in 1
+	if err != nil || !bytes.Contains(status, []byte("\t1\nNSpgid:")) { // PID 1's NSpid line, which precedes NSpgid, ends in 1
 		return err
 	}
 	namespace, err := proc.OpenUnpolled(folder+"/ns/pid", os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
-	defer namespace.Close() //nolint:errcheck // only read
+	defer namespace.Close() //nolint:errcheck // the file wasn't written to
 	if first.Ended() {      // if it has ended, its pid may have been reused, and this could be another process's namespace
 		return nil
 	}

@@ -158,7 +158,7 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return err
 }
 
-// borrowInput duplicates the handle of the command's input. For the last write, it also closes mezzo-init's handle.
+// borrowInput duplicates mezzo-init's handle to the command's stdin. If last is set, it also closes the original, to end the input.
 // Windows can reuse a closed handle's number, so borrowInput first records in the status file that the input has ended.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()

@@ -10,9 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A notice asks the team to give back borrowed resources on one agent. Often any agent would do, but the allocator doesn't
-// know which workers are idle. So the team first stops idle instances on other agents. If that frees enough, the master
-// rescinds the notice. The master never rescinds a notice that has been answered, so the team waits before it answers.
+// A notice asks the team to give back borrowed resources on one agent. Often, resources on any agent would do, but the allocator
+// doesn't know which workers are idle. So the team first stops idle instances on other agents. If that frees enough, the master
+// rescinds the notice. The team delays its answer to allow for that, because the master never rescinds an answered notice.
 
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
@@ -36,7 +36,7 @@ type notices struct {
 	open []notice
 	// fresh is set if a notice has arrived since the last step.
 	fresh bool
-	// settled is when the allocator should know that the idle instances we stopped are gone.
+	// settled is the time by which we expect the allocator to have noticed that the idle instances we stopped are gone.
 	settled time.Time
 }
 

@@ -56,7 +56,7 @@ type Result struct {
 
 // procedure is the set of steps that differ between Init, Restore and Join.
 type procedure interface {
-	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
+	// plan fills in r, the future content of a new machine's machine.json. It changes nothing on the machine or in the cluster.
 	plan(ctx context.Context, r *record) error
 	// resume returns an error if this command conflicts with the setup that an earlier command recorded in r.
 	resume(r *record) error
@@ -161,7 +161,7 @@ func (m *Machine) runsUnit(ctx context.Context, d daemon) bool {
 }
 
 // takeOver stops any daemons that are running with the package's default configuration, and sets their data aside. Then
-// it saves the new machine's record.
+// it saves r as the new machine's machine.json.
 func (m *Machine) takeOver(ctx context.Context, r *record) error {
 	if m.installed() && hasSystemd() {
 		if err := stopAll(ctx, systemd{}); err != nil {

@@ -64,8 +64,8 @@ func eachKind(t *testing.T, f func(t *testing.T, r *rig, spec func(command strin
 	}
 }
 
-// The shell dies at once. Its child, a process in another session and a daemon each get the signal exactly once, and
-// then get as much time to exit as they need.
+// The shell dies at once, and leaves three processes behind: a plain child, a process in another session, and a daemon. Each
+// gets the signal exactly once, and then gets as much time to exit as it needs.
 func TestGraceCoversAllProcesses(t *testing.T) {
 	t.Parallel()
 	names := []string{"child", "session", "daemon"}

@@ -87,8 +87,8 @@ func TestPrincipalsHaveTheirOwnIDs(t *testing.T) {
 	}
 }
 
-// Only two ranges are available, so at least two of these principals hash to the same range. Each principal still gets
-// its own range, and keeps it no matter who launches first after a restart.
+// Only two ranges of user IDs are available, so at least two of the three principals hash to the same range. In every pair, each
+// principal still gets its own range, and keeps it no matter who launches first after a restart.
 func TestRangesOfIDsAreNeverShared(t *testing.T) {
 	t.Parallel()
 	for _, names := range [][2]string{{"a", "b"}, {"a", "c"}, {"b", "c"}} {

@@ -51,7 +51,7 @@ type sharing struct {
 	token      atomic.Value // the recovery token, as a string
 }
 
-// RecoveryFile returns the file with the recovery token in a registry's folder.
+// RecoveryFile returns the path of the file that holds the recovery token, given the registry's folder.
 func RecoveryFile(dir string) string { return filepath.Join(dir, "recovery-token") }
 
 // RecoveryToken returns the token that all masters of the cluster keep in their RecoveryFile, or "" if there is none yet.
