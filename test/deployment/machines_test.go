@@ -197,7 +197,7 @@ func (s *site) checkDoctor() {
 	s.expect(report+s.on(agent1, "mezzo doctor"), ` blocks `, 0)
 }
 
-// checkDocker checks that a container of Docker reaches the outside, and that its published port answers.
+// checkDocker checks that a Docker container can reach the outside network, and that its published port answers.
 func (s *site) checkDocker() {
 	s.t.Helper()
 	s.on(master1, `docker run --detach --name proxy --publish 9090:80 registry.example.com/busybox nc -ll -p 80 -e nc 10.0.0.254 80`)

@@ -22,8 +22,8 @@ func (s *site) state(machine int) state {
 	}
 }
 
-// checkUndone checks that the machines are as they were before they joined, apart from what the operator has opened.
-// The firewalls have saved those openings, so a reboot shows which rules the machines should have.
+// checkUndone checks that the machines are as they were before they joined, except for the firewall rules that the operator added.
+// Those rules are persistent, so a reboot shows which rules the machines should have.
 func (s *site) checkUndone(before [3]state) {
 	s.t.Helper()
 	left := [...]state{master1: s.state(master1), agent1: s.state(agent1)}

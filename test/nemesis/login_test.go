@@ -104,7 +104,7 @@ func (l *login) status(ctx context.Context, name string) (s api.Status, err erro
 	return s, err
 }
 
-// submit adds a job from testdata to a submission, and sends it. It sets the job's variable to value, so a new value makes a new version.
+// submit sends s with a job from testdata. It sets the job's "value" variable, so each new value creates a new version of the job.
 func (l *login) submit(ctx context.Context, name string, value int64, s job.Submission) error {
 	file, err := jobfile.Open(jobPath(name))
 	if err != nil {

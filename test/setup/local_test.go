@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// The commands that `mezzo local` suggests run a task, a task on the bridge and a job.
+// `mezzo local` suggests commands to try. They must work: they run a plain task, a task on the bridge network, and a job.
 func TestBuiltInCluster(t *testing.T) {
 	out := lan.RunLocal(t, nil, `
 		start env MEZZO_SCHEDULER=127.0.0.1:1 mezzo local

@@ -36,9 +36,9 @@ run_reader() {
 await_reader() { eventually "as shop-dev exec reader -- cat said | grep 'on m$1'"; cat attempt; }
 `
 
-// Two of three masters are lost, and the cluster starts again at another address. An agent and the third master follow with their instances
-// and volumes, and so does an agent that is newer than the backup. Instances that the backup lacks end, and a volume never has two writers.
-// The cluster then grows, and can be backed up again.
+// Two of three masters are lost, and the cluster is restored at another address. An agent and the third master rejoin it, and keep
+// their instances and volumes. So does an agent that was added after the backup. Instances that aren't in the backup are stopped,
+// and a volume never has two writers. The cluster then grows, and can be backed up again.
 func TestClusterRestoredElsewhere(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), restorePrelude+`
 		cluster 2`+lan.AskingPrelude+`

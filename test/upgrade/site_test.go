@@ -63,7 +63,8 @@ func startSite(t *testing.T) *site {
 	return s
 }
 
-// configure writes one of the release's configurations with this site's folders. Edits are pairs of old and new text.
+// configure writes a copy of one of the release's configuration files, with its paths changed to this site's folders.
+// The edits are pairs of old and new text.
 func (s *site) configure(name, shipped string, edits ...string) string {
 	text, err := os.ReadFile(filepath.Join(s.configs, shipped))
 	recorded.Must(s.T, err)
@@ -196,7 +197,7 @@ func (s *site) stop() {
 	}
 }
 
-// user is somebody who has logged in, with the release's command `mezzo` or today's.
+// user is a logged-in user who runs either the release's `mezzo` binary or the current one.
 type user struct {
 	t   *testing.T
 	bin string
@@ -212,7 +213,7 @@ func (s *site) as(l cluster.Login, bin string) user {
 
 func (u user) mezzo(args ...string) cluster.Result { return run(u.bin, u.env, "", args...) }
 
-// await repeats a command until it succeeds and prints a text.
+// await repeats a command until it succeeds and its output contains the given text.
 func (u user) await(text string, args ...string) {
 	u.t.Helper()
 	cluster.Within(u.t, 2*cluster.Timeout, fmt.Sprintf("mezzo %s prints %q", args, text), func() error {

@@ -59,7 +59,7 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 	return job.UploadReceipt{Stored: err == nil}, err
 }
 
-// allowUpload validates and authorizes an upload offer. An allowed offer is audited only when its content is sent.
+// allowUpload validates and authorizes an announced upload. An allowed upload gets an audit record only when its content is sent.
 func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadOffer, sent bool) error {
 	if !job.ValidDigest(digest) || offer.Size <= 0 {
 		return errBadOffer
@@ -79,7 +79,7 @@ func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadO
 
 var errBadOffer = fmt.Errorf("%w: an upload needs its size, and a job that has its digest or its image", job.ErrInvalid)
 
-// onOffer returns the step to authorize for an upload offer.
+// onOffer returns the authorization check that an announced upload must pass.
 func onOffer(ctx context.Context, t *Team, state *job.State, digest string, offer job.UploadOffer) (step, error) {
 	if offer.Image != "" && offer.Job.Name == "" {
 		image, err := parseTag(t, offer.Image)

@@ -27,7 +27,7 @@ var (
 	opDeleteVolume    = operation{authorizer.StopJob, "delete_volume", "DELETE_VOLUME", "delete a volume of"}
 )
 
-// Volumes is a team's local volumes, as one caller may use them.
+// Volumes gives one caller access to a team's local volumes, subject to that caller's permissions.
 type Volumes struct {
 	team    *Team
 	volumes scheduler.Volumes

@@ -89,8 +89,8 @@ func (p Push) report(sent, total int64) {
 	}
 }
 
-// offerBlobs returns the blobs that must be sent, and their total size. Each offer carries a running total of the missing blobs.
-// That way, an image that doesn't fit is refused before anything is sent, and its last layers can't evict its first layers.
+// offerBlobs asks the scheduler about each blob, and returns the missing ones and their total size. Each request declares the total so far,
+// so an image that doesn't fit is refused before anything is sent, and the image's last layers can't evict its first layers.
 func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []blob) (lacking []blob, size int64, _ error) {
 	for _, b := range blobs {
 		offer.Size = size + b.size

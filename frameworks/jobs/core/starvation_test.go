@@ -80,8 +80,8 @@ func TestNoRoomIsKeptIfItWouldNotHelp(t *testing.T) {
 	}
 }
 
-// A job that dispatches workers keeps them while it waits for more. If the queue withheld resources from new workers
-// to save them for a large job, the dispatching job would never end, and the large job would never start.
+// A job that launches worker jobs keeps its running workers while it waits for more. If the queue withheld resources from new
+// workers to save them for a large job, the launching job would never end, and the large job would never start.
 func TestAHeadGetsMoreWorkersWhileALargeJobWaits(t *testing.T) {
 	t.Parallel()
 	dispatches := func(s *job.Spec) { s.Task.Dispatches, s.Task.CPUs = []string{"worker"}, 1 }
@@ -129,7 +129,7 @@ func TestJobsPassAStarvingJobIfTheyDoNotDelayIt(t *testing.T) {
 	}
 }
 
-// Explaining why a job waits means looking at all agents, so the queue gives no reason for an array that keeps launching.
+// While an array job keeps launching instances, the queue doesn't say why the rest are waiting. Finding out would mean scanning all agents.
 func TestArrayKeepsFlowingBesideAStarvingJob(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 2, 1)

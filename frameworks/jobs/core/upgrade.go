@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// oldUsers returns the instances that may have used a job's local volumes, oldest first. It's for old jobs that have no stored homes.
+// oldUsers returns the instances that may have used a job's local volumes, oldest first. It's for jobs stored without volume locations.
 func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	ran, _ := job.Split(e.Ended, func(i *job.Instance) bool { return !i.Started.IsZero() && e.VersionOf(i) != nil && e.Anchored(i) })
 	active, _ := job.Split(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() && e.Anchored(i) })
@@ -17,9 +17,9 @@ func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	return slices.Concat(ran, ending, alive)
 }
 
-// renumberOld upgrades a service that was stored without homes. If such a service was scaled down, an instance's index
-// may be too high for the count, and no replacement would get that instance's data. So renumberOld gives the latest
-// instances indexes below the count. Call it before the job's first review, which would end those instances.
+// renumberOld upgrades a service that was stored without its volumes' locations. If such a service was scaled down, an instance's index
+// may be too high for the count, and no replacement would get that instance's data. So renumberOld moves the most recent
+// instances to indexes below the count. Call it before the job's first review, which would end those instances.
 func (c *Core) renumberOld(e *cache.Entry) {
 	if e.Settled || e.Spec().Type != job.Service {
 		return
@@ -46,7 +46,7 @@ func (c *Core) renumberOld(e *cache.Entry) {
 	}
 }
 
-// settleOld gives homes to a job that was stored without any. The homes are the agents where its instances run or last ran.
+// settleOld records the volume locations of a job that was stored without any. It uses the agents where the instances run or last ran.
 func (c *Core) settleOld(e *cache.Entry) {
 	for _, i := range e.Instances {
 		if i.Phase.Active() && e.TaskOf(i).HasVolume(volume.Named) {

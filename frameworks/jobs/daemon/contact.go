@@ -30,7 +30,7 @@ const (
 // contact tracks whether a scheduler can reach the masters. The zero value is ready to use, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
-	// failure is the latest call's error. since is when the calls began to fail or to succeed, or zero before the first call.
+	// failure is the latest call's error. The since field is when the current run of failures or successes began, or zero before any call.
 	failure error
 	since   time.Time
 	// ofTeams returns a message if the jobs of any team can't run, or "". The message names the team and the reason.

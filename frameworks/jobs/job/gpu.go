@@ -70,7 +70,7 @@ func NewHolderID(instance string) string {
 	return holderName + "." + instance[strings.LastIndexByte(instance, '.')+1:]
 }
 
-// IsHolder reports whether a task ID is that of a holder.
+// IsHolder reports whether a task ID belongs to a holder, which is the task that holds a whole GPU for the instances that share it.
 func IsHolder(task string) bool { return strings.HasPrefix(task, holderName+".") }
 
 // HolderOf returns an Instance and a Version that describe the holder of a shared GPU. The given instance is the first

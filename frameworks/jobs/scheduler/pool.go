@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// reservationLabel is the key of the label that holds the ID of an instance's reservation.
 const reservationLabel = "mezzo_jobs_instance"
 
 var format = wire.Format{RefinedReservations: true, AllocationInfo: true}
@@ -57,7 +56,7 @@ func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	})
 }
 
-// stock returns the total and free resources of each given pool and each instance reservation. It returns nil if there are none.
+// stock returns the total and free resources of the given pools, and of each reservation made for an instance. It's nil if there are none.
 func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all map[fleet.Pool]fleet.Stock) {
 	pools = slices.Clip(pools)
 	for x := range total.DynamicallyReserved().All() {

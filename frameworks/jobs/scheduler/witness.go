@@ -104,14 +104,14 @@ func callAgent(ctx context.Context, masters *leader.Client, agent string) verdic
 	return undecided
 }
 
-// needsWitness reports whether a failed probe needs the master's verdict. A refused connection already shows that the machine is alive.
+// needsWitness reports whether to ask the master if a failed probe's agent is alive. A refused connection already shows that it is.
 func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
 
-// judgeUnreached handles a failed connection to an instance that this leader has never reached. It reports whether the
-// failure is harmless, as when a firewall is in the way or the instance doesn't listen by design. After a harmless
-// failure, the prober stops asking the master, so that a later restart of the agent doesn't count against the instance.
+// judgeUnreached handles a failed probe of an instance that this scheduler has never reached as the leader. It reports whether the failure
+// is harmless: for example, a firewall is in the way, or the instance isn't meant to listen. After a harmless failure, the prober
+// stops asking the master whether the agent is alive, so that a later restart of the agent doesn't count against the instance.
 func (p *prober) judgeUnreached(b *probe) (harmless bool) {
 	switch {
 	case !b.needsWitness():

@@ -69,7 +69,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	return isolator.CheckResult{}, fmt.Errorf("reach the container: %w", err)
 }
 
-// checkGuest runs a guest's check in a session, because the mezzo-init that hosts the guest is in different namespaces.
+// checkGuest runs a check in a guest, which is a container without its own mezzo-init. It enters the guest's namespaces as Enter does.
 func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	v := visit{request: isolator.EnterRequest{Container: request.Container, ID: "check-" + rand.Text(), Identity: request.Identity}}
 	defer v.closeFiles()
@@ -84,8 +84,8 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
-	// A decoded Note can take a megabyte of memory, so limit how many Notes each tenant has loaded at once. This check
-	// stops counting toward the limit once its plan has been sent to mezzo-init.
+	// Decoding the container's saved settings (a Note) can take a megabyte of memory, so limit how many Notes each tenant has loaded
+	// at once. The slot is released as soon as the check's plan has been sent to mezzo-init.
 	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
 	if err != nil {
 		return result, err

@@ -114,8 +114,8 @@ func (l *Launch) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// hold returns a connection to the agent's socket at path, or nil. Containers share the connection. As long as one of
-// them keeps it open, tasks can't take the agent's ports while the agent is down.
+// hold returns a connection to the agent's socket at path, or nil. All containers share it. The connection carries an unread file
+// descriptor that keeps the agent's ports bound. So while any container has it open, tasks can't take those ports if the agent is down.
 func (r *Runtime) hold(path string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -257,7 +257,7 @@ func (c *Container) release(ctx context.Context) (err error) {
 	if _, err := c.socket.Write([]byte{initproto.Go}); err != nil {
 		return fmt.Errorf("release the command: %w", err)
 	}
-	// A guest's process is the command itself, which may be starved of CPU. So record the release here instead of waiting for a reply.
+	// A guest has no mezzo-init of its own, and its command may be starved of CPU. So write the status here instead of waiting for a reply.
 	if !c.Guest || AppendStatus(c.Status, initproto.Released) != nil {
 		defer c.interrupt(ctx)()
 		_, _ = c.socket.Read(make([]byte, 1)) // wait for ReplySpawned; if mezzo-init was killed, Wait reports that later

@@ -124,7 +124,7 @@ func (l *Launch) addCgroups() error {
 	return nil
 }
 
-// addChecks adds the commands of checks that the container's own mezzo-init runs. Each check gets a full copy of the environment.
+// addChecks adds the check commands to the plan, for the container's own mezzo-init to run. Each check gets a full copy of the environment.
 func (l *Launch) addChecks() error {
 	p := l.Plan
 	shared := textSize(p.Env)
@@ -181,7 +181,7 @@ func (l *Launch) addNote() (err error) {
 		n.OwnRoot, n.Dir = true, p.Root.Dir
 	}
 	var checks []isolator.Command
-	if l.Guest { // the mezzo-init that hosts a guest is in different namespaces, so the checks run in sessions
+	if l.Guest { // a guest has no mezzo-init in its own namespaces, so save its checks for checkGuest to run
 		checks = l.Request.Checks
 	}
 	p.Note, err = n.Encode(p.Env, checks)

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// hoard makes "big" request the whole agent over and over, and hold its offers for the given number of seconds each time. It calls
-// meanwhile while the offers are held. It returns how many seconds pass until "small" gets to run a task, and gives up at the limit.
+// hoard makes the "big" framework request the whole agent over and over, and hold its offers for the given number of seconds each time.
+// The callback runs while the offers are held. hoard returns how many seconds pass until "small" runs a task, and gives up at the limit.
 func (p *busyPool) hoard(amounts string, hold, limit int, meanwhile func()) (seconds int) {
 	small := scheduler("small", "a")
 	small.Suppressed = small.Roles

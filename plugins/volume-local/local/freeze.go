@@ -86,10 +86,10 @@ func moveToAgentsCgroups(pid int) {
 	}
 }
 
-// copyOf is an extended attribute of a draft. It names the volume that is being copied, which may be frozen.
+// copyOf is an extended attribute on an unfinished copy of a volume. It names the source volume, which may be frozen.
 const copyOf = "trusted.mezzo.copy_of"
 
-// thawOriginal thaws the volume that a leftover draft was copied from, in case the guard process died along with the plugin.
+// thawOriginal thaws the source volume of a leftover, unfinished copy, in case the guard process died along with the plugin.
 func (v *Volumes) thawOriginal(ctx context.Context, draft string) {
 	name := attribute(draft, copyOf)
 	image := filepath.Join(v.folder, name)

@@ -46,7 +46,7 @@ func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.unlink(e)
 	versions := make([]*job.Version, len(e.Versions))
 	for n, old := range e.Versions {
-		v := *old // copy unchanged versions too: the store appends changed ones, which would reorder the list
+		v := *old // copy even unchanged versions: the store appends each copy, so copying only some would reorder the list
 		if v.Revision == revision {
 			v.Spec.Task.Volumes = slices.Concat(v.Spec.Task.Volumes, more)
 		}
@@ -160,7 +160,7 @@ func (c *Cache) Dependents(e *Entry) []*Entry {
 // HasDependents reports whether any job depends on e.
 func (c *Cache) HasDependents(e *Entry) bool { return len(c.dependents[e.Name]) > 0 }
 
-// TouchDependents calls Touch for the jobs that depend on e. One request can call it thousands of times, so it must not search all jobs.
+// TouchDependents calls Touch for the jobs that depend on e. It can run thousands of times per request, so it must not search all jobs.
 func (c *Cache) TouchDependents(e *Entry) {
 	var idle []*Entry
 	for _, o := range c.dependents[e.Name] {

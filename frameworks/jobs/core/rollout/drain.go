@@ -35,7 +35,8 @@ type drain struct {
 	// offer is the inverse offer's ID, which is valid only on one connection to the master. connected is when that connection began.
 	offer     string
 	connected time.Time
-	// start identifies the operator's request, and began is when the request arrived. end is zero while the inverse offer is valid.
+	// start is the timestamp that identifies the operator's request. began is the time when the scheduler received the request.
+	// end is the time at which the drain will end. It stays zero while the inverse offer is valid.
 	start, began, deadline, end time.Time
 	// active is set while the agent is deactivated. The machine's other agents get the same inverse offer, but their drains stay inactive.
 	active bool
@@ -45,7 +46,7 @@ type drain struct {
 	// reason why one of its instances was stopped before it was replaced.
 	stuck   map[string]time.Time
 	stopped map[string]string
-	// held maps a job's name to the reason why its member can't leave the agent yet.
+	// held maps a job's name to the reason why one of its instances must stay on the agent until a peer is ready.
 	held map[string]string
 	// volumes lists the team's local volumes that were on the agent when the drain began.
 	volumes string
@@ -70,7 +71,7 @@ func (ro *Rollouts) AnnounceDrain(offer, agent string, start time.Time, timeout 
 	d.offer, d.connected, d.end = offer, ro.fleet.Connected, time.Time{}
 }
 
-// RetractDrain ends a drain after drainLinger, unless the master repeats the inverse offer.
+// RetractDrain handles a rescinded inverse offer. The drain ends after drainLinger, unless the master sends the offer again.
 func (ro *Rollouts) RetractDrain(offer string) {
 	for _, d := range ro.drains {
 		if d.offer == offer {
@@ -159,7 +160,7 @@ func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) 
 	return u.MaxUnavailable
 }
 
-// reviewDrained stops the instances on drained agents that can't wait for a replacement. Call it after the job's demands are set.
+// reviewDrained stops instances on drained agents if they can't wait for a replacement. Call it after the job's demands are set.
 func (ro *Rollouts) reviewDrained(e *cache.Entry) {
 	if len(ro.drains) == 0 {
 		return
@@ -276,7 +277,7 @@ func (ro *Rollouts) DrainReports() map[string]DrainReport {
 			}
 			if why := ro.drains[i.Agent].held[i.Job]; why != "" && job.Live(i) {
 				notes[i.Agent][i.Job] = why
-				held[i.Agent] = max(held[i.Agent], i.Job+" "+why) // max picks the same job each time
+				held[i.Agent] = max(held[i.Agent], i.Job+" "+why) // if several jobs are held, max makes the choice deterministic
 			}
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// keepGrace is how long a new reader is charged only for its own principal's changes. Without this grace period,
-// another principal could get the reader's request dropped just by making many changes.
+// keepGrace is how long a new reader pays only for the memory pinned by changes to its own principal's objects; see Feed.Keep.
+// Without this grace period, another principal could get the reader's request dropped just by making many changes.
 const keepGrace = 30 * time.Second
 
-// reader is a request that keeps a state in memory.
+// reader is a request that holds on to a snapshot of the state, and so keeps that snapshot in memory.
 type reader struct {
 	ticket *admit.Ticket
 	began  time.Time
-	// all is the size of all changes since the reader began. own is the size of the changes to its principal's objects.
+	// These count the bytes changed since the reader began: "all" covers every object, and "own" only the objects of the reader's principal.
 	all, own int64
 	held     int64 // bytes charged to ticket
 }

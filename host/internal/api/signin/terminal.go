@@ -59,7 +59,7 @@ func (a *API) startInTerminal(w http.ResponseWriter, r *http.Request, _ auth.Pri
 	return nil
 }
 
-// orShowCode returns a callback that shows the code if the sign-on began in a terminal, and otherwise calls next.
+// orShowCode returns an OAuth callback handler. It shows the authorization code if the sign-on began in a terminal, or else calls next.
 func (a *API) orShowCode(next endpoint.Handler) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		query := r.URL.Query()

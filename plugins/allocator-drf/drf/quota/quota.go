@@ -23,9 +23,9 @@ type Set struct {
 	Headroom vector.Vector    // what is free and unreserved on active agents
 
 	Source  map[string]allocator.Quota // what the host has sent
-	Lends   bool                       // is true once a role lends or anything is borrowed; while false, all balances are zero
-	Pool    balance                    // the balance of the whole cluster
-	awaited []AwaitedAmount            // the amounts that NoteAwaited has recorded, for all roles
+	Lends   bool                       // true once a role lends or borrows; until then, Pool and each Role.pool are zero
+	Pool    balance                    // the lendable and borrowed amounts, summed over the whole cluster
+	awaited []AwaitedAmount            // the lent amounts that roles need back, as recorded by NoteAwaited
 }
 
 // Role is a role's quota. Nil stands for a role that no quota applies to.
@@ -39,7 +39,7 @@ type Role struct {
 
 	LendingLimit vector.Vector // the most that the role lends of its guarantee
 	awaited      vector.Vector // the part of LendingLimit that the role needs back, and so doesn't lend for now
-	pool         balance       // the balance of the role's descendants, plus what the role's own frameworks have borrowed
+	pool         balance       // the descendants' lendable and borrowed amounts, plus what the role's own frameworks have borrowed
 	contribution balance       // what the role adds to its parent's pool
 }
 
@@ -298,7 +298,7 @@ func (q *Role) Helps(spare vector.Vector) bool {
 	return false
 }
 
-// DescribeLimits returns a text for each limit of the role and its ancestors.
+// DescribeLimits returns one line of text for each limit of the role and its ancestors.
 func (q *Role) DescribeLimits(n *vector.Names) []string {
 	var out []string
 	for ; q != nil; q = q.Parent {

@@ -25,7 +25,7 @@ func (*outOfMemory) Watch(_ context.Context, _ isolator.WatchRequest, report fun
 	return report(isolator.Limitation{Reason: isolator.LimitationMemory})
 }
 
-// Isolators get no calls until the agent has recovered. However long that takes, they can still report what ended a container.
+// Isolators get no calls until the agent has recovered. Even after a slow recovery, they can still report why a container ended.
 func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -126,7 +126,7 @@ func TestReplicaNeverGoesBack(t *testing.T) {
 			})
 		})
 	}
-	must(t, all[0].run().share()) // without its peers, this master can't get past its snapshot
+	must(t, all[0].run().share()) // without its peers, this master loads its snapshot but can't apply later log entries
 	if got := all[0].logins(); got != "" {
 		t.Errorf("the snapshot brought back %q", got)
 	}
