@@ -75,7 +75,7 @@ func untag(t *testing.T, r *cluster.Registry, version string) {
 	}
 }
 
-// A version has a program for each platform and the schema, and minisign accepts its signature.
+// A published version contains the plugin's schema and one program per platform, and minisign accepts the version's signature.
 func TestPublish(t *testing.T) {
 	t.Parallel()
 	r, v, dir := cluster.StartRegistry(t), cluster.NewVendor(t), t.TempDir()
@@ -155,7 +155,7 @@ func TestPublishRefused(t *testing.T) {
 	}
 }
 
-// Vendors sign in with the file of `docker login`, and daemons with their docker_config.
+// Vendors sign in to a registry with the credentials that `docker login` saved. Daemons use the file in their docker_config setting.
 func TestPublishWithLogin(t *testing.T) {
 	t.Parallel()
 	v, dir := cluster.NewVendor(t), t.TempDir()
@@ -175,7 +175,7 @@ func TestPublishWithLogin(t *testing.T) {
 	config := sourceConfig(t, dir, sourceBlock(source, "0.1.0", v.Key, ""))
 	mustDo(t, dir, "DOCKER_CONFIG=. mezzo plugin lock agent.hcl")
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", config), 1, "401 Unauthorized", "docker_config")
-	if err := os.Chmod(credentials, 0o600); err != nil { // mezzo-fetch must read it before it gives up root
+	if err := os.Chmod(credentials, 0o600); err != nil { // now mezzo-fetch can read the file only before it drops root privileges
 		t.Fatal(err)
 	}
 	sourceConfig(t, dir, sourceBlock(source, "0.1.0", v.Key, fmt.Sprintf("registry { docker_config = %q }", credentials)))
@@ -199,7 +199,7 @@ func TestLockSource(t *testing.T) {
 	}
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", "--offline", config), 0)
 
-	script, riscv := programWith(t, []byte("#!/bin/sh\nexit 1\n")), riscvVersion(t, "0.1.0") // locking would fail if it ran either
+	script, riscv := programWith(t, []byte("#!/bin/sh\nexit 1\n")), riscvVersion(t, "0.1.0") // both fail if run, so locking must run neither
 	v.Publish(t, source, "0.1.0", "--describe", own, script, riscv)
 	sourceConfig(t, dir, local+sourceBlock(source, "0.1.0", v.Key, "config { required_label = [] }"))
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", "--offline", config), 1, "Version not locked")
@@ -241,7 +241,7 @@ func TestLockWithoutRoot(t *testing.T) {
 	mustSay(t, lock(""), 1, "I am a user")
 }
 
-// Mistakes in a block with a source are reported with their line.
+// If a plugin block's source settings have a mistake, the error names the line.
 func TestSourceMistakes(t *testing.T) {
 	t.Parallel()
 	v, dir := cluster.NewVendor(t), t.TempDir()

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// startTwoTeams starts two agents with 4 CPUs each. alice is in the team vision, and bob is in speech.
+// startTwoTeams starts two agents with 4 CPUs each. alice is in the "vision" team, and bob is in the "speech" team.
 func startTwoTeams(t *testing.T) *sharedSite {
 	s := startSharedSiteWith(t, cluster.Site{Agents: 2})
 	s.join("")
@@ -82,7 +82,7 @@ func TestLendAndTakeBack(t *testing.T) {
 	s.awaitOutput("operator", "has lent cpus:5", "quota")
 	s.awaitFiles("ready", 5)
 
-	// A new leader learns from the agents which tasks borrow.
+	// A new leading master learns from the agents which tasks run on borrowed resources.
 	s.Master.Kill()
 	s.Master.Start()
 	s.awaitOutput("operator", "has lent cpus:5", "quota")
@@ -103,7 +103,7 @@ func TestLendAndTakeBack(t *testing.T) {
 		t.Errorf("the borrowers were %v, and now they are %v", borrowers, left)
 	}
 
-	// The job has no retries, yet its instances run again.
+	// Once the lender's job stops, sweep's preempted instances run again, even though sweep has no retries.
 	says(t, s.as("alice", "job", "stop", "train"), 0)
 	s.awaitTasks("bob", "sweep", 5)
 	if now := s.awaitTasks("bob", "api", 2); !slices.Equal(slices.Sorted(slices.Values(now)), slices.Sorted(slices.Values(service))) {

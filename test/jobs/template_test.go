@@ -24,7 +24,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// templateSite has two agents and the team web, under the shipped policy. One more rule denies sessions in the job "denied".
+// templateSite has two agents and a team named "web". It uses the shipped policy, plus a rule that denies exec sessions
+// in the job named "denied".
 type templateSite struct {
 	*user
 
@@ -70,7 +71,7 @@ func otherRuntimes(t *testing.T, c *cluster.Cluster, names []string) string {
 	return c.Plugin("isolator", "oci", "config {\n"+config+"}")
 }
 
-// backend deploys the job web on the first agent.
+// backend deploys the "web" job on the first agent.
 func (s templateSite) backend(count int, text string) {
 	s.t.Helper()
 	says(s.t, s.run("web", fmt.Sprintf(`count = %d;  constraint "rack" { is = "r0" };  `, count)+page("echo "+text, "")+quick), 0)
@@ -101,7 +102,7 @@ func (s templateSite) forwards(name string, count int, want string) (ids []strin
 	return ids
 }
 
-// follow returns the page at the address that a frontend names.
+// follow asks a frontend instance for its backend's address, and returns the page that the backend serves.
 func follow(t *testing.T, i *job.Instance) string {
 	address, text := i.Address+":"+strconv.Itoa(i.Ports[0].Number), []byte(nil)
 	for range 2 {
@@ -131,8 +132,8 @@ func (s templateSite) exec(id string, command ...string) cluster.Result {
 	return s.cluster.MezzoAs(cluster.Login{Principal: "web", Secret: "secret"}, append([]string{"exec", id, "--"}, command...)...)
 }
 
-// unsignaled starts a job whose file lists the ports of web. It returns a function that waits until the same instance's
-// file has the wanted content.
+// unsignaled starts a job with a template file that lists the "web" job's ports, and that changes without any signal to
+// the task. It returns a function that waits until the file has the wanted content in the job's original instance.
 func (s templateSite) unsignaled() func(want any) {
 	const ports = `content = "%%{ for e in endpoints(\"web\") }$${e.port}%%{ endfor }";  template = true;  on_change = "none"`
 	says(s.t, s.run("none", `task {;  command = "exec sleep 10000";  file "ports" {;  `+ports+`;  };  };  `+quick), 0)
@@ -161,7 +162,7 @@ func TestTemplates(t *testing.T) {
 	s.backend(1, "one")
 	image := pushImage(t, v1.Config{Entrypoint: []string{"/bin/sh", "-c", "exec busybox httpd -f -p $PORT -h $MESOS_SANDBOX"}})
 	s.frontend("image", fmt.Sprintf(`image = %q;  port "http" {}`, image), "/etc/httpd.conf", "signal")
-	// This shell catches the signal, but only to run its trap before it ends.
+	// Because of its EXIT trap, bash catches SIGHUP. But the signal would still end bash, once the trap has run.
 	s.frontend("trap", `command = "exec bash -c 'trap true EXIT; busybox httpd -f -p $PORT -h . -c proxy.conf; echo ended'";  port "http" {}`, "proxy.conf", "signal")
 	s.frontend("restart", proxy, "proxy.conf", "restart")
 	s.frontend("denied", proxy, "proxy.conf", "signal")
@@ -192,7 +193,7 @@ func TestTemplates(t *testing.T) {
 	}
 	says(t, s.mezzo("job", "stop", "restart", "--detach"), 0)
 
-	// The agent is away during the change, and the scheduler is killed before it's back.
+	// The agent is down while the backend changes, and the scheduler is killed before the agent comes back.
 	s.cluster.Agents[1].Kill()
 	s.backend(1, "three")
 	s.notes("shell", "1 of the instances don't have the latest files yet")
@@ -259,7 +260,7 @@ func keepsLastGoodFile(s templateSite, id string) {
 	}
 }
 
-// A task reads a file all the time while it's replaced.
+// A task that keeps reading a file while the file is being replaced never sees partial content.
 func TestReplacedFilesAreWhole(t *testing.T) {
 	t.Parallel()
 	s := newTemplateSite(t)

@@ -63,7 +63,8 @@ func uploadsOf(s *cluster.Jobs, team string) []string {
 	return files
 }
 
-// startUploadSite starts three schedulers with TLS and encryption, for the teams ml and shop. Neither may be root on the machine.
+// startUploadSite starts three schedulers with TLS and encryption, for the "ml" and "shop" teams. Neither team's tasks
+// may run as the machine's root user.
 func startUploadSite(t *testing.T) (*cluster.Cluster, []*cluster.Jobs, map[string]leader.Login) {
 	dir := t.TempDir()
 	says(t, cluster.Command(t, "mezzo", "tls", "init", "--dir", dir, "--host", "here,127.0.0.1"), 0)
@@ -162,7 +163,7 @@ func uploadsInImages(t *testing.T, u *user, p project) {
 		fmt.Sprintf("image = %q;  %s;  %s", asApp, useMounts, mounts),
 		fmt.Sprintf(`image = %q;  command = "cd /app && ./run.sh setting"
 			upload "app.conf" { path = "/app/lib/word" };  upload "code" { path = "/app" }`, asApp),
-		`command = "cd -P src && ./run.sh one";  upload "code" { path = "src" }`, // only root can enter the folders above
+		`command = "cd -P src && ./run.sh one";  upload "code" { path = "src" }`, // only root can enter the sandbox's parent folders
 		`command = "cd /srv && [ $(cat lib/word) = one ] && ! touch x";  upload "code" {;  path = "/srv";  read_only = true;  }`,
 	} {
 		r := u.mezzo("job", "run", p.job(fmt.Sprint("job", n), "", task))

@@ -22,7 +22,7 @@ done
 . /opt/venv/bin/activate
 `
 
-// The commands of docs/tutorial-pool.md work as written: Dask borrows from Ray's team, and gives the room back.
+// The commands in docs/tutorial-pool.md work as written: Dask borrows resources from Ray's team, and then gives them back.
 func TestPoolTutorial(t *testing.T) {
 	page, err := os.ReadFile("../../docs/tutorial-pool.md")
 	if err != nil {

@@ -154,7 +154,7 @@ func TestPluginSettings(t *testing.T) {
 	recorded.Must(t, err)
 	for _, folder := range plugins {
 		name := filepath.Base(folder)
-		if binary := filepath.Join(cluster.Suite.Bin, name); cluster.Exists(binary) { // isolator-hcs is for Windows
+		if binary := filepath.Join(cluster.Suite.Bin, name); cluster.Exists(binary) { // skip isolator-hcs, which is built only for Windows
 			var described struct{ Schema schema }
 			out := says(t, cluster.Command(t, "mezzo", "plugin", "inspect", "-o", "json", binary))
 			recorded.Must(t, json.Unmarshal([]byte(out), &described))

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// These tests open the folders that testdata/writers made. Next to each folder is a record of what the commit that
-// wrote the folder read back from it.
+// These tests open data folders that earlier commits wrote with the programs in testdata/writers. Each commit also read
+// its folder back, and that result is stored next to the folder for comparison.
 
 func encoded(t *testing.T, value any) []byte {
 	t.Helper()

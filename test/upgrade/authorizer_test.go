@@ -23,7 +23,7 @@ deny contains "no settings" if { input.action == "view_flags"; not admin }
 deny contains "no endpoints" if { input.kind == "endpoint"; not admin }
 `
 
-// Today's daemons and shipped policies work with the release's authorizer, which refuses the actions that it doesn't know.
+// The current daemons and shipped policies work with the earlier release's authorizer, which refuses actions that it doesn't know.
 func TestReleasedAuthorizer(t *testing.T) {
 	if fromOldest() {
 		t.Skip("its policies don't have input.access")
@@ -49,7 +49,7 @@ func TestReleasedAuthorizer(t *testing.T) {
 	}))
 }
 
-// checkWithoutJobActions checks the decisions about jobs with the authorizer of 0.1.0, which doesn't know their actions.
+// checkWithoutJobActions checks how requests about jobs are decided with the 0.1.0 authorizer, which predates the job actions.
 func checkWithoutJobActions(t *testing.T, c *cluster.Cluster, operator, web, carol cluster.Login) {
 	says(t, c.Mezzo("status"), "the policies don't govern jobs", "upgrade the authorizer")
 
@@ -76,7 +76,7 @@ func checkWithoutJobActions(t *testing.T, c *cluster.Cluster, operator, web, car
 	}
 }
 
-// withReleasedAuthorizer returns a folder with today's plugins, except for authorizer-opa.
+// withReleasedAuthorizer returns a folder with the earlier release's authorizer-opa and the current builds of the other plugins.
 func withReleasedAuthorizer(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

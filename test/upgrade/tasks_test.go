@@ -148,7 +148,8 @@ func (ts *tasks) exited(id string) int {
 	return counted(ts.T, "the output of "+id, says(ts.T, ts.site.as(team, cluster.Suite.Bin).mezzo("logs", id)))
 }
 
-// finish enters or kills the remaining tasks, with the release's command on one agent and today's on the other.
+// finish ends the remaining tasks with `mezzo exec` or `mezzo kill`. It uses the earlier release's CLI for one agent's
+// tasks, and the current CLI for the rest.
 func (ts *tasks) finish() {
 	rows := 0
 	for id := range ts.first {

@@ -23,7 +23,7 @@ allow if input.action == "set_log_level"`)
 	cluster.Write(t, c.Dir, "master.hcl", strings.Replace(c.MasterConfig(), "    policies =", fmt.Sprintf("shadow_policies = %q\npolicies =", shadow), 1))
 	c.Start()
 	f := cluster.Subscribe(t, c, named("payroll", "finance"), func(f *cluster.Framework) { f.Login, f.Info.Principal = operator, &operator.Principal })
-	f.Run(task("plain", idle, 0.1)) // to the active policies, the next two tasks look like this one, so a cached decision would hide them
+	f.Run(task("plain", idle, 0.1)) // the active policies treat the next two tasks like this one, but the shadow policies must still see them
 	f.Run(task("secret-1", idle, 0.1, label("tier", "gold")))
 	f.Run(task("secret-2", idle, 0.1, label("tier", "gold")))
 	cluster.Ask(t, http.MethodPost, c.Address, "/logging/toggle?level=1&duration=1secs", "", nil, shop.Header()...)

@@ -54,7 +54,7 @@ func (c claimant) decide(ctx context.Context, action authorizer.Action, versions
 	return verdicts, err
 }
 
-// ruling is what the policies say about the claims of a job.
+// ruling is what the policies say about a job's claims: the hosts, ports and front doors that it asks for.
 type ruling struct {
 	// denied maps each denied claim to the reason for the denial.
 	denied map[string]string
@@ -128,7 +128,7 @@ func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Versio
 	return parts
 }
 
-// claimGrants returns the claims that the allowed steps make. The result is empty if there are no policies.
+// claimGrants returns the hosts, ports and front doors that each job in an allowed request claims. It's empty if there are no policies.
 func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (scheduler.ClaimGrants, error) {
 	var versions []*job.Version
 	var revision string
@@ -141,7 +141,7 @@ func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, v
 		return scheduler.ClaimGrants{}, nil
 	}
 	rulings, err := newClaimant(t.team, revision).rule(ctx, versions)
-	if err == nil && len(rulings) > 0 { // the team was denied a claim, so recheck the caller, who may have just lost it too
+	if err == nil && len(rulings) > 0 { // the team was denied a claim, so check that the caller hasn't just lost that right too
 		_, err = t.allow(ctx, state, steps)
 	}
 	grants := scheduler.ClaimGrants{}

@@ -8,14 +8,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// grantRecord is the action that audit records show when a caller delegates rights to a head job.
+// grantRecord is the action that audit records show when a caller gives a job the right to dispatch other jobs.
 const grantRecord = "GRANT_DISPATCH"
 
-// headMay reports whether a head job may perform an action on an object, given the list of the head's workers.
+// headMay reports whether a head (a job that dispatches other jobs, its workers) may perform an action on an object.
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
-	if !o.Field("type").Present() { // the job doesn't exist, so use its name to tell whether it's a worker's dispatch
+	if !o.Field("type").Present() { // the job doesn't exist, so tell from its name whether it would be a dispatched copy of a worker
 		isDispatch = slices.ContainsFunc(workers, func(worker string) bool {
 			return strings.HasPrefix(name, job.DispatchName(worker, ""))
 		})
@@ -31,8 +31,8 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 	return false
 }
 
-// grants returns the steps that let head jobs use the caller's rights over their workers. The versions argument holds
-// the request's steps that create new job versions.
+// grants returns the authorization steps for delegating the caller's rights to heads. A head is a job that gets a token for
+// dispatching other jobs, its workers. The versions argument holds the request's steps that create new job versions.
 //
 // The masters can't check a head's token. So whenever a head or one of its workers gets a new version, the scheduler asks the
 // policies whether the caller may do everything that the token allows. WorkersOf asks again for each of the head's requests.
@@ -68,7 +68,7 @@ func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 	return steps
 }
 
-// grant returns the steps that give a head its rights over one worker. v is the worker's new version, or nil if it has none.
+// grant returns the authorization steps for letting the head job dispatch and manage worker. v is worker's new version, or nil.
 func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (steps []step) {
 	submitted := v != nil
 	if j := state.Job(worker); !submitted && j != nil {

@@ -89,7 +89,7 @@ func (ds *detours) dial(ctx context.Context, network, address string) (net.Conn,
 		return conn, direct
 	}
 	conn, err := d.dial(ctx, ds.tunnel)
-	if err != nil && isTimeout(direct) { // the user may not be allowed to tunnel, and the agent may just be slow, so dial it again
+	if err != nil && isTimeout(direct) { // the tunnel failed (it may be forbidden); the agent may just be slow, so dial it for longer
 		if conn, direct = (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address); direct == nil {
 			return conn, nil
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkWorkers checks that the submitted heads name valid workers, and calls checkHeadsOf for each new or changed
-// worker. The specs map must have all jobs as they would be after the submission.
+// checkWorkers checks that the submitted jobs list only parameterized jobs (workers) in Task.Dispatches. It also calls
+// checkHeadsOf for each new or changed worker. The specs map must have all jobs as they would be after the submission.
 func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map[string]*job.Spec) error {
 	for n := range s.Jobs {
 		for _, name := range s.Jobs[n].Task.Dispatches {
@@ -31,8 +31,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf rejects a worker job if another user's head job dispatches it, unless the request also submits or stops that head.
-// The policies check only the request's sender. Without this check, a head could dispatch a job that the head's author has no right to.
+// checkHeadsOf rejects worker if another user's job (a head) dispatches it, unless the request also submits or stops that head. The
+// policies check only the request's sender, so the head could otherwise dispatch a job that its own author isn't allowed to dispatch.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

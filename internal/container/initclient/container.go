@@ -50,7 +50,7 @@ type Heritage struct {
 	// Sandbox is the sandbox's path on the machine, and Inside is its path in the container.
 	Sandbox string `json:"sandbox,omitempty"`
 	Inside  string `json:"inside,omitempty"`
-	// Hosts says that the container is in the pid namespace of a mezzo-init that can start guests.
+	// Hosts says that the container is in the pid namespace of a mezzo-init that can start other containers; see Record.Guest.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
@@ -202,13 +202,13 @@ func (c *Container) settle(ctx context.Context) bool {
 	return c.released(ctx)
 }
 
-// released reports whether the status file says that the command was allowed to start. If the file is gone, a mezzo-init that still runs
-// when ctx ends counts as released, because an unreleased mezzo-init exits almost at once when its runtime dies.
+// released reports whether the status file says that the command was allowed to start. If the file is gone, it returns true if mezzo-init
+// is still running when ctx ends. That's because a mezzo-init that's still waiting to start exits almost at once when its runtime dies.
 func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
 		status, exists := ReadStatus(c.Status)
-		if !alive || status.Released || exists && c.Guest { // don't wait for a guest: a task may have suspended it
+		if !alive || status.Released || exists && c.Guest { // don't wait for a guest's process, because a task may have suspended it
 			return status.Released
 		}
 		select {

@@ -110,7 +110,7 @@ func (t *tokens) AuthorizationContext(ctx context.Context) (*authn.AuthConfig, e
 	return &authn.AuthConfig{RegistryToken: cmp.Or(token.AccessToken, token.Token)}, nil
 }
 
-// RoundTrip implements http.RoundTripper. It retries only blobs. findAt retries manifests, because a tag can move between attempts.
+// RoundTrip implements http.RoundTripper. It retries blobs only. A tag can move between attempts, so manifests are left to findAt to retry.
 func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	if path.Base(path.Dir(r.URL.Path)) != "blobs" {
 		return s.send(r, 0)
@@ -127,7 +127,7 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 		return response, err
 	}
 	response.Body = &blob{session: s, request: r, tries: tries, body: response.Body}
-	if s.describing.Load() { // limit the JSON's total size here, because wire only limits each attempt
+	if s.describing.Load() { // limit the JSON's total size here, because the wire transport's limit restarts with each attempt
 		response.Body = s.job.Memory.JSON(response.Body)
 	}
 	return response, nil
@@ -145,14 +145,14 @@ func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
 	return response, withoutURL(err)
 }
 
-// guarded is a transport that keeps a registry, which a task can choose, from redirecting the agent to a private address, such as a
-// cloud's metadata service.
+// guarded is a transport that keeps a registry from redirecting the agent to a private address, such as a cloud's metadata
+// service. The registry can't be trusted, because a task can choose it.
 type guarded struct{ *wire }
 
 // RoundTrip implements http.RoundTripper.
 func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
 	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry})        // a redirect or a token server may use another host
-	if g.job.Sources.Isolated && endpoint.IsLoopback(r.URL) && r.URL.Host != g.registry { // a task can run a registry at a forwarded port
+	if g.job.Sources.Isolated && endpoint.IsLoopback(r.URL) && r.URL.Host != g.registry { // the registry may be a task, so guard other ports
 		elsewhere = true
 	}
 	if elsewhere && endpoint.IsPrivate(r.URL) && !g.job.Sources.Endpoints().Allows(g.registry, r.URL) {

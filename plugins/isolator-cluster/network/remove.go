@@ -37,7 +37,7 @@ func removeInstance(s store, instance string) error {
 	}
 	var errs []error
 	for _, c := range containers {
-		if r, _ := s.load(c); r != nil { // without a record, removing the namespace below deletes the veth
+		if r, _ := s.load(c); r != nil { // if the container has no saved state, removing its namespace below deletes the veth
 			errs = append(errs, vethOf(c, r.Address).remove())
 		}
 		errs = append(errs, netns.Remove(namespacePath(c)))

@@ -27,7 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// visit asks a holder to run a session or a check. The variables in Program.Env are added to the container's own environment.
+// visit is a request to run an exec session or a check in a container. Program.Env is added to the container's own environment.
 type visit struct {
 	first.Visit
 	Index    uint32 // which of the container's checks to run
@@ -81,7 +81,7 @@ func sameRights(a, b *specs.Process) bool {
 	return slices.Equal(one, other)
 }
 
-// visitAs runs a visit whose rights differ from the container's. It has the runtime start another first process with those rights.
+// visitAs runs a command whose rights differ from the container's. The runtime starts another first process, which has those rights.
 func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
 	if v.Check && !v.Quiet { // run the check like a session, because the runtime would chown an inherited stderr to the check's user
 		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
@@ -148,7 +148,7 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	cmd.Args = append([]string{"isolator-oci", restrictArgument, c.score, strconv.Itoa(int(forbidden))}, cmd.Args...)
 	done := make(chan error)
 	go func() { done <- cmd.Run() }()
-	for { // exec doesn't run moveEarly's hook, so keep moving processes from the runtime's unlimited cgroups into the container's
+	for { // exec runs no OCI hooks (see moveEarly), so keep moving new processes from the runtime's unlimited cgroups to the container's
 		select {
 		case <-time.After(5 * time.Millisecond):
 			_ = c.Runtime.move(c.Cgroups) // the final call below reports any error
@@ -161,7 +161,7 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	}
 }
 
-// inspect reads the container's /etc/passwd and /etc/group. It uses the holder's view of the root, which has no /dev, /proc or /sys.
+// inspect reads the container's /etc/passwd and /etc/group. It reads through c.files, a view of the root without /dev, /proc or /sys.
 func (c *Container) inspect() *isolator.Inspection {
 	found := &isolator.Inspection{Memo: c.Memo}
 	if c.files == nil {

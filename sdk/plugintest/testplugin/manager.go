@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// testManager keeps folders until they're deleted, and pretends that they have sizes.
+// testManager is a fake volume manager. Its volumes are folders that last until they're deleted, and their sizes are simulated.
 type testManager struct {
 	*testVolumes
 	mu      sync.Mutex

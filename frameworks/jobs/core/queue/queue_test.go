@@ -36,7 +36,7 @@ func newTeam(t *testing.T) *team {
 	return tm
 }
 
-// start is the Launcher.
+// start implements the queue's Launcher callback. It creates an instance on the candidate's agent.
 func (tm *team) start(e *cache.Entry, d *placement.Demand, at *placement.Candidate, _ int) *job.Instance {
 	i := &job.Instance{ID: tm.NewID(), Job: e.Name, Index: d.Indexes[0], Agent: at.Agent.ID, Phase: job.Starting, Launched: tm.Now}
 	at.Room.Take(at.Need, i.ID)

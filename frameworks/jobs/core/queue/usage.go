@@ -79,7 +79,7 @@ func (q *Queue) FindOthers() {
 	q.noteFirst()
 }
 
-// project returns the room on each agent and the unused quota, as if the team had only the given instances.
+// project returns the free resources on each agent and the unused quota, as if the team had only the given instances.
 func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allowance) {
 	sites, byID, quota := q.placers.Vacancies(), make(map[string]*placement.Site, len(q.fleet.Agents)), &placement.Allowance{Total: q.share}
 	for _, s := range sites {

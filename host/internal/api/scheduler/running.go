@@ -27,12 +27,12 @@ type Launch struct {
 	Task      string `json:"task_id,omitempty"`
 	// Entries are in the decision log's format, with every result set to allowed.
 	Entries []json.RawMessage `json:"entries,omitempty"`
-	// Ways has one list of indexes into Entries per trust level. The launch is allowed if all entries in any one list are allowed.
+	// Ways lists the alternative ways to allow the launch, one per trust level. Each has the indexes of the Entries that must all be allowed.
 	Ways [][]int `json:"ways,omitempty"`
 }
 
 // Launches writes one Launch per line for each task that hasn't ended. The output reveals other principals' groups and
-// claims, so the caller needs permission to read the master's log.
+// identity claims, so the caller needs permission to read the master's log.
 func (e *Endpoint) Launches(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	ctx := r.Context()
 	if _, err := e.Control.Check(ctx, who, authorizer.AccessMesosLog, auth.Cluster{}); err != nil {
@@ -99,7 +99,7 @@ func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Ta
 	return launch
 }
 
-// ways returns, for each of the task's trust levels, the indexes of the objects that must be allowed; see judge.
+// ways computes Launch.Ways: for each trust level that the task could run at, the indexes of the objects that judge needs allowed.
 func (parts launchParts) ways() (ways [][]int) {
 	for way := range parts[0].possible.All {
 		needed, index := []int{}, 0
