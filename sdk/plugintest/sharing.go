@@ -11,7 +11,7 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// checkNotices validates a Notices message. No task borrows in these checks, so the only valid notices are withdrawals.
+// checkNotices validates a Notices message. No task in these checks uses borrowed resources, so no notice may name a task to reclaim.
 func (a *allocatorPlugin) checkNotices(m *allocatorv1.Notices) {
 	notices, err := allocatorconv.NoticesFromProto(m)
 	if err != nil {

@@ -22,8 +22,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// withInstances starts a scheduler whose first team has one job for each count, with that many running instances. The fake
-// master admits everybody and never answers a subscription, so the instances keep their state even though there are no agents.
+// withInstances starts a scheduler, and gives its first team one job per element of counts. Each element is that job's
+// number of running instances. The fake master admits everybody and never answers a subscription, so the instances keep
+// their state even though there are no agents.
 func withInstances(t *testing.T, counts ...int) victim {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/authorize" || r.URL.Path == "/" {
@@ -74,7 +75,7 @@ func (v victim) succeeds(method, path, body string) error {
 
 func get(path string) string { return "GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n" }
 
-// One team floods the reads, the changes and the streams at once. Most of its clients never read.
+// One team floods the scheduler with read, write and streaming requests at once. Most of its clients never read the response.
 func TestFloodOfOneTeam(t *testing.T) { //nolint:paralleltest // it keeps the CPUs busy, and measures time
 	v := withInstances(t, 10_000)
 	before := v.PeakMemory()

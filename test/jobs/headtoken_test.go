@@ -32,7 +32,7 @@ type tokenHolder struct {
 	token string
 }
 
-// startHead runs a head as alice, and returns the token that its task has printed.
+// startHead runs a head job (a job that dispatches workers) as alice, and returns the token that the job's task prints.
 func startHead(s governedSite) tokenHolder {
 	s.expect("alice", "POST /v1/jobs", submissionOf(headSpec("worker"), workerSpec("worker", "exec sleep 1000")), http.StatusOK, "")
 	alice, h := s.userOf("alice"), tokenHolder{governedSite: s}
@@ -127,7 +127,7 @@ func tokenIsNarrow(h tokenHolder) {
 	}
 }
 
-// A head's token never grants more than the policies allow.
+// A head job uses a token to dispatch workers. That token never grants more than the policies allow.
 func TestPoliciesDecideAboutHeads(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
@@ -157,7 +157,7 @@ func TestPoliciesDecideAboutHeads(t *testing.T) {
 	isolated := strings.Replace(headSpec("worker"), `"dispatches"`, `"networks": ["bridge"], "dispatches"`, 1)
 	s.expect("alice", "POST /v1/plan", submissionOf(isolated), http.StatusBadRequest, `set networks = ["host"]`)
 
-	// The worker changes after the head has been approved.
+	// Change the worker job after the policies have approved the head job that dispatches it.
 	s.expect("alice", submit, submissionOf(headSpec("worker"), workerSpec("worker", "true")), http.StatusOK, "")
 	s.expect("alice", submit, submissionOf(workerSpec("worker", "costly")), http.StatusForbidden, "not that command")
 	s.expect("alice", "POST /v1/rollback/worker?version=1", "", http.StatusForbidden, "not that command")

@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// results returns the content of each index's file "result" in a folder from `mezzo cp --all`, such as "0:a 2:a".
+// results reads the "result" file of each index from dir, a folder that `mezzo cp --all` has written. It returns the
+// contents separated by spaces, such as "0:a 2:a".
 func results(t *testing.T, dir string, count int) string {
 	t.Helper()
 	var found []string

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// startRun starts a `mezzo run` of alice in its own process group, and waits for the first line of its output.
+// startRun starts `mezzo run` as alice in a new process group, and waits for the first line of output.
 func (s governedSite) startRun(command string) (*exec.Cmd, io.ReadCloser, *bufio.Reader) {
 	child := exec.CommandContext(s.T.Context(), filepath.Join(cluster.Suite.Bin, "mezzo"), "run", "--master", s.Address,
 		"--principal", "alice", "--secret-file", cluster.Write(s.T, s.T.TempDir(), "login", "alice-secret"), "--", command)

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A team under the shipped policy uses init steps and sidecars together with the other parts of a job.
+// Under the shipped policy, a team can combine init steps and sidecars with other job features.
 func TestCompanionsOfATeam(t *testing.T) {
 	t.Parallel()
 	s, image := newTemplateSite(t), pushImage(t, v1.Config{})
@@ -85,7 +85,7 @@ func missingSidecarStopsNothing(s templateSite, image string) {
 	says(s.t, s.mezzo("job", "stop", "db"), 0)
 }
 
-// companionsAreDenied checks that the policies deny init steps and sidecars whatever they deny a main task.
+// companionsAreDenied checks that settings that the policies forbid in a main task are also forbidden in init steps and sidecars.
 func companionsAreDenied(s templateSite, image string) {
 	for setting, reason := range map[string]string{
 		`user = "root"`: "their own users",
@@ -101,7 +101,7 @@ func companionsAreDenied(s templateSite, image string) {
 	}
 }
 
-// Rules about single values of a job also apply to each init step and sidecar.
+// A policy rule that checks one of a job's task fields, such as the image, also applies to each init step and sidecar.
 func TestRulesForJobsSeeEachTask(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
@@ -148,7 +148,7 @@ func agentRestartsDuringInit(s templateSite, _ string) {
 	first := initRuns("")
 	s.cluster.Agents[1].Kill()
 	s.cluster.Agents[1].Start()
-	s.exec(initRuns(first)+".wait", "touch", "go") // the step's end can cut the session short
+	s.exec(initRuns(first)+".wait", "touch", "go") // don't check the result: the init step may exit before exec returns
 	s.await("patient", "it succeeds", func(status api.Status) bool { return status.LastRun().Phase == job.Succeeded })
 }
 

@@ -33,7 +33,7 @@ import (
 // image has busybox, and Debian's HAProxy, nginx, Redis and etcd. The jobs in testdata name it, too.
 const image = "10.9.0.254:7443/box"
 
-// serveImage starts a registry with the image, and returns the file with the certificate that machines must trust for it.
+// serveImage starts a registry that serves the test image. It returns the path of the certificate that machines must trust.
 func serveImage(t *testing.T, dir string) (trusted string) {
 	t.Helper()
 	shell(t, "%q tls init --dir %q --host registry,%s", filepath.Join(cluster.Suite.Bin, "mezzo"), filepath.Join(dir, "tls"), ip(outside))
@@ -54,7 +54,7 @@ func serveImage(t *testing.T, dir string) (trusted string) {
 	return filepath.Join(files, "ca.pem")
 }
 
-// newServer returns a server on the clients' machine that hasn't started yet.
+// newServer returns an unstarted server in the test's own network namespace, where the clients run too.
 func newServer(t *testing.T, port int, handler http.Handler) *httptest.Server {
 	t.Helper()
 	listener, err := net.Listen("tcp", address(outside, port))
@@ -69,12 +69,12 @@ func layer(t *testing.T) []byte {
 	cache, err := os.UserCacheDir()
 	must(t, err)
 	haproxy := filepath.Join(cache, "mezzo-test/haproxy/usr/sbin/haproxy")
-	redis := filepath.Join(cache, "mezzo-test/redis-tools/usr/bin/redis-check-rdb") // its name decides what this program does
+	redis := filepath.Join(cache, "mezzo-test/redis-tools/usr/bin/redis-check-rdb") // acts as redis-server when run by that name
 	nginx := filepath.Join(cache, "mezzo-test/nginx/usr/sbin/nginx")
 	sources := map[string]string{
 		"/bin/busybox": "/bin/busybox", "/bin/haproxy": haproxy, "/bin/redis-server": redis, "/bin/nginx": nginx,
 		"/bin/etcd": filepath.Join(cache, "mezzo-test/etcd-server/usr/bin/etcd"),
-		// A library may be outside the folders that the loader searches by itself.
+		// Include the loader's cache, because a library may be outside the loader's default search path.
 		"/etc/ld.so.cache": "/etc/ld.so.cache",
 	}
 	libraries := shell(t, "ldd %q && ldd %q && ldd %q || { echo run scripts/deps; false; }", haproxy, redis, nginx)

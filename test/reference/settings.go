@@ -41,7 +41,7 @@ func daemonBlock(b hosttest.ConfigBlock) string {
 		value := reflect.ValueOf(a.Value).Elem()
 		one := setting{name: a.Name, required: a.Required, doc: fields[a.Name].description(names)}
 		one.kind, one.value = cmp.Or(short(a.Kind), kindOf(value.Type().String())), literal(value)
-		if bytes, ok := value.Interface().(int64); ok { // the loader stores only sizes in this type
+		if bytes, ok := value.Interface().(int64); ok { // in the configuration, every int64 is a size in bytes
 			one.kind, one.value = "size", size(bytes)
 		}
 		all = append(all, one)

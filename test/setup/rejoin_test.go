@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// When a machine leaves the cluster, the command lists its local volumes. The volumes come back when the machine rejoins
-// the same cluster, and no other cluster gets them.
+// `mezzo cluster leave` lists the machine's local volumes. The volumes come back when the machine rejoins the same
+// cluster, and no other cluster gets them.
 func TestClusterReturnsVolumes(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2

@@ -19,8 +19,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// market simulates a master with several teams. Unlike a world, it offers resources to one team at a time, and enforces filters and
-// quotas. As time passes, it checks the rules for gangs and preemption. A task's command is the number of seconds that the task runs.
+// market simulates a master with several teams. Unlike the simulator in type world, it offers resources to one team at a
+// time, and enforces filters and quotas. As time passes, it checks the rules for gangs and preemption. A task's command
+// is the number of seconds that the task runs.
 type market struct {
 	testing.TB
 

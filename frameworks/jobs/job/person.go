@@ -43,7 +43,7 @@ func WorkspaceKey(principal string) string {
 	return fmt.Sprintf("%.24s--%x", cmp.Or(plain, "user"), hash[:10])
 }
 
-// WorkspaceKeys returns the keys of the people for whom a name is reserved. It ignores case, as some file systems do.
+// WorkspaceKeys returns the WorkspaceKey of each person that a job or volume name is reserved for. Like some file systems, it ignores case.
 func WorkspaceKeys(name string) (keys []string) {
 	for _, match := range workspaceName.FindAllStringSubmatch(strings.ToLower(name), -1) {
 		keys = append(keys, match[1])

@@ -100,7 +100,7 @@ func (t *Task) AllUploads() (all []*Upload) {
 // UploadKeyNote is the entry in State.Notes that stores the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
-// UploadKey returns the key that signs the team's upload tokens and head job tokens, or "". The key never leaves the schedulers.
+// UploadKey returns the key that signs the team's upload tokens and HeadTokens, or "" if there's none yet. It never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 
 // UsedUploads returns the digests of all uploads in the stored versions of the team's jobs.

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// jobKey holds the labels of a job's series. All dispatches of a parameterized job share a key: that job's name and the type "dispatch".
+// jobKey holds the labels of a job's series. Jobs dispatched from a parameterized job all use the parent's name and the type "dispatch".
 type jobKey struct {
 	name string
 	kind job.Type
@@ -84,7 +84,7 @@ func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 
 // overdueTime returns how long a cron job's run has been overdue. It can't use NextRun, which advances when a run is skipped.
 func overdueTime(j *job.Job, now time.Time) time.Duration {
-	since := j.Current().Time // before its current version, the job may have been stopped or had another schedule
+	since := j.Current().Time // ignore earlier times, when the job may have been stopped or had another schedule
 	for _, run := range j.Runs {
 		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped run may never have started: it can be replaced while pending
 			since = later(since, run.Started)

@@ -69,7 +69,7 @@ func (s *Store) isFounder() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// foundIfFirst bootstraps the Raft group if this scheduler has the founder file, and all listed schedulers report that they have no group.
+// foundIfFirst bootstraps the Raft group if this scheduler has team.FounderFile and every listed scheduler reports that it has no group.
 func (s *Store) foundIfFirst(ctx context.Context, list List) error {
 	if !s.isFounder() || !list.Current || !slices.Contains(list.Peers, s.options.Address) || s.mayHaveGroup(ctx, list.Peers) {
 		return nil

@@ -23,7 +23,7 @@ import (
 // teamSpreadTime is how long `mezzo team apply` waits for the authorizer, and then for the job schedulers, to get a change.
 const teamSpreadTime = 10 * time.Second
 
-// teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these programs read them.
+// teamReaders are the authorizer and the job schedulers. The cluster's shared teams document has no effect unless these programs read it.
 type teamReaders struct {
 	// recovering is true with --recover. The other fields are then empty, because the readers don't accept the recovery token.
 	recovering bool

@@ -29,7 +29,7 @@ func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	limits.ManyParams = fmt.Sprintf("a request's query can have %d parameters", server.MaxParams)
 	next = server.Limit(next, limits, http.Error)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = r.WithContext(r.Context()) // use a copy, because net/http checks the original's Body to see if a refused client sent the body
+		r = r.WithContext(r.Context()) // copy r: net/http checks the original's Body to see if a rejected request's body was sent
 		next.ServeHTTP(w, server.AllowHalfClose(r, plain))
 	})
 }

@@ -168,7 +168,8 @@ func TestRequestBorrowsWhatItLacks(t *testing.T) {
 	w.expect(gang, 2, 1)
 }
 
-// Leaving borrowed offers unused doesn't cost a request its place in line, because the framework may want those offers for other work.
+// A request keeps its place in line even if its framework holds offers of borrowed resources without using them. The
+// framework may want those offers for other work.
 func TestUnusedBorrowedRoomKeepsThePlaceInLine(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))

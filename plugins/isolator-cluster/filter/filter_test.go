@@ -62,7 +62,7 @@ func TestNftReadsWhatItLists(t *testing.T) {
 	saved := a.run("", "nft", "list ruleset")
 	var kept []string
 	for line := range strings.Lines(saved) {
-		if !strings.Contains(line, "socket cgroupv2") { // nft can't name a cgroup of a hybrid hierarchy
+		if !strings.Contains(line, "socket cgroupv2") { // on a hybrid cgroup v1/v2 system, nft can't resolve the cgroup's path
 			kept = append(kept, line)
 		}
 	}

@@ -130,7 +130,7 @@ func otherTeamsTask() isolator.Spec { return taskOf("web", "next", "gpus:1", nil
 
 func TestPartsGetTheHoldersGPU(t *testing.T) {
 	onMachine(t, "GPU-a", func(t *testing.T, m *machine) {
-		time.AfterFunc(time.Second, func() { _, _ = m.Prepare(t.Context(), holderTask()) }) // the first part has to wait
+		time.AfterFunc(time.Second, func() { _, _ = m.Prepare(t.Context(), holderTask()) }) // the first task below must wait for this
 		for _, s := range []isolator.Spec{partTask("part", "0.25"), nestedIn("part", taskOf("ml", "nested", "cpus:1", nil))} {
 			s.Image = &isolator.Image{}
 			plan := m.launch(s)
@@ -199,7 +199,8 @@ func TestInvalidParts(t *testing.T) {
 	})
 }
 
-// Cleaning up a holder ends its parts and waits for them, so the GPU is really free when the agent offers it again.
+// Cleaning up the task that holds a GPU also ends the tasks that use fractions of that GPU, and waits for them. That way,
+// the GPU is really free when the agent offers it again.
 func TestHolderEndsItsParts(t *testing.T) {
 	onMachine(t, "GPU-a", func(t *testing.T, m *machine) {
 		m.launch(holderTask())
@@ -224,7 +225,8 @@ func TestHolderEndsItsParts(t *testing.T) {
 	})
 }
 
-// No matter how the plugin learns that a holder has ended, nobody gets the GPU before the parts are cleaned up.
+// After the task that holds a GPU has ended, no other task gets the GPU until the tasks that used fractions of it are
+// cleaned up. It doesn't matter how the plugin learns that the holder has ended.
 func TestPartsThatOutliveTheirHolder(t *testing.T) {
 	for name, endHolder := range map[string]func(*machine){
 		"the part doesn't exit": func(m *machine) { m.cleanUp("holder") },
@@ -263,7 +265,7 @@ func TestPartsThatOutliveTheirHolder(t *testing.T) {
 	}
 }
 
-// The usage reported for a GPU's parts adds up to the usage of the whole GPU.
+// The usage reported for the tasks that share a GPU adds up to the usage of the whole GPU.
 func TestUsageOfParts(t *testing.T) {
 	onMachine(t, "GPU-a", func(t *testing.T, m *machine) {
 		var r isolator.UsageRequest

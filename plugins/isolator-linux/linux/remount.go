@@ -31,6 +31,6 @@ func (i *Isolator) ChangeMount(_ context.Context, r isolator.ChangeMountRequest)
 	if sandbox.Mounts, err = openNamespace(c, isolator.MountNamespace); err != nil {
 		return initclient.Final(err)
 	}
-	defer sandbox.Mounts.Close() //nolint:errcheck // only read
+	defer sandbox.Mounts.Close() //nolint:errcheck // the file is only a namespace handle, so a Close error is harmless
 	return initclient.Final(changes.Make(sandbox, r))
 }

@@ -50,7 +50,7 @@ type Runtime struct {
 	noDesktop        sync.Once
 
 	mu         sync.Mutex
-	containers map[string]*container // includes sessions
+	containers map[string]*container // also has the exec sessions that Enter starts
 }
 
 // record is the data in a container's handle. Its field names match the checkpoints of older agents, which started
@@ -230,7 +230,7 @@ func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]iso
 	return states, nil
 }
 
-// Start releases a container's command. It records the release first, so that no later runtime thinks that the command never ran.
+// Start lets a container's suspended command run. It records that first, so that a restarted plugin knows that the command may have run.
 func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error {
 	c, err := r.find(request.Container.ID)
 	if err != nil {
@@ -306,7 +306,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 		return err
 	case s == syscall.SIGKILL:
 		c.killed.Store(true)
-		_ = initclient.AppendStatus(c.status, initproto.Killed) // ignore errors, because a session has no status file
+		_ = initclient.AppendStatus(c.status, initproto.Killed) // ignore errors, because an exec session has no status file
 		return c.job.Kill()
 	case c.Heritage.Idle:
 		return c.job.Kill()

@@ -142,7 +142,7 @@ func (ps *Pulls) Ended(id string, phase job.Phase, cause string) {
 	}
 	p, e := all[n], ps.cache.Jobs[all[n].Job]
 	ps.end(e, p)
-	failed := phase == job.Failed && !e.Spec().Gang // a gang launches anyway, so that the bad image uses up its retries
+	failed := phase == job.Failed && !e.Spec().Gang // a gang launches anyway, so a bad image counts against the job's retries
 	if failed {
 		e.Deployment.Failures++
 	}
@@ -190,8 +190,8 @@ func (ps *Pulls) Running(e *cache.Entry) bool {
 	return slices.ContainsFunc(ps.of(e), active) && !slices.ContainsFunc(ps.of(e), pending)
 }
 
-// Chosen narrows the sites to those on which a gang has pulls. Other agents' offers often arrive first, and the gang
-// would have to pull again there. The restriction ends when the gang is launched, or shortly after its pulls have ended.
+// Chosen keeps only the sites whose agents are pulling or have pulled a gang's images. Otherwise, the gang could take an offer from
+// another agent and have to pull again there. The restriction ends when the gang is launched, or shortly after its pulls have ended.
 func (ps *Pulls) Chosen(e *cache.Entry, sites []*placement.Site) []*placement.Site {
 	attempt := step.Last(e.Ended, 1)
 	recent := func(p *pull) bool {

@@ -14,7 +14,7 @@ import (
 // Find returns the record of the volume that a request names.
 func (ts *Transfers) Find(request job.VolumeRequest) (*job.LocalVolume, error) {
 	return ts.find(request, func(r *job.LocalVolume) bool {
-		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected copy has no job yet, so the request must name its machine
+		return ts.exists(r) && (!r.Unexpected || request.On != "") // no job uses a stray copy, so the request must name its machine
 	})
 }
 
@@ -39,7 +39,7 @@ func (ts *Transfers) find(request job.VolumeRequest, match func(*job.LocalVolume
 	return nil, fmt.Errorf("%w: several machines have a volume %s: %.400s; choose one with --on", job.ErrConflict, request.Volume, strings.Join(hosts, ", "))
 }
 
-// exists reports whether requests can refer to a volume. A new volume without users doesn't count, since its record only reports a failure.
+// exists reports whether requests can refer to a volume. A new volume that no job uses doesn't count: it's left from a failed operation.
 func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	if r.State == job.VolumeNew {
 		return len(ts.volumes.UsersOf(r)) > 0

@@ -1,5 +1,5 @@
-// Package volume decides where an instance can run, given its volumes. It keeps each index with its data, prevents a
-// second writer on a volume, and never lets an instance start with data that isn't its own.
+// Package volume decides where an instance can run, given its volumes. It keeps each instance index on the machine that has its data
+// (its home), prevents a second writer on a volume, and never lets an instance start with data that isn't its own.
 package volume
 
 import (
@@ -28,7 +28,7 @@ type Volumes struct {
 	writers   map[volumeID]map[*job.Instance]writer
 	// users maps a local volume's Stem to the jobs whose current versions use the volume. The inner map is keyed by job name.
 	users map[string]map[string]*job.Job
-	// planned has the Stem of each volume whose only homes come from a plan; see AssumeHomes.
+	// planned has the Stem of each volume that doesn't exist yet, but that a plan has assigned to agents; see AssumeHomes.
 	planned map[string]bool
 	// strangers maps a job name to tasks that aren't among its instances. They're being killed, but may still write to the job's volumes.
 	strangers map[string][]string
@@ -80,7 +80,7 @@ func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, r
 // HomeSize is the approximate size of a job.Home in bytes.
 const HomeSize = 128
 
-// MaxHomes limits the total size of a team's homes, in bytes. Homes accumulate, because they remain after their job is purged.
+// MaxHomes limits the total size of a team's job.Home records, in bytes. The records pile up, because purging a job doesn't remove them.
 const MaxHomes = 16 << 20
 
 // homeKey returns a key of job.State.Homes. A space is a safe separator, because job names have no spaces.
@@ -99,7 +99,7 @@ func (vs *Volumes) putHomes(name, volume string, homes []job.Home) {
 	}
 }
 
-// setHome changes and stores the home of one index. The zero Home removes it.
+// setHome records which agent holds a job's volume for one instance index. The zero Home removes the record.
 func (vs *Volumes) setHome(name, volume string, index int, h job.Home) {
 	key, homes := homeKey(name, volume), vs.homes[volume][name]
 	if index < len(homes) && homes[index] == h {
@@ -121,10 +121,10 @@ func (vs *Volumes) homeOf(i *job.Instance, v job.Volume) job.Home {
 	return vs.HomeOf(User{i.Job, i.Index}, v)
 }
 
-// HomesOf returns the homes of a job's local volume, by index. The caller must not modify them.
+// HomesOf returns the agents that hold a job's local volume, by instance index. The caller must not modify the slice.
 func (vs *Volumes) HomesOf(volume, name string) []job.Home { return vs.homes[volume][name] }
 
-// Settle records an instance's agent as its index's home, the machine that has its data. System jobs never move, so they need no homes.
+// Settle records that an instance's agent holds the local volumes for the instance's index. It skips system jobs, which never move.
 func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching bool) {
 	for _, volume := range v.Spec.Task.Volumes {
 		if volume.Local() && v.Spec.Type != job.System {
@@ -138,7 +138,7 @@ func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching
 	}
 }
 
-// Unsettle removes the homes that were created for an instance that never ran, since those volumes have no data.
+// Unsettle undoes Settle for an instance that never ran. It forgets only the volumes that were new to that instance, which have no data.
 func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	for _, volume := range t.Volumes {
 		if volume.Local() && vs.homeOf(i, volume).First == job.SerialOf(i) {
@@ -153,7 +153,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes a job's redundant homes. A home is redundant if another job has a home for the same volume on the same machine.
+// DropSpareHomes removes a job's redundant job.Home records: those for which another job records the same volume on the same machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]
@@ -175,7 +175,7 @@ func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	}
 }
 
-// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Evicting old homes to make room would lose data.
+// CheckHomes rejects versions that add local volumes once the team has reached MaxHomes. Forgetting where old volumes are would lose data.
 func (vs *Volumes) CheckHomes(versions []*job.Version) error {
 	for _, v := range versions {
 		unknown := func(o job.Volume) bool {

@@ -94,7 +94,7 @@ func TestInstanceThatNeverRanLeavesNoHome(t *testing.T) {
 	launch(vs, v)
 	second := &job.Instance{ID: "db.2", Job: "db", Agent: "a-1", Host: "a"}
 	vs.Bind(&job.Job{Name: "db", Versions: []*job.Version{v}}, second, v, 5051, "")
-	vs.Unsettle(second, &v.Spec.Task) // the home must stay, because the first instance may have written data
+	vs.Unsettle(second, &v.Spec.Task) // the volume's location must be kept, because the first instance may have written data
 	if len(vs.HomesOf("data", "db")) != 1 {
 		t.Error("the home of the first instance is lost")
 	}

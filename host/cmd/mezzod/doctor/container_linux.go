@@ -207,7 +207,7 @@ func (c *containerTrial) job(image string, plan probe.Plan) object {
 	}
 }
 
-// startPeer starts a container on another machine. That container has no image, because only this machine can reach the trial's registry.
+// startPeer starts a container on another machine. It uses no image, because only this machine can reach the temporary image registry.
 func (c *containerTrial) startPeer(ctx context.Context) (instance, error) {
 	job := object{
 		"name": c.peerName(), "type": "batch", "constraint": []object{{"attribute": "hostname", "unlike": regexp.QuoteMeta(c.hostname)}},

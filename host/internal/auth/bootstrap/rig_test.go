@@ -36,7 +36,7 @@ import (
 // daemonVariable is an environment variable that names a configuration file. If it's set, the test binary runs that daemon.
 const daemonVariable = "ENROLL_TEST_DAEMON"
 
-// programs is the folder with a copy of the test binary, and with the programs that an agent expects beside it.
+// programs is the folder that holds a copy of the test binary as mezzod, plus the helper programs that an agent needs.
 var programs string
 
 func runTests(m *testing.M) int {

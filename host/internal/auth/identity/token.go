@@ -61,7 +61,7 @@ func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r
 	case r.Audience == "":
 		return nil, refuse("the audience is empty")
 	}
-	// Ask the gate for as much memory as the task's size. The request is short, but decoding the task can take a lot of memory.
+	// Reserve the task's size in bytes with admission control. The request is short, but decoding the task can take a lot of memory.
 	ticket, err := i.Gate.Await(ctx, admit.Agents, a.Principal+" (tokens)", int64(size))
 	if err != nil {
 		return nil, err

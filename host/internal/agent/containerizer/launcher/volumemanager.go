@@ -15,7 +15,7 @@ import (
 
 var _ containerizer.ManagedVolumes = (*Launcher)(nil)
 
-// changer is the prefix of an API request's entry in a volume's list of users. It ends in a space, so it can't match a container ID.
+// changer prefixes the ID under which an API request is listed as a volume's user. The space keeps that ID from matching a container ID.
 const changer = "request "
 
 // manager returns the plugin's VolumeManager, or nil if it can't list, grow and delete volumes.
