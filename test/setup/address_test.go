@@ -79,7 +79,7 @@ func TestPublicAddress(t *testing.T) {
 		`^  mezzo login 203\.0\.113\.1:5050 `, `^a task$`, `once: run 1 succeeded`, `a job$`)
 }
 
-// Containers resolve outside names with servers that only the machine's own network reaches.
+// Containers can resolve external names, even if the DNS servers are reachable only from the machine's own network.
 func TestMachinesDNSServers(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

@@ -63,7 +63,7 @@ func (s *Server) pageAtMaster(r *http.Request) string {
 		return ""
 	}
 	query := r.URL.Query()
-	query.Set("jobs", "") // use a query parameter, because a fragment would replace the one in the browser's URL
+	query.Set("jobs", "") // not a #fragment, because that would replace the fragment that the browser keeps across the redirect
 	master.Path, master.RawQuery = "/", query.Encode()
 	return master.String()
 }

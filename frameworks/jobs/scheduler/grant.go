@@ -10,11 +10,11 @@ import (
 // Grants has the rights that a request gives to jobs, by job name. The rights are stored with the jobs, so that they can be revoked.
 type Grants struct {
 	Claims ClaimGrants
-	// Heads maps each head job to its grantor. The grantor is nil if the job's author isn't signed in.
+	// Heads maps each head job (one that starts other jobs) to the user whose rights it uses. That's nil if the user isn't signed in.
 	Heads map[string]*job.Grantor
 }
 
-// ClaimGrants maps job names to their ClaimGrant. It has only the jobs that make claims.
+// ClaimGrants maps job names to their ClaimGrant. It lists only the jobs that have routes or are front doors.
 type ClaimGrants map[string]ClaimGrant
 
 // ClaimGrant has the arguments for job.Claims.Renewed.
@@ -27,7 +27,7 @@ func WithGrants(ctx context.Context, g Grants) context.Context {
 	return context.WithValue(ctx, grantsKey{}, g)
 }
 
-// granting wraps a core call. If the call succeeds, the wrapper also stores the grants that ctx carries.
+// granting wraps a call into core.Core. If the call succeeds, the wrapper also stores any grants that WithGrants added to ctx.
 func granting(ctx context.Context, call func(*core.Core) (job.Receipt, error)) func(*core.Core) (job.Receipt, error) {
 	grants, _ := ctx.Value(grantsKey{}).(Grants)
 	return func(c *core.Core) (job.Receipt, error) {

@@ -26,7 +26,7 @@ const (
 	unmountTime = 30 * time.Second
 )
 
-// operation carries out a transfer.Run. It changes stored records only through the core, which rejects changes once the run has ended.
+// operation runs a volume operation, such as a move. Its updates go through core.Core, which rejects them once the Run has ended.
 type operation struct {
 	transfer.Run
 
@@ -73,7 +73,7 @@ func (s *session) carry(ctx context.Context, run transfer.Run, work func(context
 	return ended, cmp.Or(o.result.Err, err)
 }
 
-// tell runs a function in the core and waits until the result is stored. It always uses the session in which the operation began.
+// tell runs call on the event loop that started the operation, never on a later one. It waits until call's changes are stored.
 func (o *operation) tell(ctx context.Context, call func(*transfer.Transfers) error) error {
 	_, err := askSession(ctx, o.session, func(c *core.Core) (struct{}, error) { return struct{}{}, call(c.Transfers) })
 	return err
@@ -225,8 +225,8 @@ func (o *operation) stopJobs(ctx context.Context) error {
 	}
 }
 
-// switchOver replaces the volumes with the copies. Once the core has accepted the switch, the operation can't fail,
-// because the core keeps asking the agent to put the copies in place.
+// switchOver replaces the volumes with the copies. Once Transfers.Switch has succeeded, the operation can't fail,
+// because the scheduler keeps asking the agent to put the copies in place.
 func (o *operation) switchOver(ctx context.Context, ids []string) error {
 	if err := o.tell(ctx, func(ts *transfer.Transfers) error { return ts.Switch(o.ID, ids) }); err != nil {
 		return err

@@ -62,10 +62,10 @@ func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.
 	return nil
 }
 
-// resolve returns the jobs that the query's Name refers to.
 func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 	jobs, err := l.load(ctx)
-	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" { // list the job's dispatches instead
+	// A job with parameters is only a template, so list the jobs that were dispatched from it instead.
+	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" {
 		l.Name, l.All = l.Name+"/", true
 		jobs, err = l.load(ctx)
 	}

@@ -90,7 +90,6 @@ type ownNetwork struct {
 	calls chan func()
 }
 
-// enterNetwork moves this thread into the task's network.
 func enterNetwork(job *fetcher.Job) error {
 	namespace, err := os.Open(job.View.Network)
 	if err != nil {

@@ -36,8 +36,8 @@ func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticke
 	return data, ticket, nil
 }
 
-// watchSlow lets other messages go ahead of a message that arrives slowly. If the slow message times out or the gate
-// needs its memory, watchSlow closes the connection, because there's no other way to free that memory.
+// watchSlow releases a slow message's concurrency slot, so that other messages can be read. If the message then times out,
+// or admission control needs the message's memory, watchSlow closes the connection. There's no other way to free that memory.
 func watchSlow(ticket *admit.Ticket, r *receiver, arrived <-chan struct{}) {
 	ticket.Pause()
 	select {

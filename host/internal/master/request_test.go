@@ -46,7 +46,7 @@ func (d *demandMirror) apply(t failer, m *mirror, u allocator.Update) {
 	}
 }
 
-// check compares the state that the updates have built up with the state from a snapshot.
+// check verifies that applying the incremental updates has produced the same state as a fresh snapshot.
 func (d *demandMirror) check(t failer, snapshot *demandMirror, s *State) {
 	t.Helper()
 	if !maps.EqualFunc(d.inUse, snapshot.inUse, resource.Resources.Equal) {

@@ -23,7 +23,7 @@ type Notices struct {
 	Batch      []allocator.Notice
 }
 
-// subject keeps Notices in order, so that a withdrawal never overtakes its notice.
+// subject makes the master handle Notices events in order, so that a notice's cancellation is never handled before the notice.
 func (Notices) subject(*Master) subject { return subject{kind: subjectAllocator} }
 
 func (ev Notices) handle(m *Master) {
@@ -58,10 +58,10 @@ func (m *Master) askBack(n *notice) {
 	m.setTimer(TimerTakeBack, n.key(), n.due-m.now.Mono)
 }
 
-// covers reports whether the notice is about this loan, rather than an earlier loan with the same name. l may be nil.
+// covers reports whether the notice asks for loan l back. Names can be reused, so it compares the loan's number, too. l may be nil.
 func (n *notice) covers(l *loan) bool { return l != nil && n.loans[l.name] == l.number }
 
-// hasLoans reports whether any of a notice's loans still exists.
+// hasLoans reports whether any task or executor that the notice lists still holds borrowed resources.
 func (m *Master) hasLoans(n *notice) bool {
 	const perLoan = 256 // finding a loan costs about as much as copying this many bytes
 	m.budget.Weigh(perLoan * len(n.loans))
@@ -87,8 +87,9 @@ func (m *Master) overdueNotice(l *loan) *notice {
 // takeBackInterval is how often takeBackTimer runs after a notice's deadline, until the notice's loans have ended.
 const takeBackInterval = time.Second
 
-// takeBackTimer kills the borrowing tasks that a notice covers, and shuts down their executors once the tasks have ended. It
-// looks up the notice again before each kill, because the work may take several steps, and the notice can change between them.
+// takeBackTimer enforces an overdue notice to return borrowed resources. It kills the listed tasks, and shuts down their
+// executors once the tasks have ended. The work can span several iterations of the event loop, and the notice can change
+// in between, so each kill looks up the notice again.
 func (m *Master) takeBackTimer(key string) {
 	n := m.notices.get(key)
 	m.setTimer(TimerTakeBack, key, takeBackInterval)
@@ -113,7 +114,8 @@ func (m *Master) takeBackTimer(key string) {
 	})
 }
 
-// eachBorrower calls the function for each unfinished borrowing task of n.framework on n.agent. It may continue in later steps.
+// eachBorrower calls do for each unfinished task of n.framework on n.agent that uses borrowed resources. Some of the
+// calls may be deferred to later iterations of the event loop.
 func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	m.tasksOn.each(n.agent, func(t *Task) {
 		if t.Framework == n.framework && t.borrowing != notBorrowing && !t.freed {
@@ -147,11 +149,11 @@ func (m *Master) killIfOverdue(t *Task) {
 	m.tellKill(t, limit, lender)
 }
 
-// shutDownBorrower shuts down the executor of a loan that has no more tasks.
+// shutDownBorrower shuts down an executor that still holds borrowed resources after its tasks have ended.
 func (m *Master) shutDownBorrower(l *loan) {
 	id := strings.TrimPrefix(l.name, executorPrefix)
 	if t := m.tasks.get(taskKey(l.framework, id)); t != nil && t.Agent == l.agent && t.borrowing == notBorrowing && !t.freed {
-		return // an ordinary task has the same ID; a command task is its own executor, so the shutdown could kill that task
+		return // a command task's executor has the same ID as the task, so the shutdown could kill t, which borrows nothing
 	}
 	if a := m.agents.get(l.agent); a != nil && a.ready {
 		m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{

@@ -10,8 +10,8 @@ import (
 // documentService is the optional service of plugins that read shared documents.
 const documentService = "mezzo.document.v1.DocumentService"
 
-// DocumentOwners returns the sorted owners of the documents that the plugins read. The channel is closed when that list may have
-// changed. In the list, document.Host means just the document.Teams document, because plugins read no other host documents.
+// DocumentOwners says which documents the plugins read, as a sorted list of Key.Owner values. If the list includes document.Host,
+// the plugins need only one of that owner's documents: document.Teams. The channel is closed when the list may have changed.
 func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 	changed = h.options.sharing.next()
 	for _, p := range h.all() {

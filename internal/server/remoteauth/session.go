@@ -123,7 +123,8 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
-	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) { // the provider would redirect back to https
+	// After single sign-on, the identity provider would redirect the browser to an https URL here, which wouldn't work.
+	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) {
 		return server.NewError(http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file")
 	}
 	out, rename := signInRequest(ctx, r, master)

@@ -60,7 +60,7 @@ func (w *lendWorld) startOne(team *lendTeam) {
 	w.run(1)
 }
 
-// expectAgents checks how many agents have tasks that don't borrow, and how many have tasks that do.
+// expectAgents checks how many agents run ordinary tasks, and how many run tasks that use borrowed resources.
 func (w *lendWorld) expectAgents(ordinary, borrowing int) {
 	w.Helper()
 	agents := map[bool]map[string]int{false: {}, true: {}}

@@ -65,7 +65,8 @@ func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err erro
 // New writes them itself. A simulator must call UsageChanges about once a second, write the changes atomically, and
 // pass them to UpdateDocuments. In a simulation, the documents' owner is "drf".
 func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
-	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // stale totals would keep a budget spent forever
+	// If recording is off, delete the monthly totals. They would never be reset, so a used-up budget would stay used up forever.
+	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 {
 		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil
 	}
 	a.record(func(r *usage.Recorder) { changes, err = r.Changes(now) })
@@ -89,7 +90,6 @@ func (a *Allocator) UpdateRights(r document.Rights) {
 	}
 }
 
-// keepWriting stores the recorded usage periodically, until ctx is done.
 func (a *Allocator) keepWriting(ctx context.Context) {
 	pause, logged := backoff.Backoff{First: writeTick, Last: writeRetry}, ""
 	for pause.Wait(ctx) == nil {
@@ -117,8 +117,8 @@ func (a *Allocator) writeUsage(ctx context.Context) error {
 
 const pastInterval = time.Minute
 
-// followUsage updates the roles' past use, and tells the recorder that the host's snapshot of the cluster is complete.
-// It's called before each allocation, and the whole snapshot has arrived by then.
+// followUsage is called before each allocation. By then, the master has sent its whole snapshot of the cluster, so
+// followUsage tells the recorder that the snapshot is complete. It also periodically updates each role's average past usage.
 func (a *Allocator) followUsage(now time.Time) {
 	var byRole map[string]map[string]float64
 	a.record(func(r *usage.Recorder) {

@@ -24,14 +24,13 @@ type checkpoint struct {
 	Format int `json:"format"`
 	// Writes counts the checkpoints, so that no two are equal.
 	Writes uint64 `json:"writes"`
-	// Time is the time up to which the periods are complete, except for Gaps.
+	// Time is how far recording has gotten. The stored periods include all usage before Time, except during Gaps.
 	Time time.Time `json:"time"`
-	// InUse is what was occupied at Time. Its rows hold resource amounts in the Hours field.
+	// InUse lists the resources that were in use at Time. Despite its name, each row's Hours field holds plain amounts here.
 	InUse []row `json:"in_use,omitempty"`
 	Gaps  []gap `json:"gaps,omitempty"`
 }
 
-// store holds the decoded documents.
 type store struct {
 	documents  map[string]document.Document // by name
 	invalid    map[string]error             // by name
@@ -86,7 +85,6 @@ func (s *store) decode(d document.Document) error {
 	return nil
 }
 
-// problem returns an error if a document is invalid.
 func (s *store) problem() error {
 	if len(s.invalid) == 0 {
 		return nil
@@ -97,7 +95,6 @@ func (s *store) problem() error {
 // nameOf names a document after the period's first hour. So when hours merge into a day or month, the first hour's document is reused.
 func nameOf(p ledger.Period[key]) string { return periodPrefix + p.Start.UTC().Format("2006-01-02T15") }
 
-// put returns the change that writes data to a document.
 func (s *store) put(owner, name string, data []byte) document.Change {
 	return document.Change{Key: document.Key{Owner: owner, Name: name}, Replaces: s.documents[name].Version, Audience: document.Masters, Data: data}
 }
@@ -109,7 +106,7 @@ func (s *store) replacePeriods(owner string, next periods) (changes []document.C
 	for _, p := range next {
 		name := nameOf(p)
 		kept[name] = true
-		if old := s.byName[name].Rows; len(p.Rows) > 0 && (len(old) == 0 || &old[0] != &p.Rows[0]) { // changed rows have a new address
+		if old := s.byName[name].Rows; len(p.Rows) > 0 && (len(old) == 0 || &old[0] != &p.Rows[0]) { // changed rows are in a new slice
 			p.Rows = fit(p.Rows)
 			changes = append(changes, s.put(owner, name, encode(p)))
 		}

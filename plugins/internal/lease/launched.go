@@ -19,7 +19,7 @@ type Launched struct {
 type Standing int
 
 const (
-	// Withdrawn blocks are out of use.
+	// Withdrawn address blocks are no longer in use.
 	Withdrawn Standing = iota
 	// Closing blocks still carry traffic, but get no new containers.
 	Closing
@@ -27,8 +27,8 @@ const (
 	Open
 )
 
-// closingMisses is how many checks in a row must find no task before a block starts closing. The delay keeps the block open
-// between short tasks. Withdrawal takes a few more checks, which gives the leader time to notice a task that has just started.
+// closingMisses is how many checks in a row must find no task before an address block becomes Closing. The delay keeps it Open between
+// short tasks. It becomes Withdrawn only a few checks later, which gives the leader time to notice a task that has just started.
 const closingMisses = 2
 
 // StandingOf returns the state of a group's blocks. It returns false if the state is unknown, because an older master wrote the document.

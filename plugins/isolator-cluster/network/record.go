@@ -25,7 +25,6 @@ type record struct {
 	parsed clusternet.Labels
 }
 
-// forward is a clusternet.Forward as it's stored.
 type forward struct {
 	MachinePort   uint16 `json:"machine_port"`
 	ContainerPort uint16 `json:"container_port"`

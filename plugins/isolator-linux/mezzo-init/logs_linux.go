@@ -71,8 +71,8 @@ func coverDescriptors(plan *initproto.Plan) (tree, error) {
 	return folder, nil
 }
 
-// isProcCovered reports whether a mount already covers part of /proc. Any such mount keeps the container from mounting
-// its own /proc in a user namespace. So the caller should add a mount under /proc only if there already is one.
+// isProcCovered reports whether a mount already hides part of /proc. Such a mount stops the container from mounting a new
+// /proc in a user namespace. If one exists, the caller can add its own mount under /proc without breaking anything more.
 func isProcCovered() bool {
 	var s unix.Stat_t
 	return unix.Stat("/proc/locks", &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFCHR

@@ -33,7 +33,7 @@ func (r *Runtime) Launch(ctx context.Context, request isolator.LaunchRequest) (p
 		c.Job.Nested = request.Spec.ShareCgroups
 	}
 	status, err := initclient.MakeStatus(c.status)
-	if errors.Is(err, os.ErrExist) { // the agent missed the answer to an earlier call
+	if errors.Is(err, os.ErrExist) { // the agent is retrying a Launch whose response was lost, so clean up and start over
 		if err = r.Cleanup(ctx, isolator.CleanupRequest{Container: request.Spec.Container}); err == nil {
 			status, err = initclient.MakeStatus(c.status)
 		}
@@ -59,7 +59,6 @@ func (r *Runtime) Launch(ctx context.Context, request isolator.LaunchRequest) (p
 	return c.Pid, nil
 }
 
-// checkRequest rejects features that job objects don't support.
 func checkRequest(r *isolator.LaunchRequest) error {
 	switch p := &r.Plan; {
 	case r.Spec.Terminal != nil:
@@ -160,8 +159,8 @@ func (r *Runtime) openDesktop(c *container) winjob.Desktop {
 	return d
 }
 
-// startCommand starts a suspended command in the container's job. If the container shares its ancestors' limits, its
-// job is nested in their jobs. The command gets its own console, so that Ctrl-C reaches nothing else.
+// startCommand starts a suspended command in the container's job object. If the container shares its ancestors' limits, its
+// job object is nested in theirs. The command gets its own console, so that a Ctrl-C sent to it affects no other container.
 func (c *container) startCommand(on winjob.Desktop, command isolator.Command, dir string, streams []windows.Handle) (*winjob.Process, error) {
 	jobs := []winjob.Job{c.job}
 	for inner := c; inner.Job.Nested && inner.parent != nil; inner = inner.parent {

@@ -118,7 +118,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	if err != nil {
 		return err
 	}
-	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // charge for the encoded response
+	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // account for the encoded response's memory
 		return err
 	}
 	return respond(w, r, d)
@@ -170,7 +170,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	}
 	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
 	for _, c := range request.Changes {
-		if who.Scheduler && c.Key == replica.Schedulers { // a master's machine signs in as a scheduler to add or remove its own scheduler
+		if who.Scheduler && c.Key == replica.Schedulers { // master machines use the scheduler login to add or remove their entries in this list
 			continue
 		}
 		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {
@@ -200,7 +200,7 @@ func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
 	if bytes.Count(body, []byte(",")) > maxValues {
 		return request, endpoint.Errorf(http.StatusRequestEntityTooLarge, "The request has too many changes; send at most 1,000 at a time")
 	}
-	if err := admit.From(r.Context()).Hold(int64(len(body))); err != nil { // charge for the decoded documents
+	if err := admit.From(r.Context()).Hold(int64(len(body))); err != nil { // account for the decoded documents' memory
 		return request, err
 	}
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -215,7 +215,7 @@ func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
 	return request, nil
 }
 
-// describe returns the Object field for a write's audit record. The note comes last, because the client controls its text.
+// describe returns the Object field for a write's audit record. It puts request.Note after the keys, because the note is untrusted text.
 func describe(request replica.WriteRequest) string {
 	var keys []string
 	for _, c := range request.Changes {

@@ -75,7 +75,7 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 		var cluster join.Cluster
 		resp, err := unverified.call(ctx, http.MethodGet, master, join.ClusterPath, nil, &cluster)
 		if refused, ok := errors.AsType[refusedError](err); ok {
-			return refused.error // the server is unverified, so unwrap its refusal and try the next master
+			return refused.error // a refusal from an unverified server isn't final, so return a plain error and try the next master
 		}
 		if err != nil {
 			return err

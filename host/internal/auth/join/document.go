@@ -17,7 +17,7 @@ import (
 
 // The keys of the shared documents that enrollment uses.
 var (
-	// CAKey names the private document with a certificate.CA.
+	// CAKey names the private document that holds the cluster's CA, as a certificate.CA.
 	CAKey = document.Key{Owner: document.Host, Name: "ca"}
 	// TokensKey names the document that holds the Tokens. It's never sent to agents.
 	TokensKey = document.Key{Owner: document.Host, Name: "tokens"}

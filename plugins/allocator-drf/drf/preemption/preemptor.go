@@ -1,5 +1,6 @@
-// Package preemption decides which borrowing tasks and which offers to take back, so that an owner gets its guarantee. An owner is a
-// client that waits for resources within its role's guarantee. Kueue calls this reclaiming within a cohort.
+// Package preemption reclaims resources that roles have borrowed from other roles' guarantees. It decides which tasks to preempt and
+// which offers to rescind. A client that is waiting for its role's guaranteed resources is called an owner. Kueue calls this process
+// reclaiming within a cohort.
 //
 // Each plan starts from scratch. A simulation removes offers and tasks until each owner fits, and the Preemptor then sends the notices
 // that have changed. So a withdrawn request, a new quota or a restart needs no code of its own. Plans are stable, because tasks that
@@ -28,7 +29,7 @@ type Preemptor struct {
 	planned     time.Time       // when the last plan was made
 	wake        time.Time       // when to plan again even if nothing changes, or zero
 	pause       time.Duration   // the shortest time until the next plan
-	Owners      []*Owner        // the owners that the last plan makes room for
+	Owners      []*Owner        // the waiting clients that the last plan frees resources for
 	targets     []*cluster.Loan // the tasks that are being taken back
 	sent        map[noticeKey]allocator.Notice
 	notices     []allocator.Notice // queued for the next calls of TakeBack
@@ -43,7 +44,7 @@ func New(c *cluster.State, requests *request.Queue) *Preemptor {
 // NoteUpdate tells the preemptor that the cluster has changed.
 func (p *Preemptor) NoteUpdate() { p.changed, p.sweep.active = true, !p.cluster.Quotas.IsEmpty() }
 
-// QuotasChanged forces a new plan in the next Run, because replacing the quotas loses the amounts that owners are waiting for.
+// QuotasChanged forces a new plan in the next Run. The old quotas tracked how much each Owner is waiting for, and the new ones don't yet.
 func (p *Preemptor) QuotasChanged(now time.Time) {
 	p.planned = time.Time{}
 	p.sweep.restart(now)
@@ -62,7 +63,7 @@ const (
 	planInterval = 100 * time.Millisecond
 	// planPause limits the CPU time spent on planning. After a plan, the Preemptor waits this long per agent or loan examined.
 	planPause = 10 * time.Microsecond
-	// maxOwnersEach limits how many owners a plan considers per tenant, because each owner requires a pass over all agents.
+	// maxOwnersEach limits how many waiting clients a plan considers per tenant, because each one requires a pass over all agents.
 	maxOwnersEach = 16
 )
 
@@ -120,7 +121,7 @@ type simulation struct {
 	work       int            // number of agents and loans that have been looked at
 }
 
-// planOwners chooses victims for each owner in order, and returns the owners that will get what they need.
+// planOwners chooses what to preempt for each waiting client, in order. It returns the clients that will get what they need.
 func (sim *simulation) planOwners(owners []*Owner) []*Owner {
 	tried := map[cluster.Tenant]int{}
 	sim.ownersLeft = map[string]int{}
@@ -138,8 +139,8 @@ func (sim *simulation) planOwners(owners []*Owner) []*Owner {
 	})
 }
 
-// apply undoes the simulation's changes to the quotas, and starts the preemptions. It also pins each owner's request to
-// the agents that are being freed for that owner.
+// apply undoes the simulation's changes to the quotas, and starts the preemptions. It also assigns each waiting
+// client's request to the agents that are being freed for it, so that the freed resources are saved for that request.
 func (sim *simulation) apply(previous []*Owner) {
 	q := sim.cluster.Quotas
 	for _, o := range sim.Owners {
@@ -167,7 +168,7 @@ func (sim *simulation) apply(previous []*Owner) {
 	sim.issuePreemptions()
 }
 
-// issuePreemptions rescinds the offers that the owners need, and gives the tasks their deadlines.
+// issuePreemptions carries out the plan. It rescinds the chosen offers, and sets a deadline for each task that must end.
 func (sim *simulation) issuePreemptions() {
 	before := make(map[*cluster.Loan]*cluster.Preemption, len(sim.targets))
 	for _, l := range sim.targets {
@@ -194,7 +195,8 @@ func (sim *simulation) issuePreemptions() {
 	sim.rescissions = slices.Compact(sim.rescissions)
 }
 
-// deadline returns when a task has to end. An existing deadline is never extended, and only an owner in a different role can shorten it.
+// deadline returns when a preempted task has to end. An existing deadline is never extended. It's shortened only if the
+// task is now being preempted for a different role.
 func (sim *simulation) deadline(o *Owner, before *cluster.Preemption) time.Time {
 	deadline := sim.now.Add(sim.cluster.Terms.Notice(o.Client.Role))
 	if before != nil && (before.Owner == o.Client.Role || before.Deadline.Before(deadline)) {

@@ -34,7 +34,7 @@ func (l *Launcher) Dial(ctx context.Context, id string, p containerizer.Port) (*
 		return nil, errors.New("the container doesn't run on the agent's machine")
 	case !ownNetwork && len(r.Networks) > 0 && !hasPort(p.Resources, p.Number):
 		return nil, errors.New("the container's network is gone, as when it has just ended")
-	case !ownNetwork && !hasPort(p.Resources, p.Number): // a firewall may let the agent reach ports that the task can't
+	case !ownNetwork && !hasPort(p.Resources, p.Number): // refuse, or the caller could use the agent to get around the task's firewall rules
 		return nil, containerizer.ErrMachinePort
 	}
 	ways := []containerizer.Probe{{Port: p.Number}, {Port: p.Number, IPv6: true}}
