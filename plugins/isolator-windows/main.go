@@ -1,6 +1,6 @@
 //go:build windows
 
-// Command isolator-windows is the container runtime of Windows: job objects. An agent on Windows starts it automatically.
+// Command isolator-windows is the container runtime for Windows. It uses job objects. An agent on Windows starts it automatically.
 package main
 
 import (

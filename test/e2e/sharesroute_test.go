@@ -28,7 +28,7 @@ deny contains "hidden framework" if {
 	startswith(input.object.name, "private")
 }`
 
-// runAndWait subscribes a framework that runs one task and waits for more than the cluster has.
+// runAndWait subscribes a framework that runs one task, and then requests more CPUs than the cluster has.
 func runAndWait(t *testing.T, c *cluster.Cluster, name, role string) {
 	t.Helper()
 	f := cluster.Subscribe(t, c, cluster.With(func(info *mesos.FrameworkInfo) {

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A volume gets an upload's files only while it's empty, and the task's user can change them. Its name gets the prefix that the shipped
-// policy gives the team.
+// An upload's files are copied into a volume only while the volume is empty, and the task's user can change those files.
+// The volume's name gets the prefix that the shipped policy gives the team.
 func TestVolumeIsFilledOnce(t *testing.T) {
 	t.Parallel()
 	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})
@@ -120,7 +120,7 @@ func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	says(t, s.run("web", body), 0)
 }
 
-// If root fills a volume, the files get the upload's owner. A secret gets its owner, too.
+// If root fills a volume, the files belong to the owner that the upload block names. The owner in a file block is applied too.
 func TestFilesGetTheirOwner(t *testing.T) {
 	t.Parallel()
 	s, image, folder := newTemplateSite(t), pushImage(t, v1.Config{}), t.TempDir()
@@ -135,8 +135,8 @@ func TestFilesGetTheirOwner(t *testing.T) {
 	says(t, s.exec(s.serving("root", 1).Instances[0].ID, "stat", "-c", "%u:%g", "/data", "/key"), 0, "4321:7\n4321:8\n")
 }
 
-// A Compose service's writable file is kept in a volume or as a copy, whichever the deployed job already uses. A team
-// without local volumes gets a copy.
+// A writable file that a Compose service mounts is either stored in a volume or mounted as a read-only copy. A deployed
+// job keeps the method that it already uses. A team without local volumes gets a copy.
 func TestWhereAComposeFileIsKept(t *testing.T) {
 	t.Parallel()
 	const inCopy, inVolume = "to write to it, mount a folder", "is kept in the volume"

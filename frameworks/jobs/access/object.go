@@ -162,7 +162,6 @@ func commandsOf(s job.Spec, domain string) []string {
 // pluginSecret is the name prefix of secrets that come from an agent's secret plugin.
 const pluginSecret = "plugin:"
 
-// secretsOf returns the names of the secrets that a task uses.
 func secretsOf(t *job.Task) (names []string) {
 	for _, s := range t.AllSecrets() {
 		if s.Plugin {

@@ -27,7 +27,7 @@ type Team struct {
 	Routes http.ServeMux
 }
 
-// admits reports whether the caller is a member of the team. An anonymous caller never gets the rights of a named principal.
+// admits reports whether the caller is a member of the team. Anonymous callers are members only if the team has no principal.
 func (t *Team) admits(who access.Caller) bool {
 	return who.Principal == t.Principal || who.In(t.Members)
 }

@@ -20,7 +20,7 @@ const allTasks = "tasks"
 // likeContainer matches the host names that containers get by default.
 var likeContainer = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// match is the result of looking up a member name in one state.
+// match is the result of looking up a member name, such as INDEX.JOB, in one snapshot of the team's state.
 type match struct {
 	// exists is set if the name is valid, even if it has no instance right now.
 	exists    bool
@@ -29,8 +29,8 @@ type match struct {
 	soon bool
 }
 
-// members returns the endpoints for a member name, and whether the name exists. Members that start together look each
-// other up before they have addresses, so the lookup waits briefly for an address.
+// members returns the endpoints for a member name, such as INDEX.JOB, and whether the name exists. The lookup waits briefly
+// for an address, because instances that start together look each other up before they have addresses.
 func (d *Directory) members(dnsName string, from asker) (endpoints []Endpoint, exists bool) {
 	wait := startWait
 	if from.relative {
@@ -136,9 +136,9 @@ func (a asker) matchHost(state *job.State, name string) match {
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
 }
 
-// findDispatch returns the dispatch whose ID and host name both equal the given name, or nil. Anyone who dispatches a
-// job can choose the ID, and could use it to hijack a host name that unrelated jobs rely on. So only the job's head and
-// other dispatches of the same job can resolve the name.
+// findDispatch returns the run of a parameterized job whose dispatch ID and host name both equal name, or nil. Whoever starts a
+// run can choose its ID, and could use that to hijack a host name that unrelated jobs rely on. So the name resolves only for other
+// runs of the same parameterized job, and for jobs that may dispatch that job.
 func (a asker) findDispatch(state *job.State, name string) *job.Job {
 	own := state.Job(a.job)
 	if own == nil {

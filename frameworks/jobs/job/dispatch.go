@@ -10,7 +10,7 @@ import (
 
 const dispatchMark = "/dispatch-"
 
-// idAsHostname is a placeholder for a parameterized job's hostname. Each dispatch replaces it with the dispatch's ID.
+// idAsHostname is a placeholder for a parameterized job's hostname. In each run of the job, it's replaced with the run's dispatch ID.
 const idAsHostname = "{id}"
 
 // maxDispatchID limits the length of a dispatch's ID. maxParameterized limits the job's name, so that there's room to append the ID.

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// headTokenPrefix distinguishes a head's token from the credentials that the masters check.
+// headTokenPrefix distinguishes a HeadToken from the credentials that the masters check.
 const headTokenPrefix = "mezzo-head."
 
-// HeadToken holds the claims of a head's token. The token has no expiry time: it's valid for as long as its task runs.
+// HeadToken holds the claims of the token that lets a job (the head) start other jobs. The token is valid for as long as its task runs.
 type HeadToken struct {
 	Team, Task string
 }
@@ -38,8 +38,8 @@ func (h HeadToken) Signed(s *State, text string) bool {
 	return s.UploadKey() != "" && hmac.Equal([]byte(text), []byte(h.Sign(s)))
 }
 
-// Rights returns the token's head, and the workers that the token may dispatch. To qualify, a worker must be listed in both
-// the head's current version and the version that the token's task runs. Both results are nil once that task has ended.
+// Rights returns the job that the token belongs to (the head), and the worker jobs that it may start. A worker must be listed in
+// both the head's current version and the version that the token's task runs. Both results are nil once that task has ended.
 func (h HeadToken) Rights(s *State) (head *Job, workers []string) {
 	i := s.InstanceOfTask(h.Task)
 	if i == nil || !i.Phase.Active() {

@@ -34,7 +34,7 @@ type launchedGroups struct {
 	Misses     map[string]int `json:"misses"`
 }
 
-// Witness implements link.EntryHandler. When an agent writes its network entry, Witness updates launched/AGENT-ID in the same write.
+// Witness implements link.EntryHandler. When an agent writes its network entry, that write also updates the agent's groups; see vouch.
 func (h linkHandler) Witness(agent string, entry document.Change) []document.Change {
 	s := h.epoch.loop.State()
 	if a := s.Agent(agent); a == nil || a.Joining() || entry.Owner != clusterNetwork || entry.Delete {
@@ -46,8 +46,8 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 // checkGroups periodically updates each agent's launched/AGENT-ID document until the epoch ends, even if the agent writes nothing.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// After a change, check again soon. An agent with an older release may have started a container in an address
-		// block at the moment when the block was taken away.
+		// A change can take an address block away from an agent. If the agent runs an older release, it may have started
+		// a container in that block at the same moment. So after a change, check again soon.
 		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
 			e.vouchForAll(0)
 		}

@@ -213,7 +213,7 @@ func TestBorrowedResourcesCannotBeReserved(t *testing.T) {
 	}
 }
 
-// The rig checks after each step that the allocator's updates add up to a snapshot.
+// After each step, the test rig checks that the incremental updates sent to the allocator give the same state as a full snapshot.
 func TestBorrowingInSeveralSteps(t *testing.T) {
 	t.Parallel()
 	for _, interrupted := range []bool{false, true} {

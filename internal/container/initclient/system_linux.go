@@ -22,7 +22,7 @@ func seal(path string, system System) (string, *os.File, error) {
 	if system != nil {
 		low, err = system.Store(program)
 	}
-	if err != nil { // a memfd is enough: a runtime that can't mount can't run containers with images either
+	if err != nil { // a runtime that can't mount can't run containers with images, so a memfd is protection enough
 		low, err = copyToMemfd(program)
 	}
 	if err != nil {

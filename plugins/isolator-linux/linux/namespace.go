@@ -81,17 +81,18 @@ func hasNamespace(l *initclient.Launch, kind isolator.NamespaceType) bool {
 	return slices.ContainsFunc(l.Request.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Type == kind })
 }
 
-// addNesting decides how a container nests: whether it's a guest, and which namespaces it shares with its parent.
+// addNesting decides which namespaces a container shares with its parent, and whether it's a guest. A guest is a nested
+// container that has no mezzo-init of its own, and is started by the root container's mezzo-init.
 func addNesting(l *initclient.Launch) error {
 	p, c := l.Plan, &l.Request.Confinement
 	if l.Parent == nil {
-		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // other containers lack the rights to be hosts
+		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others lack the rights to start guests
 		return nil
 	}
 	asked := c.PIDNamespace == isolator.ParentPID
-	// A guest has no mezzo-init of its own. So a container that needs a user namespace, input or a terminal can't be a guest.
+	// A user namespace, input or a terminal requires the container's own mezzo-init, so such a container can't be a guest.
 	l.Guest = l.Root().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
-	l.Guest = l.Guest && (!c.Apart || asked) // a guest is visible in its host's /proc, even if it has its own PID namespace
+	l.Guest = l.Guest && (!c.Apart || asked) // a guest shows up in the root container's /proc, even with its own PID namespace
 	possible := l.Guest && l.Parent.Heritage.Hosts && !c.Traces
 	if asked && !possible {
 		return errors.New("the container can't share its parent's PID namespace: that needs a parent without an image or " +
@@ -183,8 +184,8 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 	return nil, err
 }
 
-// keepUsers returns a path to the user namespace of a session's parent, or "" if the parent's mezzo-init is too old to
-// keep that namespace open. Call joinParent afterward, because joinParent checks that the parent's PID hasn't been reused.
+// keepUsers returns a path to the user namespace of a session's parent, or "" if the parent's mezzo-init is too old to keep that
+// namespace open. It finds the parent by PID, so call joinParent afterward: that checks that the PID hasn't been reused.
 func keepUsers(session *initclient.Container) string {
 	folder := fmt.Sprintf("/proc/%d/fd/", session.Parent.Pid)
 	all, _ := os.ReadDir(folder)

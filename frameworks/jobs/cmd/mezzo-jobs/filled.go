@@ -44,9 +44,9 @@ func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compo
 	return storage
 }
 
-// compareFillings handles uploads that have already filled a volume. It compares each upload with the job's stable
-// version, and tells the user whether any changes will reach the volume. An upload that won't be sent keeps its old
-// digest, because a new digest would cause the job's instances to be replaced.
+// compareFillings checks the uploads whose files were already copied into a volume. It compares each upload with the one in the
+// job's stable version, and tells the user whether any changes will reach the volume. If an upload won't be sent, it keeps its
+// old digest, because a new digest would make the scheduler replace the job's instances.
 func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
 	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
@@ -133,8 +133,8 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version. For a batch job or a job that was never stable, it returns the
-// current task and sets idle. It also sets idle for a stopped job. The task is empty if the job is new or the lookup fails.
+// deployedTask returns the task of a job's stable version, or of its current version if it's a batch job or was never stable.
+// idle is true in those two cases, and for a stopped job. The task is empty if the job is new or the lookup fails.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision

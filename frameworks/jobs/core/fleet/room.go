@@ -188,8 +188,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. A port that
-// was just freed may still get requests, so Take makes reuse unlikely by picking dynamic ports with a hash of the instance's ID.
+// Take subtracts a task's need from the room, and returns the assigned ports. For a GPU fraction, also call TakePart. Take picks
+// dynamic ports by hashing the instance's ID. That makes it unlikely to reuse a port that was just freed and may still get requests.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -242,7 +242,7 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 	}
 	ports, err := resource.NewRanges(ports...)
 	if err != nil {
-		return // the room already has one of these ports, so its agent list predates the instance
+		return // one of these ports is already free, so the room was computed before the instance launched
 	}
 	r.Ports = newPortSet(ports)
 	for at, amount := range n.Amounts {
@@ -269,7 +269,7 @@ type Pool struct {
 // Stock is the total and the free resources of a Pool.
 type Stock struct{ Total, Free Room }
 
-// ReservationOf returns the pool for the reservation that holds a home's persistent volumes.
+// ReservationOf returns the pool for the reservation that holds an instance's persistent volumes. h says where those volumes are.
 func ReservationOf(h job.Home) Pool { return Pool{Role: h.Role, Reservation: h.Reservation} }
 
 // PoolsOf returns the pools of a job. Each instance takes its resources from one of them.

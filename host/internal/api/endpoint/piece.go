@@ -9,10 +9,10 @@ import (
 type piece [pieceSize]byte
 
 const (
-	// maxPieces limits the pool that all responses share to 64 MiB, which is enough for about 130,000 tasks. The pool
-	// is only a cache, so it isn't charged to tickets and never makes the gate drop a request.
+	// maxPieces limits the buffer pool that all responses share to 64 MiB, which is enough for about 130,000 tasks. The pool
+	// is only a cache, so admission control doesn't count its memory, and never drops a request because of it.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many pieces a response can get even after maxPieces is reached. Only these pieces are charged to its ticket.
+	// ownPieces is how many buffers a response can get even after maxPieces is reached. Only these count toward the request's memory.
 	ownPieces = 8
 )
 
@@ -21,7 +21,7 @@ var (
 	freePieces = sync.Pool{New: func() any { return new(piece) }}
 )
 
-// borrow returns a piece, or nil if there is no room.
+// borrow takes a buffer from the pool. It returns nil if that would exceed a memory limit.
 func (l *longResponse) borrow() *piece {
 	switch {
 	case l.borrowed >= ownPieces && lentPieces.Load() >= maxPieces:

@@ -1,5 +1,5 @@
 // Package stream sends events to clients as RecordIO. A queue separates the sender, which must never block, from a client that may
-// read slowly. Unread events are charged to the request's ticket, so the gate's memory ledger is the queue's only limit.
+// read slowly. The queue has no size limit of its own. Instead, unread events count against admission control's memory budget.
 //
 // It may import host/internal/api/endpoint, internal/server/admit and sdk/mesos.
 package stream
@@ -29,7 +29,7 @@ const (
 
 // Stream is the event stream of one client. All methods are safe for concurrent use. Call Serve or Drain only once.
 type Stream struct {
-	// Costly makes the stream wait for admission in the Reads class before it renders JSON. Set it before Drain.
+	// Costly makes the stream wait for admission control, as a read request would, before it renders JSON. Set it before Drain.
 	Costly bool
 
 	ticket *admit.Ticket
@@ -58,8 +58,8 @@ func Open(ctx context.Context) *Stream {
 	return &Stream{ticket: admit.From(ctx), wake: make(chan struct{}, 1)}
 }
 
-// Send queues an event and reports whether the stream accepted it. It never blocks. If the gate's memory ledger is
-// full, the gate may shed the request, which ends the stream.
+// Send queues an event and reports whether the stream accepted it. It never blocks. If the memory budget for requests
+// is used up, admission control may shed the request, which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
 // SendLosable is like Send, but drops the event if the client is behind and the admission gate's memory budget would be
@@ -146,8 +146,8 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 	return s.Drain(ctx, w, media)
 }
 
-// Drain gives up the request's seats at the gate, and writes the events. Some clients assume that an HTTP chunk is a
-// record, so each event gets its own chunk. Drain returns nil when the stream has been closed and all events are sent.
+// Drain releases the request's concurrency slots in admission control, and writes the events. Some clients assume that an HTTP chunk
+// is a record, so each event gets its own chunk. Drain returns nil when the stream has been closed and all events are sent.
 // It returns an error if the request is shed, if the client disconnects or stalls, or if ctx is done.
 func (s *Stream) Drain(ctx context.Context, w http.ResponseWriter, media endpoint.Media) error {
 	s.ticket.Pause()

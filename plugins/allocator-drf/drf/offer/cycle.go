@@ -14,7 +14,7 @@ import (
 type cycle struct {
 	agents []*cluster.Agent
 	at     int
-	prompt bool // the cycle covers only the agents that don't wait for the interval
+	prompt bool // this is an early cycle, which covers only the agents that shouldn't wait for the next allocation interval
 }
 
 // Offerer runs the offer cycles, which make both ordinary and borrowed offers.

@@ -59,8 +59,8 @@ func TestUsersResolveInTheImage(t *testing.T) {
 	r.expect(r.inImage("large", "plain", "70000", inNamespace, "id -u"), "failed: only IDs up to 65535")
 }
 
-// If a task has neither a user namespace nor the right to be root, a user name that exists on the machine means the
-// machine's account. The image can't select the machine's IDs in any other way.
+// This test is about tasks that have no user namespace and may not run as root. If such a task's user name exists on the
+// machine, the task runs as that account. The image has no other way to select the machine's user or group IDs.
 func TestImageCantChooseIDsOfTheMachine(t *testing.T) {
 	t.Parallel()
 	r := withRegistry(t)
