@@ -202,7 +202,7 @@ func (r *Registry) troubled(w http.ResponseWriter, what string) bool {
 	}
 	switch trouble := r.quirks.Trouble[what][n]; trouble {
 	case Cut:
-		w.Header().Set("Content-Length", strconv.Itoa(len(r.blobs[r.config]))) // only the config's size is checked
+		w.Header().Set("Content-Length", strconv.Itoa(len(r.blobs[r.config]))) // clients check only the config's size, so use it for any response
 		_, _ = io.WriteString(w, "{")
 		_ = http.NewResponseController(w).Flush()
 		reset(w)

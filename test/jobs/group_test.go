@@ -77,8 +77,8 @@ func TestComposeProjectIsAGroup(t *testing.T) {
 	})
 }
 
-// A service without mem_limit gets a memory limit above its request. A new team is allowed to do that. The same project
-// must also work for a team that isn't.
+// A Compose service without mem_limit gets a memory limit above its request. By default, a team may set such limits.
+// The same project must also work for a team that isn't allowed to set them.
 func TestComposeProjectFitsThePolicies(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
@@ -136,7 +136,8 @@ func TestPreferredPortsArePrinted(t *testing.T) {
 			t.Errorf("the page says %q, want %q", got, want)
 		}
 	}
-	// Other things being equal, the next job would go to the agent with more CPUs left.
+	// Keep agent1 busy, so that it has fewer free CPUs than the other agent. That way, only the preferred port can
+	// be the reason why the next job goes to agent1.
 	says(t, u.run("busy", `constraint "hostname" { is = "agent1" };  `+page("echo", "cpus = 1")+quick), 0)
 	if taken := u.serving("busy", 1).Instances[0].Ports[0].Number; fmt.Sprint(taken) == offered {
 		offered = fmt.Sprint(taken + 1)

@@ -32,7 +32,8 @@ func (u *user) retiredCopy() (name string) {
 	return name
 }
 
-// An import brings back what an export has saved. A bad archive changes nothing, and only the replaced copy can be deleted.
+// An import restores what an export saved, and a bad archive changes nothing. The import keeps the old data as a
+// retired copy. That copy can be deleted, but the volume in use can't.
 func TestVolumeGoesThroughAnArchive(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Isolators: func(c *cluster.Cluster) string { return c.Plugin("volume", "local", "") }})

@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// planted is a deliberate bug that the game must find. Once the edits are applied to the code, playing the rounds must break the rule.
+// planted is a deliberate bug that the fault-injection test must find. With the edits applied to the code, running the
+// faults in rounds must violate the rule in the breaks field.
 type planted struct {
 	name   string
 	edits  []edit

@@ -91,7 +91,7 @@ func (w *web) keepDeploying(ctx context.Context) {
 func (w *web) watchStatus(ctx context.Context) {
 	for w.pause(2 * time.Second) {
 		if w.failing(w.now()) {
-			_, _ = w.askStatus(ctx) // judge finds the answer on the timeline
+			_, _ = w.askStatus(ctx) // askStatus records the result on the timeline, where judgeLane checks it later
 		}
 	}
 }
@@ -161,8 +161,8 @@ func (w *web) judgeLane(lane string, door, data int) {
 	}
 }
 
-// judgeOutages reports each outage in a lane that overlaps a fault, or the recovery from it, for longer than outageLimit.
-// It ignores the faults for which excuses returns true.
+// judgeOutages checks the outages of one lane (a series of client requests). It reports an outage that lasts longer than
+// outageLimit during a fault, including the recovery from that fault. It ignores the faults for which excuses returns true.
 func (g *game) judgeOutages(lane string, excuses func(sickness) bool) {
 	all, _ := outages(g.events(lane))
 	for _, o := range all {
@@ -185,7 +185,7 @@ func (g *game) served(lane string, since time.Duration) error {
 // failedAround reports whether an outage has failed requests both just before p and just after it. If it doesn't, the
 // service may have been working during p.
 func failedAround(requests []event, p, outage period) bool {
-	const margin = 6 * time.Second // a client reaches each instance in this time
+	const margin = 6 * time.Second // long enough for a client to send a request to every instance
 	failedIn := func(from, to time.Duration) bool {
 		return slices.ContainsFunc(requests, func(e event) bool { return e.problem != "" && e.from >= from && e.from <= min(to, outage.to) })
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// launch creates an instance for the first index of a demand, and adds it to the candidate's launches.
+// launch creates an instance for the first missing index in d, and adds it to the launches on the chosen agent, s.
 func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidate, size int) *job.Instance {
 	v := d.Version
 	i := &job.Instance{

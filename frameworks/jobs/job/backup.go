@@ -83,7 +83,6 @@ func (t *Task) WithoutBackups() Task {
 // KeptSnapshots is how many of a volume's latest backups the scheduler remembers. The repository can have more.
 const KeptSnapshots = 30
 
-// overdueAfter is how late a backup can be before it counts as overdue.
 const overdueAfter = time.Hour
 
 // Backups is the status of a volume's backups.
@@ -112,7 +111,7 @@ type Snapshot struct {
 	Time time.Time `json:"time"`
 }
 
-// BackupOverdue reports whether a scheduled backup is overdue. A running backup isn't overdue until the next one is scheduled to start.
+// BackupOverdue reports whether a scheduled backup is overdue. A running backup has until the next backup's start time to finish.
 func (v *LocalVolume) BackupOverdue(now time.Time) bool {
 	b := v.Backups
 	underWay := v.Busy() && v.Operation.Kind == BackUpVolume && b.Failure == "" && now.Before(b.Next)

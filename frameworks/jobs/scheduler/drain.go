@@ -17,7 +17,6 @@ import (
 
 const noReports = "{}"
 
-// frameworkLabels tracks the framework labels that change during a session.
 type frameworkLabels struct {
 	// drains, borrowing and pulling are the values that were last sent to the master.
 	drains             string
@@ -88,7 +87,8 @@ func (l frameworkLabels) message() *mesos.Labels {
 
 var firstUser = regexp.MustCompile(`'FrameworkInfo.user' .* from '(.+)' to '`)
 
-// reportRejected reports whether a rejected call came from sendLabels. It schedules a retry if the framework's user was the cause.
+// reportRejected reports whether a rejected call came from sendLabels. If the master rejected the call because the
+// framework's user has changed, reportRejected arranges to resend the labels with the original user.
 func (s *session) reportRejected(call *calls.Call, err error) bool {
 	if reports, _ := evacuate.Reports(call.GetUpdateFramework().GetFrameworkInfo()); reports == nil {
 		return false

@@ -68,7 +68,7 @@ func TestSlowReadersOfALargeFramework(t *testing.T) {
 		})
 	}
 
-	resp, err := http.Post(c.server.URL+"/api/v1", "application/json", strings.NewReader(`{"type": "SUBSCRIBE"}`)) //nolint:noctx // it's closed
+	resp, err := http.Post(c.server.URL+"/api/v1", "application/json", strings.NewReader(`{"type": "SUBSCRIBE"}`)) //nolint:noctx // test code
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ func (m *Master) lend(agent, framework, name string, since time.Time, more loanS
 	l := loan{agent: agent, framework: framework, name: name, since: since}
 	if old := m.loans.get(l.key()); old != nil {
 		l = *old
-		if since.Before(l.since) { // keep the earliest time: agents report an executor before its tasks, but only tasks have a start time
+		if since.Before(l.since) { // keep the earliest time: a reported executor gets the current time, then its tasks bring their start times
 			l.since = since
 		}
 	} else {

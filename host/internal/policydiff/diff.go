@@ -194,9 +194,9 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides whether a task could launch, and that difference's index. Each element of the ways argument
-// lists the indexes of the differences for one trust level. A launch needs only one level to pass, so verdict takes the worst difference
-// at each level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
+// verdict returns the difference that decides whether a task could launch, and its index in found. Each element of ways is one
+// trust level, given as indexes into found. A launch needs to pass at only one level. So verdict takes the worst difference at
+// each level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {

@@ -13,7 +13,7 @@ type SecretChange struct {
 	Hash Hash `json:"hash"`
 }
 
-// Logins is the content of the document.
+// Logins is the content of the shared document mezzo/logins.
 type Logins struct {
 	Users map[string]User `json:"users"`
 }

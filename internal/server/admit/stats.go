@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Others is the metrics label for strangers, and for all principals after the first maxNamed. Sharing a label limits cardinality.
+// Others is the metrics label for clients that haven't signed in, and for all principals after the first maxNamed. It limits cardinality.
 const Others = "(others)"
 
 const maxNamed = 500
@@ -31,7 +31,7 @@ type Count struct {
 type Stats struct {
 	// Seats and Taken are indexed by class.
 	Seats, Taken [classes]int
-	// Bytes is the total in the ledger. Open is the number of open requests.
+	// Bytes is the memory charged to all requests in flight. Open is the number of open requests.
 	Bytes int64
 	Open  int
 	// Counts has only the principals that have waited or were refused.

@@ -15,7 +15,7 @@ const (
 	negligible = 1e-4
 )
 
-// gap is a period that no leader recorded. As agents return, the next leader fills it by assuming that their tasks ran throughout.
+// gap is a period for which no leader recorded usage. When an agent returns, the next leader assumes its tasks ran for the whole gap.
 type gap struct {
 	// From is the last checkpoint before the gap, and To is when the next leader began.
 	From time.Time `json:"from"`
@@ -49,9 +49,9 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	return filled, slices.DeleteFunc(left, func(g gap) bool { return len(g.Missing) == 0 })
 }
 
-// likeliestFirst sorts the gaps by how likely the report is to belong to them. This is a guess, because gaps don't name
-// agents. Newer gaps come first. But each failover while an agent is away leaves a small gap for tasks that have ended,
-// and the agent's report shouldn't fill those gaps. So gaps that match less than half of the report come last.
+// likeliestFirst sorts the gaps by how likely the report is to belong to them. It has to guess, because gaps don't name agents.
+// Newer gaps come first, but gaps that match less than half of the report go last. The reason is that each failover during an
+// agent's absence leaves a small gap for tasks that have ended, and the agent's report shouldn't fill those gaps.
 func likeliestFirst(gaps []gap, report use) []gap {
 	var likely, unlikely []gap
 	for _, g := range slices.Backward(gaps) {
@@ -64,7 +64,7 @@ func likeliestFirst(gaps []gap, report use) []gap {
 	return append(likely, unlikely...)
 }
 
-// missingFor returns the amounts of the Missing rows that may include the key's usage, from the most specific to the most general.
+// missingFor returns the amounts that g.Missing has for key k, and then for each more general key that k may have been merged into.
 func (g gap) missingFor(k key) (rows []amounts) {
 	for ok := true; ok; k, ok = k.wider() {
 		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })
@@ -132,12 +132,11 @@ type recovery struct {
 	// complete is set once the whole snapshot has arrived.
 	complete bool
 	expected int       // agents that aren't back yet
-	latest   time.Time // when the last agent with tasks came back
-	// unreported holds the frameworks on returned agents whose InUse update hasn't arrived yet.
+	latest   time.Time // the most recent time that an agent with tasks came back
+	// unreported holds the (agent, framework) pairs for which the agent has returned, but the InUse update hasn't arrived yet.
 	unreported map[placement]bool
 }
 
-// placement is a framework on an agent.
 type placement struct{ agent, framework string }
 
 // reportTime is how long to wait for an agent's InUse updates after its AgentAdded.

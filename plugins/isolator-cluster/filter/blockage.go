@@ -30,7 +30,6 @@ type Needs struct {
 	Range    netip.Prefix `json:"range"`
 	Services []uint16     `json:"services"`
 
-	// peers holds the addresses of other machines, if any are known.
 	peers []netip.Addr
 }
 
@@ -72,7 +71,8 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace simulates the needed traffic in a chain. It records each kind of dropped traffic in the opening that blame returns.
+// trace simulates the needed traffic in chain c. If c drops some of it, trace calls blame to get the firewall's list of
+// blocked traffic, and adds the dropped traffic to that list.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -92,7 +92,7 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 			{in: someTunnel, out: someVeth, source: container, destination: container},
 			{in: device, out: someVeth, destination: container, status: statusRedirected},
 		}
-		if n.Range.IsValid() && !isIptables(c, "FORWARD") && slices.ContainsFunc(flows, drops) { // keepPassage handles iptables
+		if n.Range.IsValid() && !isIptables(c, "FORWARD") && slices.ContainsFunc(flows, drops) { // in iptables, keepPassage adds accept rules
 			blame().forwarding = true
 		}
 		return

@@ -64,7 +64,7 @@ func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []
 	return users
 }
 
-// hurry cuts a survey short. Once hastyTime has passed, it calls stop as soon as the supply is critical.
+// hurry cuts a survey short. Once hastyTime has passed, it calls stop as soon as the disk is almost out of space or inodes.
 func (e *evictor) hurry(ctx context.Context, kind supplyKind, folder string, stop func()) {
 	for pause := hastyTime; backoff.Sleep(ctx, pause) == nil; pause = glance {
 		if e.supplies(folder)[kind].critical() {
@@ -107,18 +107,20 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	for _, folder := range folders {
 		n, err := e.meters[kind].measureFolder(ctx, tenant, folder, math.MaxUint64)
 		u.used.Add(n)
-		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // or a task could hide files in deep folders
+		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // count it as huge, so that deep folders can't hide files
 			u.used.Add(unmeasurable)
 		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if ctx.Err() != nil && kind == space && u.container != nil && u.container.used != nil { // the last full measurement may be more accurate
+	// If the survey was cut short, the count may be too low. Use the last full measurement if that is larger.
+	if ctx.Err() != nil && kind == space && u.container != nil && u.container.used != nil {
 		u.used.Store(max(u.used.Load(), *u.container.used))
 	}
 }
 
-// keptRemains returns the sandboxes of c's ended children that are overdue for deletion. It skips children that had their own disk request.
+// keptRemains returns the sandboxes left by c's ended child containers. It skips a sandbox if the agent still has time to
+// delete it (see freeingTime), or if the child requested its own disk space.
 func (e *evictor) keptRemains(c *container) (folders []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -19,7 +19,7 @@ func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {
 		if rotations++; rotations%collectEvery == 0 {
 			runtime.GC()
 		}
-		_ = actAsOwner(sandbox) // this thread also writes to the sandboxes of guests, which can have other owners
+		_ = actAsOwner(sandbox) // this thread also writes to nested containers' sandboxes, which can have other owners
 	}}}
 }
 

@@ -99,7 +99,7 @@ func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, er
 	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
 		args := []string{"logs", "--follow", "--ignore-interrupts", "--by-id", "--file=" + file, "--framework=" + s.Framework}
 		args = append(args, o.login...)
-		child := exec.CommandContext(rest, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // ours
+		child := exec.CommandContext(rest, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // runs Mezzo's own CLI
 		child.Stdout, child.Stderr = to, os.Stderr
 		copies.Go(func() error {
 			err := child.Run()

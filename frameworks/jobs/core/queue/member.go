@@ -9,11 +9,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 )
 
-// spreadPatience is how long a new member waits for an offer from the machine that has the fewest members and enough room.
+// spreadPatience limits how long awaitEmptier makes a new instance wait for an offer from the best machine.
 const spreadPatience = 15 * time.Second
 
-// awaitEmptier makes a new member wait for the machine that has the fewest members and enough room. Offers arrive one
-// at a time, and a member that took the first offer could end up sharing a machine with another member forever.
+// awaitEmptier spreads out members (service instances that each have their own data). It makes a new member wait for the machine
+// that has enough room and the fewest members. Offers arrive one at a time, so if the member took the first offer, it could end up
+// sharing a machine with another member forever.
 func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !d.Version.HasMembers() {
 		return
@@ -30,6 +31,6 @@ func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.P
 		}
 	}
 	if d.PerMachine != e.PerMachine {
-		e.PerMachine, e.Revived = d.PerMachine, false // trigger a revive, since offers that the job skipped may be acceptable now
+		e.PerMachine, e.Revived = d.PerMachine, false // clearing Revived asks for offers again; skipped ones may be acceptable now
 	}
 }

@@ -25,7 +25,7 @@ func (vs *Volumes) PlannedClaimsOf(v *job.Version, peers []*job.Instance) []*Cla
 	return claims
 }
 
-// AssumeHomes records homes for the instances that were placed with these claims, as if they had been launched.
+// AssumeHomes records which agent holds each claimed volume, as if the instances placed with these claims had been launched.
 func (vs *Volumes) AssumeHomes(claims []*Claim) {
 	for _, cl := range claims {
 		if len(cl.homes) > 0 && len(vs.homes[cl.Stem()]) == 0 {

@@ -12,10 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. The
-// reservation's ID is stored as a home before that launch, so the store knows every reservation. When the job no longer
-// needs a reservation, the home moves to a placeholder job (the constant "released") until the agent stops listing the
-// reservation. Only released reservations are ever destroyed, so restoring a backup of the store deletes no data.
+// Each index of a job with persistent volumes has a reservation, which the index's first launch creates. Before that launch, the
+// reservation's ID is stored in a job.Home record, so the store knows every reservation. When the job no longer needs the reservation,
+// the record moves to a placeholder job (the constant "released"). It stays there until the agent stops listing the reservation.
+// Only released reservations are ever destroyed, so restoring a backup of the store deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""
@@ -115,7 +115,7 @@ func (vs *Volumes) ReleasableIn(stock map[fleet.Pool]fleet.Stock) (pools []fleet
 	return pools
 }
 
-// CheckResident returns an error if a job needs its first reservation, but the team's stored homes already exceed MaxHomes.
+// CheckResident returns an error if a job needs its first reservation, but the team's volume records already exceed MaxHomes bytes.
 func (vs *Volumes) CheckResident(s *job.Spec) error {
 	if s.Task.Resident() && vs.homesSize > MaxHomes && vs.homes[residence][s.Name] == nil {
 		return fmt.Errorf("%w: the list of the team's volumes has more than %d MiB", job.ErrConflict, MaxHomes>>20)

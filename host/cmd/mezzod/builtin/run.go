@@ -22,8 +22,7 @@ import (
 
 const (
 	// address is the default for the master's listen setting, and for the commands' --master.
-	address = "127.0.0.1:5050"
-	// stopTimeout is how long the job scheduler gets to stop.
+	address     = "127.0.0.1:5050"
 	stopTimeout = 10 * time.Second
 	poll        = 200 * time.Millisecond
 )

@@ -149,7 +149,7 @@ func (j joining) prepare(ctx context.Context, r *record) error {
 	return j.configure(ctx, r)
 }
 
-// finish runs the doctor's tests of the new machine, except for those that need a login.
+// finish runs the `mezzo doctor` tests on the new machine, except for those that need a login.
 func (j joining) finish(ctx context.Context, r *record, result *Result) error {
 	trial := doctor.Trial{File: j.configFile(agent), New: true}
 	for _, master := range r.Masters {

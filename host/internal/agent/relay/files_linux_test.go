@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The agent would have to close any file descriptors that a task sends, and a task can block that forever by locking a pipe.
+// The socket must refuse file descriptors. Otherwise, the agent would have to close the ones that a task sends, and the
+// task could make that close block forever by locking a pipe.
 func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	t.Parallel()
 	c := Config{Folder: t.TempDir(), Shared: filepath.Join(t.TempDir(), "s"), Control: RefuseFiles, Log: slog.New(slog.DiscardHandler)}

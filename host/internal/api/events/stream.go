@@ -1,5 +1,5 @@
 // Package events answers the operator's SUBSCRIBE call. It sends a snapshot, and then an event for each change in a feed. Events are
-// queued in a stream and charged to the request's ticket, so the subscription keeps up with the feed even if the client is slow.
+// queued, so the subscription keeps up with the feed even if the client is slow. The queue counts toward the request's memory use.
 //
 // It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/server/admit.
 package events
@@ -35,7 +35,7 @@ type Pending struct {
 // Source provides one subscriber's view of a daemon. S is the type of the daemon's state, and C is the type of a change.
 type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
-	// Snapshot returns the get_state field as a part. After writing the part, call failed() to find out whether it was incomplete.
+	// Snapshot returns the get_state field, which is built while it's written. After the write, call failed to check that it was complete.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)
@@ -141,7 +141,7 @@ func (s *follower[S, C]) follow(ctx context.Context, sub *feed.Subscription[S, C
 
 // send sends the events for the given changes. If the authorizer is down, it returns the changes so that the caller can retry.
 func (s *follower[S, C]) send(ctx context.Context, changes []C) ([]C, error) {
-	seat, err := s.gate.Await(ctx, admit.Reads, s.who.Name, 0) // Drain gives up the request's seat, so each batch needs its own
+	seat, err := s.gate.Await(ctx, admit.Reads, s.who.Name, 0) // Drain frees the request's concurrency slot, so get one per batch
 	if err != nil {
 		return nil, err
 	}

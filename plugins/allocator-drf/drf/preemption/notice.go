@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A framework has only one notice per agent, but its tasks there can have different deadlines, and each deadline is exact. So
-// the notice asks for the resources needed from all of the tasks, but lists only the next deadline and the tasks due by then.
+// Each task has its own exact deadline, but a framework gets only one notice per agent. So the notice lists only the next deadline
+// and the tasks that are due by then. The notice's resources still cover all of the framework's preempted tasks on that agent.
 
 // deadlineSlack is how long a notice stays after its deadline, so that the host acts on it before the next notice replaces it.
 const deadlineSlack = time.Second
@@ -33,7 +33,7 @@ func (p *Preemptor) AdoptNotice(n allocator.Notice) {
 	}
 }
 
-// updateNotices queues a notice for each framework and agent whose targets have changed. An empty notice withdraws the previous one.
+// updateNotices queues a notice for each framework and agent whose tasks to preempt have changed. An empty notice cancels the last one.
 func (p *Preemptor) updateNotices(now time.Time) {
 	targets := map[noticeKey][]*cluster.Loan{}
 	for key := range p.sent {

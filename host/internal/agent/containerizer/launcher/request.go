@@ -59,7 +59,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	} else {
 		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
 	}
-	// With Overlap, Launch may return before the volumes are mounted. So turn it on only if Launcher.release needs none of the mounts.
+	// With Overlap, Launch may return before the volumes are mounted. That's safe only if the next step, release, uses none of them.
 	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
 	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
 		return r, err
