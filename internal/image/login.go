@@ -80,7 +80,7 @@ func (j Job) registries() []string {
 	return []string{endpoint.Canonical(registry)}
 }
 
-// At adapts the job to one registry: it drops the task's credentials if TeamLoginKey limits them to a different registry.
+// At returns the job to use for a pull from registry. It drops the task's credentials if they're meant only for another registry.
 func (j Job) At(registry string) Job {
 	var file map[string]json.RawMessage
 	var only string

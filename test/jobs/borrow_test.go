@@ -19,7 +19,7 @@ func sleepers(count int, more ...string) string {
 	return fmt.Sprintf(`type = "batch";  count = %d;  %s;  task {;  cpus = 1;  command = "trap 'exit 0' TERM; sleep 1000 & wait";  }`, count, strings.Join(more, "\n"))
 }
 
-// startTeam starts a scheduler of its own for a team, whose role has the same name.
+// startTeam starts a separate scheduler for a team. The team's role has the same name as the team.
 func startTeam(c *cluster.Cluster, name string) (*cluster.Jobs, *user) {
 	s := c.NewJobs(fmt.Sprintf("team %q {\nrole = %[1]q\nuser = \"root\"\n}", name))
 	s.Start()
@@ -52,7 +52,8 @@ func TestBorrowersGiveBackAndRunAgain(t *testing.T) {
 		t.Fatalf("%s was stopped, too", busy.Ended[0].ID)
 	}
 
-	// If the borrowers' scheduler is down, the master kills them. One notice frees enough resources for all of the owner's instances.
+	// If the borrowing tasks' scheduler is down, the master kills the tasks itself. A single notice to return resources
+	// frees enough for all of the owner's instances.
 	scheduler.Kill()
 	says(t, c.Mezzo("quota", "set", "owner", "--lend", "cpus:4", "--notice", "4s"), 0)
 	says(t, owner.run("rest", sleepers(5), "--detach"), 0)

@@ -30,7 +30,7 @@ func member(dir string, more ...string) string {
 		}`, strings.Join(more, "\n"), dir)
 }
 
-// whole waits until both instances of a job from the member function are running, and neither is one of the old instances.
+// whole waits until both instances of a gang job (see member) are running, and neither of them is listed in old.
 func (u *user) whole(dir, name string, old ...*job.Instance) []*job.Instance {
 	u.t.Helper()
 	return u.await(name, "whole", func(s api.Status) bool {

@@ -17,7 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// Daemons store absolute paths, so their folders are always in the same place. The tests have an empty /run/netns of their own; see test/leak.
+// Daemons store absolute paths, so their folders must be in the same place in every run. The folders are under
+// /run/netns, because the tests get their own empty copy of that folder; see test/leak.
 const (
 	siteDir = "/run/netns/promises"
 	dataDir = siteDir + "/data"
@@ -42,7 +43,8 @@ type site struct {
 	jobs *cluster.Jobs
 }
 
-// TestDataFolders starts today's daemons in the folders that a stopped cluster of the release has left, after a reboot.
+// TestDataFolders starts the current daemons on data folders that were saved from an earlier release's stopped cluster.
+// To the daemons, it looks as if the machine has rebooted since then.
 func TestDataFolders(t *testing.T) {
 	t.Parallel()
 	if recorded.Recording() {
@@ -54,7 +56,7 @@ func TestDataFolders(t *testing.T) {
 		s.stop()
 		recorded.Must(t, syscall.Unmount(bootID, 0))
 		recorded.SaveFolder(t, "cluster", dataDir)
-		s.check() // the release has to pass, too
+		s.check() // the release that is being recorded must pass the check too
 		return
 	}
 	recorded.Each(t, "cluster.tar.gz", func(t *testing.T, d recorded.Data) {

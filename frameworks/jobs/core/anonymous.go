@@ -44,7 +44,7 @@ func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 		if more := volumesFor(&e.VersionOf(i).Spec, paths); len(more) > 0 {
 			c.cache.AddVolumes(e, i.Revision, more)
 		}
-		// If the instance was launched after the volumes were added, let it count as a failure, or it would be retried in a tight loop.
+		// Excuse the failure only if the launch came before the volumes were added. Otherwise, the scheduler would retry in a tight loop.
 		if !i.Launched.After(e.Amended) && !i.Dismissed {
 			i.Dismissed, i.Message = true, job.Shorten("replaced by one with a volume for the image's VOLUME "+strings.Join(paths, " and "))
 		}

@@ -229,7 +229,8 @@ func TestARestoreEndsNewerPartsBeforeItReusesTheirRoom(t *testing.T) {
 	w.wantFill(1000)
 }
 
-// Whatever happens, no GPU is overfilled, all parts run in the end, no batch job fails, and no holder is left behind.
+// Whatever happens, no GPU is overfilled, every instance with a GPU fraction eventually runs, no batch job fails,
+// and no holder task is left behind.
 func TestPartsConverge(t *testing.T) {
 	t.Parallel()
 	names := []string{"a", "b", "c"}

@@ -227,7 +227,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	c.cache.Edit(i)
 	i.ReadyEarly = i.ReadyEarly || condition&i.Unmet == job.Ready
 	c.cache.Meet(i, condition, problem == "")
-	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // don't overwrite another check's reason: the agent sends it only once
+	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // keep another failing check's message, which the agent won't resend
 		i.Message = job.Shorten(problem)
 	}
 	if fatal && !c.Transfers.Frozen(i, c.cache.Jobs[i.Job].TaskOf(i)) {
@@ -290,7 +290,7 @@ func refusalIn(s *mesos.TaskStatus) string {
 	if s.GetSource() != mesos.TaskStatus_SOURCE_AGENT || s.GetState() != mesos.TaskState_TASK_FAILED {
 		return ""
 	}
-	if reason, found := strings.CutPrefix(s.GetMessage(), refusalMark); found { // prefix only: other errors can quote the task's text
+	if reason, found := strings.CutPrefix(s.GetMessage(), refusalMark); found { // match only at the start: other errors can quote user text
 		return reason
 	}
 	return ""

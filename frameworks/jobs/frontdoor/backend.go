@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxServers limits the total number of servers in a job's backends, so that the job's entry fits into one part (see part.go).
+// maxServers limits the total number of servers in a job's backends, so that the job's HAProxy settings fit into one file (see part.go).
 const maxServers = 600
 
 var (

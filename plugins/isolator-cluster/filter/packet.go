@@ -111,8 +111,8 @@ func (p packet) matchesExtension(m *expr.Match) (matches, known bool) {
 	return false, false
 }
 
-// matchesPorts checks the packet's ports against an extension's port ranges. The last argument says that those ranges
-// are the extension's only conditions, and aren't inverted. If it's false, the result is unknown.
+// matchesPorts checks the packet's ports against an iptables extension's port ranges. Set plain if those ranges are the
+// extension's only conditions and aren't inverted. If plain is false, the result is unknown.
 func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (matches, known bool) {
 	within := destinations[0] <= p.port && p.port <= destinations[1]
 	return within && sources[0] <= ordinaryPort && ordinaryPort <= sources[1], plain && p.port != 0
@@ -120,7 +120,7 @@ func (p packet) matchesPorts(sources, destinations [2]uint16, plain bool) (match
 
 // matchesPortList evaluates a multiport extension. The info argument holds the kernel's struct xt_multiport_v1.
 func (p packet) matchesPortList(info []byte) (matches, known bool) {
-	const destinations, ports, startsRange, inverted = 1, 2, 32, 47 // the first is a value of info[0]; the rest are offsets in info
+	const destinations, ports, startsRange, inverted = 1, 2, 32, 47 // destinations is a value of info[0]; the others are offsets in info
 	if len(info) <= inverted || info[0] != destinations {
 		return false, false
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// MaxMessage is the size limit for messages from the plugin and from holders.
+// MaxMessage is the size limit for messages from the plugin and from a container's holder process.
 const MaxMessage = 16 << 20
 
 // Started is what the first process writes once the command is running and can receive signals.
@@ -20,7 +20,7 @@ type Command struct {
 	Program Program
 	Input   bool
 	Size    *isolator.Terminal // nil without a terminal
-	Groups  []uint32           // the command doesn't run if this process is in any other group
+	Groups  []uint32           // the allowed groups; if this process is in any other group, the command doesn't run
 	Dir     string             // if set, the first process changes to this directory with the user's own rights
 	InImage bool               // the runtime entered the working directory as root, so check the user's access
 
@@ -39,7 +39,7 @@ type Command struct {
 	Visit *Visit
 }
 
-// Message is any message after the initial Command. It applies to the container's command or to a visit's command.
+// Message is any message after the initial Command. It applies to the container's main command, or to an additional command (a [Visit]).
 type Message struct {
 	Visit       *Visit
 	Size        *isolator.Terminal
@@ -58,7 +58,7 @@ type Visit struct {
 	Quiet   bool // true if a check's output should be discarded
 }
 
-// Answer reports a visit's progress.
+// Answer reports that the command of a [Visit] has started, has ended, or couldn't be run.
 type Answer struct {
 	Error  string             `json:",omitempty"` // why the command wasn't run
 	Status syscall.WaitStatus `json:",omitempty"`

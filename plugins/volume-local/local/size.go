@@ -102,7 +102,7 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	}
 	if most := v.config.perUser(); most > 0 && own+to-from > most {
 		whose := "user " + user
-		if strings.HasPrefix(user, "-") { // Config.payer returns a negative number for a principal
+		if strings.HasPrefix(user, "-") { // a negative user ID stands for a principal; see Config.payer
 			whose = "the task's principal"
 		}
 		return fmt.Errorf(tooMuch, "the volumes of "+whose, (own+to-from)>>20, "max_size_per_user", most>>20, advice)
@@ -113,7 +113,7 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	return nil
 }
 
-// sizes returns the total size of all images, and of the images that a user's tasks have made.
+// sizes returns the total size of all volumes' disk images, and the total size of those that the given user's tasks created.
 func (v *Volumes) sizes(user string) (all, own int64, err error) {
 	entries, err := os.ReadDir(v.folder)
 	for _, e := range entries {

@@ -16,7 +16,7 @@ const (
 	ResultTime = 30 * time.Second
 )
 
-// Spent reports whether a job is a dispatch that has ended. Such a job runs again only on request.
+// Spent reports whether a job was dispatched from a parameterized job, and has ended. Such a job runs again only on request.
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
 // ExpireDispatches purges the team's oldest ended dispatches if there are more than KeptDispatches. Call it at the
@@ -49,7 +49,7 @@ func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 // oneOffTime is how long a one-off job is kept after it ends. The client normally purges the job at once, but may have been killed.
 const oneOffTime = 10 * time.Minute
 
-// ExpireOneOff purges a one-off job that its client failed to purge. Call it first in the job's review.
+// ExpireOneOff purges a one-off job that its client failed to purge. Call it at the start of Core.review.
 func (rs *Runs) ExpireOneOff(e *cache.Entry) {
 	if run := e.LastRun(); e.Spec().OneOff && !run.Phase.Active() && !e.Purge && rs.cache.Due(e, run.Ended.Add(oneOffTime)) {
 		e.Stopped, e.Purge = true, true

@@ -32,7 +32,7 @@ func sizeOf(fraction float64) resource.Scalar {
 	return size
 }
 
-// chooseGPU returns the index of the fullest shared GPU that has room for a part, or -1 if the part needs a new holder.
+// chooseGPU returns the index of the fullest shared GPU that has room for the task's GPU fraction, or -1 if there is none.
 func (r *Room) chooseGPU(n *Need) int {
 	best := -1
 	for at, gpu := range r.Shared {
@@ -46,10 +46,10 @@ func (r *Room) chooseGPU(n *Need) int {
 	return best
 }
 
-// NeedsHolder reports whether a task needs a part of a GPU, and fits on none of the shared GPUs.
+// NeedsHolder reports whether a task needs a fraction of a GPU but fits on no shared GPU, so a new holder task must take a whole GPU.
 func (r *Room) NeedsHolder(n *Need) bool { return n.Part > 0 && r.chooseGPU(n) < 0 }
 
-// Cost returns what a task would take from the room's Amounts. That includes a new holder, if the task needs one.
+// Cost returns what a task would take from r.Amounts. If the task needs a new shared GPU, the cost includes that GPU's holder task.
 func (r *Room) Cost(n *Need) Amounts {
 	if r.NeedsHolder(n) {
 		return n.Amounts.Plus(HolderAmounts())
@@ -68,7 +68,7 @@ func (r *Room) PartFor(n *Need, id string) job.GPUPart {
 	return job.GPUPart{Holder: job.NewHolderID(id), Fraction: n.Part.Float()}
 }
 
-// TakePart subtracts a part from its shared GPU. For the GPU's first part, it also subtracts the holder's resources.
+// TakePart subtracts a GPU fraction from its shared GPU. If that GPU isn't shared yet, it also subtracts the new holder task's resources.
 func (r *Room) TakePart(p job.GPUPart) {
 	if p.Holder == "" {
 		return

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// requestPatience is how long the team waits for the allocator to reclaim something. After that, the team halves a
-	// divisible request, because the allocator reclaims nothing unless all the requested instances would fit. Other
-	// teams' tasks can be in the way, since the allocator can stop only tasks that are borrowing.
+	// requestPatience is how long the team waits for the allocator to reclaim something. The allocator reclaims nothing unless all
+	// the requested instances would then fit. It can stop only tasks that are borrowing, so other tasks may be in the way.
+	// So after this wait, the team asks for half as many instances, if they can start without the rest.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
@@ -144,8 +144,8 @@ func (r *request) gang() *cache.Entry {
 	return r.jobs[0]
 }
 
-// gathers reports whether a gang should hold its offers in case more are on their way. Gathering begins when one instance
-// fits in an offer, and lasts for gatherTime. A gang that is known to have room holds its offers in placeGang instead.
+// gathers reports whether a gang should hold its offers because more may be on their way. The wait starts when an offer has room for
+// one instance, and lasts for gatherTime. If the whole gang is already known to fit, placeGang holds the offers instead.
 func (q *Queue) gathers(e *cache.Entry) bool {
 	d := firstDemand(e)
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts
@@ -156,7 +156,7 @@ func (q *Queue) gathers(e *cache.Entry) bool {
 	switch {
 	case q.status.Refused:
 		q.gatherUntil = time.Time{}
-	case d.Admissibility == placement.LacksOffers: // don't reset gatherUntil, or gathering and holding could alternate forever
+	case d.Admissibility == placement.LacksOffers: // keep gatherUntil, or gathers and placeGang could take turns holding offers forever
 		return false
 	case q.gatherUntil.IsZero():
 		if slices.ContainsFunc(q.offers, func(s *placement.Site) bool { return len(s.Launches) == 0 && s.Room.Amounts.Covers(need) }) {

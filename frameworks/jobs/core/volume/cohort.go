@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxCohort limits how many jobs a cohort can have, because cohortOf runs again for each of the cohort's waiting jobs.
+// maxCohort limits the size of a cohort (jobs that share local volumes), because cohortOf runs again for each waiting job in it.
 const maxCohort = 64
 
 // maxAmount caps each job's need, so that a cohort's total can't overflow. It's more than any agent has.
@@ -89,7 +89,7 @@ func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	switch len(found) {
 	case 0:
 		claims[first].suitable = vs.suitableFor(cohort)
-	case 1: // join the cohort's only machine; a cohort that already spans several machines doesn't have to stay together
+	case 1: // use the machine of the jobs that share volumes with this one; if they're already on several machines, any machine will do
 		claims[first].Found = found
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 )
 
-// These methods return findings for steps that a firewall can block. The findings have no Fix command. The network plugin already
-// suggests a command for each firewall that it can read, and any other firewall is outside these machines, where no command can help.
+// These methods return findings for checks that a firewall can block. The findings have no Fix command, because the network plugin
+// already suggests one for each firewall that it can read. Any other firewall is outside the cluster's machines, so no command would help.
 
 func (c *containerTrial) namesFailure(problem string) Finding {
 	host, port, _ := net.SplitHostPort(c.api.address)

@@ -19,7 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// expect checks that there is one problem, described as "STATE: part of the detail $ part of the fix", or none if want is empty.
+// expect checks that the findings have exactly one problem, or none if want is empty. The format of want is
+// "STATE: DETAIL $ FIX", where DETAIL and FIX are substrings of the problem's Detail and Fix.
 func expect(t *testing.T, want string, found ...[]Finding) {
 	t.Helper()
 	problems := slices.DeleteFunc(slices.Concat(found...), func(f Finding) bool { return f.State == OK })

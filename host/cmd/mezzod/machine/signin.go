@@ -23,7 +23,7 @@ func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
 	if !isRoot() || caller == "root" || inRootsFolder {
 		caller = ""
 	}
-	if caller == "" || ownsLogins() { // skip root's login under `sudo -E`, which would write it to the invoking user's home
+	if caller == "" || ownsLogins() { // under `sudo -E`, skip root's login, because it would be saved in the invoking user's home
 		m.reportSignIn("you", m.saveLogin(r, name, secret))
 	}
 	if caller != "" {

@@ -26,7 +26,7 @@ func freeSpace(dir string) (bytes, inodes uint64, ok bool) {
 	return free, math.MaxUint64, total > 0
 }
 
-// checkWritable returns nil: Windows takes a failing disk offline, which stops the agent.
+// checkWritable returns nil. No check is needed, because Windows takes a failing disk offline, and that stops the agent.
 func checkWritable(string) error { return nil }
 
 func totalDisk(dir string) uint64 {

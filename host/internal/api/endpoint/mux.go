@@ -156,7 +156,7 @@ func forbiddenText(err error) string {
 	return ""
 }
 
-// isPlain reports whether a request's route has no Class function. AllowHalfClose assumes that such a request isn't a stream.
+// isPlain tells AllowHalfClose whether a request is known not to be a stream. It assumes so if the route has no Class function.
 func (m *Mux) isPlain(r *http.Request) bool {
 	route, _ := m.find(r.URL.Path)
 	return route.Class == nil
@@ -174,7 +174,7 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 	case origin.Foreign(w, r):
 		return route, who, Errorf(http.StatusForbidden, origin.Refusal)
 	}
-	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // Strangers is the class until authentication
+	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // the caller isn't authenticated yet
 	if err != nil {
 		return route, who, err
 	}

@@ -89,7 +89,7 @@ func (p *entitlement[C]) at(name int, level float64) int64 {
 	return max(p.least.Get(name), int64(math.Round(min(level*p.weight, float64(p.most.Get(name))))))
 }
 
-// level uses bisection to find the largest amount per unit of weight at which the children's shares fit into the given total.
+// level uses bisection to find how much of a resource each unit of weight can get, so that the children's shares total at most amount.
 func (p *entitlement[C]) level(name int, amount int64) float64 {
 	var low, high float64
 	for _, k := range p.kids {
@@ -160,9 +160,9 @@ func (t *Tree[C]) restorePast(n *Node[C], role string) {
 // leastDiscount is the smallest factor that discountPast applies to a weight, so past use never takes away a role's whole fair share.
 const leastDiscount = 1.0 / 64
 
-// discountPast lowers the weights of siblings with high past use. Past use already moves a role back in the order of offers,
-// but without this discount, a role could avoid that penalty by sending requests. As in Slurm, the factor is 2^(-use/w), where
-// w is the role's fraction of the siblings' total weight. So if a role's past use equals that fraction, its weight is halved.
+// discountPast lowers the weights of sibling roles with high past use. Such a role already gets its offers later, but without this
+// discount, it could avoid that penalty by sending requests. As in Slurm, the weight is multiplied by 2^(-use/w), where w is the
+// role's fraction of the siblings' total weight. So if the role's past use equals w, its weight is halved.
 func (t *Tree[C]) discountPast(siblings []*entitlement[C]) {
 	sum := 0.0
 	for _, p := range siblings {

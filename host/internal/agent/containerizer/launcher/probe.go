@@ -112,7 +112,7 @@ func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.N
 	return netip.AddrPortFrom(ip, p.Port).String()
 }
 
-// lookupTimeout is short, so that most of answerPatience is left for the probe itself.
+// lookupTimeout limits the DNS lookup before a probe. It's short, so that the lookup uses little of the extra time (answerPatience).
 const lookupTimeout = 2 * time.Second
 
 // taskAddress returns the address at which clients reach a container: its address in its first network, or the agent's address
@@ -176,7 +176,7 @@ const ptrace = 1 << 19
 
 // traces reports whether the container could use ptrace to take over processes with more rights than its own.
 func (m *merged) traces(c *capabilitySets) bool {
-	// In an image, root can gain capabilities by setting them on a program's file. So can other users, if setuid programs work.
+	// In an image, root can gain capabilities by setting file capabilities on a program. So can other users, if setuid programs work.
 	ownsPrograms := (m.owner == nil || m.trust != containerizer.AsUser) && len(m.RootFS) > 0
 	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
