@@ -90,18 +90,18 @@ func (s *Store) newView(container, destination string, i *Image) (folder string,
 	return folder, os.WriteFile(filepath.Join(folder, usedName), text, 0o600)
 }
 
-// usedName is the file in a view's folder that names the view's image. It needs no fsync, because no container survives a reboot.
+// usedName is the file that records which image a container's mount uses. It needs no fsync, because no container survives a reboot.
 const usedName = "image.json"
 
-// Hold keeps images from being evicted until the container is removed. Recover finds a container's images through the
-// image.json files in its views, so call Hold for a container that lacks those files.
+// Hold keeps images from being evicted until the container is removed. Recover does the same for the images named in
+// the container's image.json files, so call Hold for a container that lacks those files.
 func (s *Store) Hold(container string, images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users[container] = append(s.users[container], images...)
 }
 
-// Recover keeps known containers' images from being evicted, and discards other containers' views. If it fails, don't remove any images.
+// Recover protects the images of known containers from eviction, and deletes other containers' files. If it fails, don't remove any images.
 func (s *Store) Recover(known func(container string) bool) error {
 	root := filepath.Join(s.config.Folder, containersFolder)
 	entries, err := os.ReadDir(root)

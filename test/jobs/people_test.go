@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// awaitLog waits until somebody can read a text in the log of a job's task, and returns the task's ID.
+// awaitLog waits until the given user sees text in the log of one of the job's tasks. It returns that task's ID.
 func (s *sharedSite) awaitLog(who, job, text string) (task string) {
 	s.T.Helper()
 	cluster.Eventually(s.T, who+" reads the log of "+job, func() error {
@@ -51,7 +51,7 @@ func TestWhatATeamsPeopleMayDo(t *testing.T) {
 		}`, name))
 	}
 
-	// A deployer follows its deployment to the end, and can do little else.
+	// A deployer can run its own job and watch the deployment finish, but can do little else.
 	says(t, s.as("ci", "job", "run", job("site")), 0)
 	says(t, s.as("ci", "job", "run", job("payroll")), 1, "don't let ci")
 	says(t, s.as("ci", "job", "stop", "site"), 1, "don't let ci")

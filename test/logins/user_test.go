@@ -99,7 +99,8 @@ func ownSecret(t *testing.T, c *cluster.Cluster, alice cluster.Login) {
 	}
 }
 
-// The removed user sends no request between the removal and the outage, so the scheduler and the agent must find out by themselves.
+// A user is removed, and then the leading master hangs. The user sends no request in between, so the scheduler and the
+// agent must learn of the removal on their own.
 func TestRemovedUserStaysOut(t *testing.T) {
 	t.Parallel()
 	site := movingSite(t)

@@ -14,8 +14,8 @@ traces='ip -o link | grep -o " mz[^:@]*"; ip route | grep "proto 77"; nft list t
 	ip route show table local | grep 169.254; grep -v 0 /proc/sys/net/ipv4/conf/*/forwarding; true'
 `
 
-// A job with an image gets the network in the built-in cluster, whose range avoids the machine's routes. The network
-// survives a kill, and nothing is left of it after Ctrl-C.
+// In the built-in cluster, a job with an image is on the "cluster" network by default. The network's address range avoids
+// the machine's routes. The network survives a SIGKILL of `mezzo local`, and Ctrl-C removes it completely.
 func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, networkTraces+`
@@ -40,7 +40,8 @@ func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 		`^default: \["cluster"\]$`, `^10\.48\.\d+\.\d+$`, `^hello from a job$`, `^running: mzc.*10\.48\.0\.0/12.*table`, `^stopped: \.$`)
 }
 
-// init chooses a free range, and refuses a bad one. Other masters take the cluster's range. Machines that lack something still join.
+// `mezzo cluster init` chooses a free address range, and rejects a bad one. Masters that join later use the same range.
+// A machine without WireGuard or root access can still join the cluster.
 func TestMachinesGetTheNetwork(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), networkTraces+`
 		for n in 1 2 3 4; do power_on $n; done

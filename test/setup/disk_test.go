@@ -25,7 +25,7 @@ free_mb() { on 1 df -m --output=avail /var/lib | tail -1; }
 bystanders() { on 1 pgrep -f '^sleep 100[0-9]$|mezzod (master|agent)|mezzo-jobs' | xargs; }
 `
 
-// A team fills the disk of the master and the job scheduler in several ways. Only the task that does so is ended.
+// A team tries several ways to fill the disk that the master and the job scheduler use. Only the offending task is killed.
 func TestTeamFillsTheDisk(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunLocal(t, nil, diskPrelude+`
 		service lab within 'disk = 120

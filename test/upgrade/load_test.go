@@ -48,7 +48,7 @@ func startLoad(s *site, image string) *load {
 	return l
 }
 
-// teamRun returns the arguments with which the team runs a line of shell.
+// teamRun returns the `mezzo` arguments that run a shell command in the team's role.
 func teamRun(line string, flags ...string) []string {
 	return append(append([]string{"run", "--role", "eng/web", "--user", "nobody"}, flags...), "--", line)
 }

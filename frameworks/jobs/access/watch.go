@@ -21,8 +21,8 @@ const (
 type Watch struct {
 	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
-	// state is the state that was checked last, and checked is the time of the last full check. If checks need a call
-	// to the master, versions remembers which job versions have been checked since the last full check.
+	// state is the last state whose jobs were checked for visibility, and checked is when all jobs were last rechecked.
+	// If a check needs a call to the master, versions holds the job versions checked since then, to avoid repeating the call.
 	state    weak.Pointer[job.State]
 	checked  time.Time
 	versions map[weak.Pointer[job.Version]]bool

@@ -66,8 +66,8 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 	return nil
 }
 
-// seenWhole returns the teams in which the policies let the caller view any job, whatever its name. It must ignore a team's actual
-// jobs. Otherwise, a team could create a job that someone may view, and chooseTeam would send that person's requests to the team.
+// seenWhole returns the teams whose jobs the caller may view regardless of job name. It must ignore which jobs actually exist.
+// Otherwise, a team could create a job that someone may view, and chooseTeam would send that person's requests to the team.
 func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
 	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
 	if err != nil {
@@ -107,7 +107,8 @@ func (s *Server) notAMember(who access.Caller, name string) string {
 	return fmt.Sprintf("%s isn't a member of %s%s", who.Name(), which, where)
 }
 
-// payer returns the name that admission control charges for a request. Only members and load balancers may use up a team's share.
+// payer returns the name that admission control charges for a request. A caller with no Membership in the team is
+// charged separately, as a guest, so that outsiders can't use up the team's share.
 func payer(who access.Caller, s access.Standing, t *Team) string {
 	if s.Membership != "" {
 		return t.Name
@@ -115,5 +116,4 @@ func payer(who access.Caller, s access.Standing, t *Team) string {
 	return guest(who)
 }
 
-// guest returns the principal that admission control charges for a non-member's request.
 func guest(who access.Caller) string { return "(guest) " + who.Principal }

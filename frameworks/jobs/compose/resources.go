@@ -80,7 +80,7 @@ func (s *service) memory(r *types.Resources) {
 	}
 }
 
-// noteFixedMemory adds a note about Options.FixedMemory. The text names no service, so it appears only once per project.
+// noteFixedMemory adds a note about Options.FixedMemory. The note is the same for all services, so it appears only once per project.
 func (s *service) noteFixedMemory() {
 	s.inform(key{"services"}, "each service reserves its whole mem_limit, by default %d MB, because your team's limits don't include mem",
 		defaultFixedMemory)

@@ -38,8 +38,8 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if that's the team's default. An app or pod is
-// skipped if it names a network or already runs outside "cluster". The network mode doesn't change, so ports keep their meaning.
+// applyDefaultNetwork puts the apps and pods in ch on the "cluster" network, if that's the team's default. It skips any that
+// specify a network or already run outside "cluster". The network mode doesn't change, so ports keep their meaning.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return

@@ -25,7 +25,6 @@ type podTranslation struct {
 // maxContainers limits a pod's containers, to bound the work that is done before the job is validated.
 const maxContainers = 32
 
-// validName matches the names of containers, endpoints and volumes.
 var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 func (d *definition) podSpec(role string) (job.Spec, error) {

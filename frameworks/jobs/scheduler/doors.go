@@ -168,7 +168,6 @@ func (t task) doorLabels() map[string]string {
 	return labels
 }
 
-// doorForwards returns the port mappings from the machine to a front door's container.
 func doorForwards(d *job.FrontDoor) (all []clusternet.Forward) {
 	forward := func(outer, inner int) {
 		//nolint:gosec // Normalize has checked the ports

@@ -18,8 +18,8 @@ func (leisurely) Authorize(context.Context, authorizer.Request) (authorizer.Answ
 	return authorizer.Answer{Decisions: []authorizer.Decision{{Allowed: true}}}, nil
 }
 
-// A question from another daemon holds one of the tunnel's few slots until it's answered. A principal must not be able to
-// delay the answer by queueing other requests.
+// Another daemon can have only a few authorization questions pending at once, and all principals share that limit. So a
+// principal must not be able to delay an answer by queueing other requests.
 func TestQuestionsGoAheadOfWaitingRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -18,7 +18,7 @@ type lastGood struct {
 	schema  *pluginv1.Block
 }
 
-// keptProgram holds the program that a new process runs, until Plugin.keep records it as the last good one or the process ends.
+// keptProgram holds on to a new process's executable until the process ends or Plugin.keep records the executable as the last good one.
 type keptProgram struct{ atomic.Pointer[process.Kept] }
 
 func (k *keptProgram) release() {

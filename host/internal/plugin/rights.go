@@ -21,7 +21,7 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
-// SendEntriesTo sends the document writes of the agent's plugins to w. Use it if the agent shares Options.Documents with a master.
+// SendEntriesTo makes the agent's plugins write their documents through w. Use it if the agent shares Options.Documents with a master.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
 // sharing holds a daemon's rights to the shared documents, and notifies waiters when the rights or the set of readers change.
@@ -50,7 +50,7 @@ func (s *sharing) change(edit func(*document.Rights)) {
 // announce wakes the goroutines that wait on the channel from s.next, to tell them that a plugin has a new process.
 func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
 
-// rightsOf returns the rights of a kind of plugin. If a master and an agent share the host, their plugins have different rights.
+// rightsOf returns the rights of a kind of plugin. Master plugins and agent plugins have different rights, even if they share one Host.
 func (s *sharing) rightsOf(k kind.Kind) (r document.Rights) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

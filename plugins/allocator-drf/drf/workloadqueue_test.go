@@ -24,8 +24,8 @@ type trainingQueue struct {
 
 	future, jobs []*trainingJob // in the order of submission
 	requested    []*trainingJob
-	since        time.Time // when the request last changed, or when resources were last being taken back for it
-	most         int       // limits the jobs per request after a larger request got nothing; 0 means no limit
+	since        time.Time // when the request last changed, or when the allocator was last preempting tasks for it
+	most         int       // the maximum number of jobs per request, set when a larger request stalls; 0 means no limit
 }
 
 func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueue {
@@ -53,7 +53,8 @@ func (q *trainingQueue) refresh() {
 	q.startPatience()
 }
 
-// startPatience makes a job start waiting for a better offer when an agent first has room for it. It revives offers when a wait is over.
+// startPatience starts a timer for each queued single-task job, as soon as some agent has room for the job. Until the
+// timer expires, the job may skip offers to wait for a better agent. Offers are revived when a timer starts or expires.
 func (q *trainingQueue) startPatience() {
 	used := map[string]int{}
 	for _, t := range q.w.tasks {
@@ -234,7 +235,8 @@ func (q *trainingQueue) wanted() (jobs []*trainingJob) {
 	return jobs
 }
 
-// request tells the allocator what the team is waiting for. It halves the request if nothing has been taken back for it in 4 seconds.
+// request tells the allocator what the team is waiting for. If the allocator goes 4 seconds without preempting tasks
+// for the request, the team asks for half as many jobs.
 func (q *trainingQueue) request() {
 	takingBack := func(o *preemption.Owner) bool { return o.Client.Role == q.team.ID && !o.Until.IsZero() }
 	if slices.ContainsFunc(q.w.a.preemptor.Owners, takingBack) {

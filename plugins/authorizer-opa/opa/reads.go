@@ -17,12 +17,13 @@ type needs struct {
 	// clock is set if the rules read the time. If they call any other nondeterministic function, outside holds its name.
 	clock   bool
 	outside string
-	// conflicts is set if a rule might produce two values for one object. That's an error in Rego, but a predicate would hide it.
+	// conflicts is set if a rule might produce two values for one object. Rego reports that as an error, but the
+	// predicate that we derive from partial evaluation would not.
 	conflicts bool
 }
 
 func (p *policy) needsOf(action authorizer.Action) (n needs) {
-	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // skip nothing if `with` might change the action
+	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // skip nothing if Rego's `with` might change the action
 	all := reachable(p.compiler, entryRules(p.compiler, p.entry), skip)
 	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {
 		n.input = append(n.input, "object.method")

@@ -46,7 +46,8 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	rest := l.Plan.Note
 	l.Plan.Note = ""
 	message := initproto.AppendPlan(nil, l.Plan)
-	// A host from another release may not understand the plan. So a host parses the plan itself only if this runtime started that host.
+	// The host (the root container's mezzo-init) may be from another release, and not understand the launch plan.
+	// So it parses the plan itself only if this runtime started it.
 	if root.Own() && closesRanges() && isSimple(l) && len(message) <= maxForked {
 		request.Program, rest, message = "", string(message)+rest, nil
 		// Processes that share memory also share their oom_score_adj, and the kernel kills them together. So only let a
@@ -74,7 +75,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	return &guest{system: s, c: l.Container, command: p}, ours, nil
 }
 
-// maxForked limits the size of a plan that the host parses itself, because the root container may have little memory.
+// maxForked is the largest launch plan that the root container's mezzo-init parses itself, since that container may have little memory.
 const maxForked = 64 << 10
 
 // closesRanges reports whether the kernel has close_range, which came with Linux 5.9.
@@ -201,7 +202,7 @@ func (g *guest) Wait(ctx context.Context) error {
 	}
 	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: time.Second / 4}
 	for begun, killed := time.Now(), false; g.unrecorded() && time.Since(begun) < initclient.KillPatience; {
-		// Once the command is reaped, its remaining processes get a grace period. Wait that out, unless the container is killed.
+		// Once the command is reaped, its remaining processes get a grace period. Wait for it to end, unless the container is killed.
 		if s, _ := initclient.ReadStatus(g.c.Status); s.Reaped && !killed {
 			select {
 			case <-g.c.Killed:

@@ -21,7 +21,8 @@ type Rule struct {
 	broken string
 }
 
-// RulesOf returns a job's constraints plus the implied ones. A job avoids Windows and remote regions unless it constrains "os" or "region".
+// RulesOf returns a job's constraints plus the implied ones. For example, a job avoids Windows unless it has a
+// constraint on "os", and avoids remote regions unless it has a constraint on "region".
 func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	rules := fl.patterns.compile(s.Constraints)
 	home := Rule{Constraint: job.Constraint{Attribute: "region", Is: fl.region}, optional: true, broken: "in another region"}
@@ -86,13 +87,13 @@ func Mismatch(rules []Rule, a *Agent) string {
 }
 
 const (
-	// stepsPerChange converts regexp matching steps to Budget units: this many steps take as long as one change to an instance.
+	// stepsPerChange is how many regexp matching steps cost one unit of Budget. A unit is the time it takes to change one instance.
 	stepsPerChange = 10_000
 	// quickMatch is the threshold for caching. A match's result is cached only if the match may take more steps than this.
 	quickMatch = 1000
 	// maxRemembered limits the size of the pattern cache, in bytes.
 	maxRemembered = 16 << 20
-	// MaxPlanned limits the size of a plan's pattern cache between jobs, in bytes. It's small because a plan tries each job only once.
+	// MaxPlanned is how many bytes of the pattern cache a plan keeps from one job to the next. It's small, since each job is tried once.
 	MaxPlanned = 2 << 20
 )
 
@@ -121,7 +122,7 @@ func (p *patterns) get(c job.Constraint) *pattern {
 	text := c.Like + c.Unlike
 	p.trim(maxRemembered)
 	if p.byText[text] == nil {
-		// Estimate the regexp's size. Its character classes retain all the parser's memory for them, which grows with PatternCost.
+		// Estimate the regexp's size. It keeps all the memory that was allocated to parse its character classes, which grows with PatternCost.
 		const stepSize, leastTables, bytesPerCost = 64, 96 << 10, 8
 		tables := max(leastTables, bytesPerCost*c.PatternCost())
 		compiled, steps, _ := c.Pattern()

@@ -49,7 +49,7 @@ func Backup(ctx context.Context, c *client.Client, path string) (Saved, error) {
 	return saved, atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// createPartial returns a new, locked temporary file next to path. It removes the temporary files that killed commands left behind.
+// createPartial returns a new, locked temporary file next to path. It also removes any such files left over from interrupted backups.
 func createPartial(path string) (*os.File, error) {
 	dir, prefix := filepath.Dir(path), "."+filepath.Base(path)+".partial-"
 	entries, _ := os.ReadDir(dir) // if the folder is unusable, CreateTemp below reports the error

@@ -204,7 +204,7 @@ func (m *Machine) deregister(ctx context.Context, r *record) error {
 	return removeMaster(ctx, c, r.at(raftPort))
 }
 
-// clear stops the daemons of a machine that has left, removes its network, and sets its files aside. It removes the record last.
+// clear stops the daemons of a machine that has left, removes its network, and sets its files aside. It removes machine.json last.
 func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	if err := stopAll(ctx, m.services); err != nil {
 		return Departure{}, err

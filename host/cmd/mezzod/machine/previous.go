@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// asideMark is the name prefix of the folders that setAside creates.
 const asideMark = "old-"
 
 // isShipped reports whether a configuration file is unchanged since a package installed it. The files of earlier
@@ -161,7 +160,7 @@ func setAside(paths ...string) (folders []string, _ error) {
 			folder = filepath.Join(path, name)
 			err = moveContent(folder, path)
 		}
-		if err == nil { // sync, or a power loss could undo the move but not the removal of machine.json, which may be on another disk
+		if err == nil { // sync, or a power loss could leave the data unmoved but machine.json (possibly on another disk) already deleted
 			err = errors.Join(atomicfile.SyncDir(folder), atomicfile.SyncDir(filepath.Dir(folder)))
 		}
 		if err != nil {

@@ -35,7 +35,7 @@ func (i *Isolator) OpenImages(ctx context.Context, r contract.OpenImagesRequest,
 	return i.wrapImages("OpenImages", err)
 }
 
-// PrepareImage makes a container's view of an image. It has no timeout, and fails at once if the plugin is down.
+// PrepareImage prepares a container's private mount of an image. It has no timeout, and fails at once if the plugin is down.
 func (i *Isolator) PrepareImage(ctx context.Context, r contract.PrepareImageRequest, progress func(string)) (contract.PreparedImage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -58,7 +58,7 @@ func (i *Isolator) PrepareImage(ctx context.Context, r contract.PrepareImageRequ
 	return contract.PreparedImage{}, i.wrapImages("PrepareImage", err)
 }
 
-// ReleaseImages removes a container's views of images.
+// ReleaseImages removes the files that PrepareImage set up for a container.
 func (i *Isolator) ReleaseImages(ctx context.Context, r contract.ReleaseImagesRequest) error {
 	_, err := i.runtime.ReleaseImages(ctx, isolatorconv.ReleaseImagesRequestToProto(operation(), r))
 	return i.wrap(err)

@@ -11,9 +11,9 @@ import (
 // for the allocation interval. Otherwise, idle frameworks would pass every agent around as fast as they can answer.
 
 const (
-	// PromptInterval is the minimum time between cycles for prompt offers, so that tasks that end together result in one offer.
+	// PromptInterval is the minimum time between the early cycles that reoffer freed resources. Tasks that end together yield one offer.
 	PromptInterval = 10 * time.Millisecond
-	// PromptDeclines is how many clients may decline an agent's prompt offers before the agent has to wait for the allocation interval.
+	// PromptDeclines is how many clients may decline an agent's freed resources before the next offer waits for the allocation interval.
 	PromptDeclines = 3
 	// maxRemembered limits the length of Use.offers.
 	maxRemembered = 8
@@ -73,7 +73,7 @@ func (st *State) MarkAll() {
 	}
 }
 
-// Hold records that a quota is holding back some of the agent's resources, so that ReleaseHeld can mark the agent later.
+// Hold records that a quota is holding back some of the agent's resources. After ReleaseHeld, the next cycle looks at the agent again.
 func (st *State) Hold(ag *Agent) {
 	if !ag.Held {
 		ag.Held = true

@@ -9,9 +9,9 @@ import (
 
 // packGPUs reorders the agents that have free GPUs. The cycle's other agents keep their places.
 //
-// While a GPU guarantee is unmet, only some free GPUs can go into ordinary offers, and those come from the first agents
-// in the cycle. So the agents that are best for ordinary tasks go first, until their GPUs cover the ordinary offers.
-// The remaining agents follow in the opposite order, which puts the best ones for loans next.
+// While a GPU guarantee is unmet, only some free GPUs can go into ordinary offers; the rest can only be lent. Ordinary offers
+// take their GPUs from the first agents in the cycle. So the agents that are best for ordinary tasks go first, until their GPUs
+// cover those offers. The remaining agents follow in reverse order, which puts the best agents for lending next.
 func (o *Offerer) packGPUs(agents []*cluster.Agent) {
 	gpus, known := o.cluster.Names.Index["gpus"]
 	if !known || o.cluster.Quotas.Required.Get(gpus) == 0 {
@@ -37,8 +37,8 @@ func (o *Offerer) packGPUs(agents []*cluster.Agent) {
 	}
 }
 
-// ordinaryRoom estimates how much of a resource can go into ordinary offers. That's the amount that no guarantee needs,
-// plus the unmet guarantees of the roles that want offers.
+// ordinaryRoom estimates how much of a resource can be offered outright, rather than lent. That's the amount that no
+// guarantee needs, plus the unmet guarantees of the roles that want offers.
 func (o *Offerer) ordinaryRoom(name int) int64 {
 	room, counted := max(o.cluster.Quotas.Surplus(name), 0), make(map[*quota.Role]bool)
 	o.cluster.Tree.Walk(o.cluster.Tree.Root, o.cluster.BelowGuarantee, func(c *cluster.Client) bool {

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// copier returns the plugin's VolumeCopier, or nil if it can't copy volumes. A plugin that can copy volumes also checks their IDs.
+// copier returns the plugin's VolumeCopier, or nil if it has none. A plugin that has one also checks volume IDs in mount requests.
 func (p *volumePlugin) copier() containerizer.VolumeCopier {
 	if c, ok := p.Volumes.(containerizer.VolumeCopier); ok && c.Copies() {
 		return c
