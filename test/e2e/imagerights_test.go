@@ -49,7 +49,7 @@ func TestUnconfinedTaskMakesItsOwnSandbox(t *testing.T) {
 	}
 }
 
-// Other runtimes get the image's user, too. They have no user namespaces, so a team that needs one can't use them.
+// runc and crun also run a task as the image's user. They don't set up user namespaces, so they can't run a task that needs one.
 func TestRuntimesUseTheImagesUser(t *testing.T) {
 	t.Parallel()
 	image := push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}, User: "app"},

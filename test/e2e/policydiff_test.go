@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The commands of docs/change-policy.md run on a cluster with the settings that it shows.
+// This test runs the commands in docs/change-policy.md, on a cluster that uses the settings from that page.
 func TestChangePolicyGuide(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/change-policy.md"))
@@ -33,7 +33,7 @@ func TestChangePolicyGuide(t *testing.T) {
 	}
 	cluster.Write(t, c.Dir, "master.hcl", strings.Replace(c.MasterConfig(), "    policies =", strings.Join(blocks["hcl"], "")+"shared = true\npolicies =", 1))
 	cluster.Write(t, c.Site.Policies, "logs.rego", "package mezzo.authz\n"+`allow if { input.action == "access_mesos_log"; input.subject.principal == "logs" }`)
-	c.Start() // without the shadow policies' folder
+	c.Start() // the master must start even though the shadow_policies folder doesn't exist yet
 	env := []string{"MEZZO_PRINCIPAL=operator", "MEZZO_SECRET_FILE=" + cluster.Write(t, dir, "secret", admin.Secret)}
 	saysAll(t, c.Mezzo("policy", "push", "--yes", c.Site.Policies), 0, "in force on 1 master")
 	awaitLog := func(read func() string, want string) {

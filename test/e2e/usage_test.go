@@ -102,7 +102,8 @@ func TestUsageWithTenLeadersKilled(t *testing.T) {
 	f.compare(c, 1)
 }
 
-// One agent is frozen from the third kill until after the seventh, so several leaders die while they wait for it.
+// The test kills the master ten times. One agent is frozen from the third kill until after the seventh, so several
+// leaders die while they wait for that agent to reconnect.
 func TestUsageWithAgentsStillReturning(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{Agents: 3, Allocator: recordUsage})
@@ -122,5 +123,5 @@ func TestUsageWithAgentsStillReturning(t *testing.T) {
 		}
 	}
 	c.Wait()
-	f.compare(c, 2) // while the agent is away, a brief task can be charged for the time of an earlier one
+	f.compare(c, 2) // allow 2%: while the agent is away, a brief task can also be charged for time that an earlier task used
 }

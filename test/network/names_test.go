@@ -194,7 +194,7 @@ func TestNamesInOtherRuntimes(t *testing.T) {
 		stop`)
 }
 
-// An agent that offers port 53 keeps it free for a DNS server. Tasks with their own network still resolve jobs.
+// If an agent offers port 53, it leaves that port free for a DNS server. Tasks with their own network can still resolve job names.
 func TestNamesBesideADNSServer(t *testing.T) {
 	lan.RunLocal(t, nil, namesPrelude+`
 		kill $pid
@@ -219,8 +219,8 @@ func TestNamesBesideADNSServer(t *testing.T) {
 		stop`)
 }
 
-// Job names resolve even while nscd is running, although nscd itself would query the machine's DNS servers. Long answers
-// need TCP. Here the scheduler serves its API and DNS at the same address, so they share a TCP port.
+// Job names resolve even while nscd is running, although nscd itself would query the machine's DNS servers. The test also
+// covers long DNS answers, which need TCP. Here the scheduler serves its API and DNS on the same TCP port.
 func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -247,8 +247,8 @@ func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 		stop`, `^nobody$`)
 }
 
-// With the shipped configuration of the scheduler, tasks on another machine resolve names, even from a network that has no route.
-// A team without dns = true shows its names only to its own tasks.
+// With the scheduler's shipped configuration, tasks on another machine can resolve job names, even on a network without a default route.
+// Unless a team sets dns = true, only its own tasks can resolve its names.
 func TestNamesAcrossMachines(t *testing.T) {
 	lan.RunLocal(t, nil, fmt.Sprintf("configs=%q", filepath.Join(cluster.Suite.Root, "configs"))+namesPrelude+`
 		ip netns add other

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
 
-// rayPrelude has the team red use Ray from outside the cluster. Each task of hold.py adds its worker's ID to the file
-// gate/NAME, and then waits for gate/NAME.open. So the script decides how long a worker is busy.
+// rayPrelude sets up team "red" to use Ray from outside the cluster. Each task of hold.py adds its worker's ID to the file
+// gate/NAME, and then waits for gate/NAME.open to exist. That lets the test script decide how long a worker is busy.
 const rayPrelude = `
 red() { as red-dev "$@"; }
 export RAY_AUTH_MODE=token RAY_AUTH_TOKEN=$(cat /proc/sys/kernel/random/uuid) HOME=$PWD
@@ -68,7 +68,7 @@ kill_raylet() {
 explain() { grep -h "Check failed" log-*; red job status ray/; red logs --both -n 15 ray/head; workers False; }
 `
 
-// A client that reaches only the master submits a job.
+// A client can submit a Ray job through the master, even if it can't connect to Ray directly.
 func TestRayThroughMaster(t *testing.T) {
 	runPool(t, t.TempDir(), "", rayPrelude+`
 		install_ray
@@ -124,7 +124,8 @@ func TestRay(t *testing.T) {
 		`^head: .*Mezzo`, `counter packets 0 `)
 }
 
-// Workers borrow. The idle one is taken back first, and the busy one finishes its task.
+// Workers run on CPUs borrowed from another team. When that team needs them back, the idle worker is stopped first, and
+// the busy worker gets to finish its task.
 func TestRayBorrows(t *testing.T) {
 	runPool(t, t.TempDir(), "--resources cpus:2", rayPrelude+`
 		as admin quota set blue --guarantee cpus:3 --lend cpus:3 --notice 1m >/dev/null
@@ -153,7 +154,7 @@ func TestRayBorrows(t *testing.T) {
 		`^result A B$`, `^b ran 1 time$`, `state_message: .*SIGTERM; draining`)
 }
 
-// A worker's GPU is Ray's. A head that restarts stops the old workers, and a head that is stopped leaves none.
+// Ray tasks can use a worker's GPU. When Ray's head node restarts, it stops the old workers. Stopping the head stops all workers too.
 func TestRayGPUsAndHead(t *testing.T) {
 	driver := nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"}, nvml.GPU{UUID: "GPU-bbbb", Minor: 1})
 	shared := t.TempDir()

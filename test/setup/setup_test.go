@@ -252,7 +252,8 @@ func TestClusterKilledHalfway(t *testing.T) {
 		`2 of 2 healthy`, `10.7.0.2:5056 +(follower|leader)`, `^it works$`)
 }
 
-// Under sudo, the user who has typed init is signed in, with files of their own. Users without root can run a machine in a folder.
+// Running `mezzo cluster init` under sudo also signs in the user who ran sudo, and that user owns the login files.
+// Users without root can run a cluster in a folder of their own, with --dir.
 func TestClusterInitForOtherUsers(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1

@@ -79,7 +79,7 @@ var differences = []difference{
 		want.drop(unix.CAP_MKNOD)
 		want.set("create a device", "no")
 		want.set("open a raw socket", "no")
-		if strings.HasPrefix(want["Uid"], "0 ") { // other users keep NET_RAW in the bounding set, only so that a setcap ping can start
+		if strings.HasPrefix(want["Uid"], "0 ") { // non-root users keep NET_RAW in the bounding set, only so that a setcap ping can start
 			want.drop(unix.CAP_NET_RAW)
 			want.set("ping with a file capability", "no")
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// headRoutes maps each route that accepts a head job's token to the action that the head can perform there. Package
-// access only lets a head perform these actions on its own workers.
+// A head is a job that starts other jobs, its workers. headRoutes maps each route that accepts a head's token to the
+// action that the route performs. The access package lets a head perform these actions only on its own workers.
 var headRoutes = map[string]authorizer.Action{
 	"GET /v1/jobs": authorizer.ViewJob, "GET /v1/jobs/{name...}": authorizer.ViewJob, "GET /v1/dispatches/{name...}": authorizer.ViewJob,
 	"POST /v1/dispatch/{name...}": authorizer.DispatchJob, "POST /v1/idle/{name...}": authorizer.DispatchJob,
@@ -30,14 +30,14 @@ func bearer(r *http.Request) string {
 	return ""
 }
 
-// isFromHead reports whether a request has a head's token. Such a token must not be sent to the masters.
+// isFromHead reports whether a request has the token of a head (a job that starts other jobs). Never send that token to the masters.
 func isFromHead(r *http.Request) bool {
 	_, ok := job.ParseHeadToken(bearer(r))
 	return ok && r.URL.Path != "/health"
 }
 
-// serveHead serves a request that has a head job's token. It verifies the token's signature, and leaves the other
-// checks to the leader, because a follower may not know the head's task yet.
+// serveHead serves a request from a head (a job that starts other jobs). It verifies the token's signature, and leaves the
+// other checks to the leader, because a follower may not know the head's task yet.
 func (s *Server) serveHead(w http.ResponseWriter, r *http.Request) error {
 	token, _ := job.ParseHeadToken(bearer(r))
 	teams := s.Roster().Teams

@@ -32,7 +32,7 @@ func (d *Directory) reverse(m *dns.Msg, dnsName, domain string) int {
 	return dns.RcodeSuccess
 }
 
-// nameOf returns a name that resolves back to the instance, because servers verify reverse lookups. It prefers the index's stable name.
+// nameOf returns a name that resolves back to the instance, because servers verify reverse lookups. It prefers the stable name INDEX.JOB.
 func nameOf(state *job.State, i *job.Instance) string {
 	j, lasting := state.Job(i.Job), job.MemberDNSName(i.Job, i.Index)
 	if j.Spec().Type == job.Service && holderOf(state, j, i.Index) == i && state.JobInDNS(lasting) == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A host that has its own route is an exception to a wildcard route: the wildcard gets none of the host's requests or TLS
-// handshakes. The exceptions are listed in the wildcard's entries, so they apply even if there's no room for the host's own entries.
+// A host that has its own route is an exception to a wildcard route: the wildcard gets none of the host's requests or TLS handshakes.
+// Exceptions are stored with the wildcard's configuration, so they apply even if the host's own configuration is dropped for lack of space.
 
 // These limits keep a certificate list's lines under 64 KiB and 2,048 words. A longer line stops HAProxy from loading any team's changes.
 const (
@@ -31,7 +31,7 @@ func exceptionsOf(routes []Route) exceptions {
 	return all
 }
 
-// addExceptions excludes the hosts that have their own routes from a job's wildcard routes. The routes must be sorted by host.
+// addExceptions keeps a job's wildcard routes from matching hosts that have their own routes. The routes must be sorted by host.
 func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	for _, r := range slices.CompactFunc(slices.Clone(routes), func(a, b job.Route) bool { return a.Host == b.Host }) {
 		for _, host := range all[r.Host] {
@@ -40,8 +40,8 @@ func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	}
 }
 
-// filter returns the SNI filter for a host's certificate, and false if there are too many exceptions. A wildcard's filter
-// must exclude the exceptions, or HAProxy would choose the wildcard's ECDSA certificate over an exact host's RSA certificate.
+// filter returns the SNI filter for a host's certificate, and false if the filter is too long. A wildcard's filter must exclude
+// hosts that have their own certificates. Otherwise, HAProxy would prefer the wildcard's ECDSA certificate to a host's RSA certificate.
 func (all exceptions) filter(host string, certificates map[string][]byte) (_ string, fits bool) {
 	words := []string{host}
 	for _, exact := range all[host] {

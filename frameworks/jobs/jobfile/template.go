@@ -100,7 +100,7 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 
 // CheckTemplates checks that a job's templates parse. For error messages, the sources argument maps template content to file names.
 func CheckTemplates(s *job.Spec, sources map[string]string) error {
-	var work joining // this limit isn't in ParseTemplate, because stored jobs that exceed it must keep running
+	var work joining // limits the parser's work; ParseTemplate skips this check, because stored jobs that exceed the limit must keep running
 	for _, f := range s.Task.Templates() {
 		name := fmt.Sprintf("%.200s", cmp.Or(sources[f.Content], f.Path))
 		tokens, _ := hclsyntax.LexTemplate([]byte(f.Content), name, hcl.InitialPos) // the parser reports the same errors
@@ -118,7 +118,7 @@ func CheckTemplates(s *job.Spec, sources map[string]string) error {
 // Render evaluates the template. It calls the endpoints function once for each job in t.Jobs.
 func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, err error) {
 	defer func() {
-		if problem := recover(); problem != nil { // the meter panics when the steps run out, because HCL can't be canceled
+		if problem := recover(); problem != nil { // HCL can't be canceled, so t.meter panics to stop a template that takes too many steps
 			err = fmt.Errorf("%s: %v", t.name, problem)
 		}
 	}()

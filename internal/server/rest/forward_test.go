@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
-// Forward keeps Authorization even if Connection lists it. Otherwise, the leader would queue the request with other clients' sign-ins.
+// Forward keeps the Authorization header even if the Connection header lists it. Otherwise, the leader would treat the
+// request as unauthenticated, and queue it with other clients' sign-ins.
 func TestLeaderGetsTheCredentials(t *testing.T) {
 	t.Parallel()
 	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) }))

@@ -7,7 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A filter's Constants must list the subject's users, no matter how the policy refers to them. Other subjects' users are left out.
+// A filter's Constants must list the users that the subject may run tasks as, no matter how the policy refers to them.
+// Users that only other subjects may run as are left out.
 func TestConstantsNameUsers(t *testing.T) {
 	t.Parallel()
 	const noPredicate = `regex.match("^task-", input.object.id)`

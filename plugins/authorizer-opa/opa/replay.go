@@ -18,7 +18,7 @@ var _ authorizer.Replayer = (*Authorizer)(nil)
 // replayedSubjects is how many subject-action pairs a replay caches.
 const replayedSubjects = 1 << 14
 
-// Replay implements authorizer.Replayer. A log arrives over many calls, so the policies stay compiled until they change.
+// Replay implements authorizer.Replayer. Replaying one log takes many calls, so Replay caches the compiled policies until they change.
 func (a *Authorizer) Replay(ctx context.Context, r authorizer.ReplayRequest) (authorizer.ReplayReport, error) {
 	paths, err := a.paths(r.Paths)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/ast"
 )
 
-// shippedTests is the package of the shipped policies' tests. NAME.rego counts as shipped if NAME_test.rego is in this package.
+// shippedTests is the Rego package of the shipped policies' tests. NAME.rego counts as shipped if NAME_test.rego declares that package.
 const shippedTests = "data.mezzo.shipped_test"
 
 // testRuns returns the modules for each test run. A site's own files can extend the shipped rules, which could break the shipped

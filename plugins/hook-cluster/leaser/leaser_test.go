@@ -316,7 +316,7 @@ func TestBlocksFollowTheTasks(t *testing.T) {
 		}
 		m.ask("a", request(1, want(shop, 1), want(billing, 1)))
 		both := []string{"shop=10.64.0.0/26", "billing=10.64.0.64/26"}
-		vouch(`{"containers":["shop"]}`) // older masters don't keep this list up to date, so no block is withdrawn
+		vouch(`{"containers":["shop"]}`) // billing isn't listed but keeps its block, because older masters don't keep this list up to date
 		m.expect("a", both...)
 		if l := vouch(`{"misses":{"/shop":1,"/billing":2}}`); !reflect.DeepEqual(l.Closing, []lease.Group{billing}) {
 			t.Errorf("got %+v, want billing to be closing", l)

@@ -47,7 +47,7 @@ func listDevices() (uplinks []uplink, ours []string, _ error) {
 		return nil, nil, nil
 	}
 	links, err := netlink.LinkList()
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // veths come and go all the time
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // interrupted dumps are normal, because veths come and go all the time
 		return nil, nil, fmt.Errorf("list the machine's devices: %w", err)
 	}
 	for _, link := range links {
@@ -89,7 +89,7 @@ func (l layout) startForwarding(ours []string) (err error) {
 	return err
 }
 
-// stopForwarding undoes startForwarding, unless another agent on the machine has a table.
+// stopForwarding undoes startForwarding, unless an nftables table shows that another agent on the machine still needs forwarding.
 func stopForwarding(instance string) error {
 	tables, err := new(nftables.Conn).ListTablesOfFamily(nftables.TableFamilyIPv4)
 	if err != nil {

@@ -231,7 +231,7 @@ func TestPortIsTaken(t *testing.T) {
 	c.awaitReport("{}")
 }
 
-// The agents find a blocked port without any container, and notice when it's open again.
+// Even if no container is running, the agents detect that the tunnel's port is blocked, and notice when it's open again.
 func TestPortIsBlocked(t *testing.T) {
 	c := newCluster(t, "10.64.0.0/12")
 	rule := netlink.NewRule()

@@ -65,7 +65,7 @@ func (o *output) copy(to io.Writer, from *os.File) {
 
 // divert replaces a file descriptor with a pipe. It returns the pipe's read end, and a duplicate of the original file descriptor.
 func divert(stream int) (from *os.File, to int, _ error) {
-	const high = 100 // the lowest descriptor to use; the command's open-file limit applies to this process too, so keep low numbers free
+	const high = 100 // use descriptors from here up, so that low ones stay free when this process takes on the command's open-file limit
 	var ends [2]int
 	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
 		return nil, 0, err

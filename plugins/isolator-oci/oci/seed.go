@@ -23,8 +23,8 @@ type seed struct {
 	Syncs  bool // see fill.User
 }
 
-// noteSeed records a volume's seed, if it has one, and returns the mount to use for the volume. The seed is the mount
-// just before the volume, if that mount comes from the sandbox and has the same destination.
+// noteSeed records where a volume's initial content (its seed) comes from, if it has any, and returns the mount to use for the volume.
+// The mount listed just before the volume is the seed if its source is in the sandbox and it has the same destination as the volume.
 func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, syncs bool) isolator.Mount {
 	last := len(earlier) - 1
 	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {
@@ -36,7 +36,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, 
 		return volume
 	}
 	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
-	if !fills && !isFile(volume.Source) { // another container fills the volume and hasn't yet, so mount the seed file
+	if !fills && !isFile(volume.Source) { // another container has yet to fill the volume, so mount the seed file instead
 		return from
 	}
 	from.Source = filepath.Dir(from.Source)

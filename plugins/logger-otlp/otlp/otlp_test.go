@@ -133,7 +133,8 @@ func (r *receiver) records() []*logs.LogRecord {
 	return r.requests[len(r.requests)-1].GetScopeLogs()[0].GetLogRecords()
 }
 
-// Loki answers 400 for one bad line, and keeps the others. A proxy answers 413.
+// A refused line doesn't block later lines. Loki answers 400 if one line is bad, but stores the request's other lines.
+// A proxy answers 413 if a request is too large, so the other lines must be sent again.
 func TestRefusedLinesDoNotBlockTheStream(t *testing.T) {
 	t.Parallel()
 	for status, want := range map[int][]string{

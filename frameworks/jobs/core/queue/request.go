@@ -113,7 +113,7 @@ func (q *Queue) makeRequest() request {
 	passed := slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return !slices.Contains(q.request.passed, e) })
 	for _, e := range append(others, passed...) {
 		room := present
-		if q.booking != nil && q.booking.head == e { // the queue's head can also use what the team's batch instances will free
+		if q.booking != nil && q.booking.head == e { // the first job in line can also use what the team's batch instances will free
 			room = q.roomBeside(lasting)
 		} else if q.behind(e) {
 			continue
@@ -125,7 +125,7 @@ func (q *Queue) makeRequest() request {
 	return request{}
 }
 
-// undelivered returns a request for a gang's launches that are still waiting for their agents' offers.
+// undelivered returns a request for the gang's instances that have been placed, but are still waiting for offers from their agents.
 func (q *Queue) undelivered() (r request) {
 	for _, launches := range step.Sorted(q.admission.launches) {
 		l := launches[0]
@@ -161,7 +161,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 			r.pieces, r.jobs = append(r.pieces, pieces...), append(r.jobs, e)
 			r.divisible = len(r.jobs) > 1 || !gang && r.size() > 1
 		}
-		if left <= 0 || len(pieces) == 0 && q.booking != nil && q.booking.head == e { // later jobs must not pass the queue's head
+		if left <= 0 || len(pieces) == 0 && q.booking != nil && q.booking.head == e { // no job may overtake the first job in line
 			break
 		}
 	}
@@ -222,7 +222,7 @@ func (q *Queue) fit(e *cache.Entry, n int, room potentialRoom) (pieces []Piece) 
 		return nil
 	}
 	need.Preemptible = d.Version.Spec.Preemptible
-	constrained := f.Constrained() || need.Part > 0 // a GPU fraction must run on the same agent as the GPU's holder
+	constrained := f.Constrained() || need.Part > 0 // a GPU fraction must run on the same agent as the task that holds the shared GPU
 	if constrained {
 		sites := q.emptiestFirst(room.sites, need)
 		try := func(last int) placement.Fit { return q.placers.Try(d, indexes, sites[:last+1], room.quota) }

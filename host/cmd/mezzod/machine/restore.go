@@ -137,7 +137,7 @@ func (s restoring) fill(ctx context.Context, r *record) error {
 	return nil
 }
 
-// retireFormerAgents marks the agents that this machine used to run as gone. They never return, so the master shouldn't wait for them.
+// retireFormerAgents marks this machine's former agents as gone. They will never return, so the master shouldn't wait for them.
 func (s restoring) retireFormerAgents(r *record) error {
 	for _, former := range s.formerAgents() {
 		if !former.belongedTo(r.Fingerprint) || hasTasksIn(former.dir) {

@@ -37,7 +37,7 @@ func Format(c Cluster) []byte {
 	return hclwrite.Format(bytes.TrimLeft(b.Bytes(), "\n"))
 }
 
-// writeKeys writes a team's keys that differ from their defaults, except for limits and the keys about networks.
+// writeKeys writes each team setting that differs from its default. It skips the limits and the network settings.
 func writeKeys(b *bytes.Buffer, name string, t team.Team) {
 	t.ID, t.Limits, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, nil, "", nil
 	values, omitted := literals(t), map[string]bool{}

@@ -26,7 +26,7 @@ type launchPart struct {
 	isExecutor bool
 }
 
-// launchParts are in the order of the call. An executor follows its task.
+// launchParts lists the tasks of an ACCEPT call in order. An executor comes right after its task.
 type launchParts []*launchPart
 
 // eachLaunch calls the function for each task that an ACCEPT launches. The group argument is the task group's executor, or nil.
@@ -100,7 +100,7 @@ func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Ca
 		if allowed != 0 {
 			continue
 		}
-		if p.op == explained { // a group fails as a whole, so keep one reason; each copy could quote the executor and waste memory
+		if p.op == explained { // a group fails as a whole, so give a reason only once; quoting the executor for each task wastes memory
 			reason = ""
 		} else if p.group != nil {
 			explained = p.op

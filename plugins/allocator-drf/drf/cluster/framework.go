@@ -42,7 +42,7 @@ type Client struct {
 
 	Occupied    vector.Vector // what the client's tasks and executors occupy
 	Launched    vector.Vector // the sum of all increases of Occupied
-	BorrowVisit uint64        // the last visit that considered the client for a borrowed offer
+	BorrowVisit uint64        // like Visit, but for offers of resources that the client would borrow
 	lastDecline activity
 }
 
@@ -116,7 +116,7 @@ func (st *State) drop(c *Client) {
 	st.Tree.Remove(c.Role, c.Node)
 	f.Clients = slices.Delete(f.Clients, i, i+1)
 	delete(f.byRole, c.Role)
-	c.Node = nil // free the node: filters and proposals may keep the client in memory long after it stops counting against any limit
+	c.Node = nil // free the node, because filters and proposals may refer to a dropped client for a long time, and no limit covers its memory
 	if vector.IsSparse(len(f.Clients), cap(f.Clients)) {
 		f.Clients, f.byRole = append([]*Client(nil), f.Clients...), maps.Collect(maps.All(f.byRole))
 	}
@@ -169,7 +169,7 @@ func (st *State) unsubscribe(f *Framework, except map[string]bool, unsubscribed 
 	var left []*Client
 	for _, c := range f.Clients {
 		if c.Subscribed && !except[c.Role] {
-			// Free the constraints and minimums. Running tasks can keep the client alive, and this memory would count against no limit.
+			// Free the constraints and minimums. Running tasks can keep an unsubscribed client alive, and no limit covers its memory.
 			c.Subscribed, c.constraints, c.minimum = false, constraints{}, nil
 			delete(st.DiskOnly, c)
 			delete(st.constrained, c)

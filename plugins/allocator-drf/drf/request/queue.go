@@ -1,10 +1,11 @@
-// Package request decides which requests get room kept for them, on which agents, and when that room is offered. A
-// request is what a client waits for: a list of pieces, such as the tasks of a gang, that must all fit at once.
+// Package request sets resources aside for requests. It decides for which requests, on which agents, and when to offer the resources.
+// A request is what a client waits for: a list of pieces, such as the tasks of a gang, that must all fit at once.
 //
 // With offers alone, large tasks would starve, because small tasks take resources as soon as they're freed. So if a role is below its fair
-// share, the Queue picks agents for its request (plan.go), keeps what becomes free there (keep.go), and offers the room when all pieces fit
-// (handover.go). A tenant that wastes kept room has to back off (backoff.go). Kept room counts toward quotas, but doesn't affect the order
-// of offers. Before a cycle sees newly freed resources, the Queue releases all kept room and reassigns it, in the order of the requests.
+// share, the Queue picks agents for its request (plan.go), sets aside what becomes free there (keep.go), and makes the offer when all
+// pieces fit (handover.go). What is set aside is called "kept room". It counts toward quotas, but doesn't affect the order of offers.
+// A tenant that wastes kept room has to back off (backoff.go). Before a cycle sees newly freed resources, the Queue releases all kept
+// room and reassigns it, in the order of the requests.
 //
 // The package may import offer, cluster, quota and vector.
 package request
@@ -35,7 +36,7 @@ type Queue struct {
 	Updated        time.Time // the time of the latest update
 	Due            time.Time // when to serve the requests even if no cycle runs, or zero
 	SharesComputed time.Time // when the fair shares were computed; zero if they are out of date
-	// changed maps each agent whose kept room is being recomputed to what was kept there before.
+	// changed holds, by agent, the resources that were set aside there before the current recomputation began.
 	changed map[*cluster.Agent]resource.Resources
 	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
 	checks  []*launchCheck
@@ -123,8 +124,8 @@ func (q *Queue) serve(now time.Time) error {
 	return nil
 }
 
-// compareRequests puts pinned requests first, and then those that are already in line. The rest are sorted by how much
-// of its fair share each role uses, lowest first.
+// compareRequests puts first the requests whose plans were pinned by preemption, and then those that are already in line.
+// The rest are sorted by how much of its fair share each role uses, lowest first.
 func compareRequests(x, y *Request) int {
 	switch {
 	case x.pinned != y.pinned && x.pinned:
@@ -138,7 +139,7 @@ func compareRequests(x, y *Request) int {
 	}
 }
 
-// admit reports whether room may be kept for a request. If not, the request's state says why.
+// admit reports whether resources may be set aside for a request. If not, the request's state says why.
 func (q *Queue) admit(now time.Time, r *Request) bool {
 	if r.Pieces == nil && !now.Before(r.retryAt) {
 		r.resolve(q.cluster.Names) // try again, because an agent may now have a resource that was unknown before
@@ -153,7 +154,7 @@ func (q *Queue) admit(now time.Time, r *Request) bool {
 	case r.Pieces == nil || r.exceedsLimit():
 		q.dequeue(r, inadmissible)
 		r.retryAt = now.Add(q.cluster.Interval)
-	case r.pinned: // skip the back-off check below, because preemption has its own; see updatePreemptionPause
+	case r.pinned: // preemption chose this plan and has a separate back-off (see updatePreemptionPause), so skip the checks below
 		return true
 	case q.backsOff(now, r):
 	case q.cluster.Tree.Root.Each(func(other *cluster.Client) bool { return other.Framework == c.Framework }):
@@ -180,8 +181,8 @@ func (r *Request) exceedsLimit() bool {
 	return false
 }
 
-// exceedsShare reports whether the request needs more than is left of its role's fair share. The caller must release the request's room
-// first.
+// exceedsShare reports whether the request needs more than is left of its role's fair share. The caller must first
+// release the resources that are set aside for the request.
 func (r *Request) exceedsShare() bool { return !r.Sum.Beyond(r.shareLeft()).IsZero() }
 
 // hasItsShare reports whether the role has used up its fair share of any resource that the request needs.
@@ -247,9 +248,9 @@ func (q *Queue) addDemand(c *cluster.Client, demand *vector.Vector) {
 	}
 }
 
-// shareLeft returns how much more of each resource may be kept for the request. The role and its ancestors must stay
-// within their fair shares, unless the role's guarantee allows more. A pinned request has no such limit, because a role
-// that takes back guaranteed GPUs also needs CPUs to go with them.
+// shareLeft returns how much more of each resource may be set aside for the request. The role and its ancestors must stay
+// within their fair shares, unless the role's guarantee allows more. The limit doesn't apply if preemption has pinned the
+// request's plan, because a role that takes back guaranteed GPUs also needs CPUs to go with them.
 func (r *Request) shareLeft() vector.Vector {
 	left := make(vector.Vector, len(r.Sum))
 	for name := range left {

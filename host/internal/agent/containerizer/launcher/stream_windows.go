@@ -55,7 +55,6 @@ func (*Launcher) newStream(input bool) (*stream, error) {
 	}}, nil
 }
 
-// duplicate returns another handle for the same pipe.
 func duplicate(f *os.File) (*os.File, error) {
 	var h windows.Handle
 	if err := windows.DuplicateHandle(windows.CurrentProcess(), handleOf(f), windows.CurrentProcess(), &h, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
@@ -132,7 +131,7 @@ func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use f
 	return name
 }
 
-// connect connects from the agent's own network, as checks do on Windows.
+// connect dials the address from the agent's network, not the container's. Checks on Windows do the same.
 func (*Launcher) connect(ctx context.Context, _ *container, address string) (*net.TCPConn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	tcp, _ := conn.(*net.TCPConn)
