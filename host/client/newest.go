@@ -75,8 +75,8 @@ func (c *Client) findNewest(ctx context.Context, ref, owner string, rank func(*m
 	}), s, len(found), nil
 }
 
-// namesakes reports whether all of the tasks are named ref and belong to the same principal. A tenant can copy another
-// tenant's task names, so two frameworks count as different owners unless both principals are known.
+// namesakes reports whether all of the tasks are named ref and have the same owner. A tenant can copy another tenant's
+// task names, so tasks of different frameworks match only if both frameworks are known to have the same principal.
 func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bool {
 	first := tasks[0].GetFrameworkId().GetValue()
 	_, firstKnown := principals[first]

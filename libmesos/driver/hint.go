@@ -2,7 +2,7 @@ package driver
 
 import "strings"
 
-// variablesForFlags replaces the flags in package leader's errors with environment variables, because frameworks lack those flags.
+// variablesForFlags rewrites the leader package's errors to suggest environment variables, because frameworks don't have the CLI's flags.
 var variablesForFlags = strings.NewReplacer(
 	"pass --ca-file FILE with", "set MEZZO_CA_FILE to a file with",
 	"remove --ca-file (or MEZZO_CA_FILE)", "remove MEZZO_CA_FILE",

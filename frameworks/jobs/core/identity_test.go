@@ -85,7 +85,7 @@ func TestSystemJobKeepsItsVolumes(t *testing.T) {
 	})
 }
 
-// State from an older release has homes, but no volume records and no holds.
+// An older release stored each index's agent (State.Homes), but not State.Volumes or Job.Holds. The scheduler fills them in.
 func TestVolumesOfAReleaseGetRecords(t *testing.T) {
 	onAllAgents(t, func(w *world) {
 		w.db(2, "v1", localVolume, "")

@@ -74,8 +74,8 @@ func (t *Team) listedPrefixes() (all []string) {
 
 func (t *Team) usualPrefixes() []string { return []string{"", t.Principal + "_", t.Principal + "-"} }
 
-// volumePrefix returns the prefix of the team's local volumes, and whether the policies allow it. A shared team lists its
-// prefixes in its settings. For other teams, volumePrefix tries each of usualPrefixes by asking the policies about a test task.
+// volumePrefix returns the prefix of the team's local volumes, and whether the policies allow it. If the team's settings list prefixes,
+// it returns the first. Otherwise, it asks the policies whether a test task may use each of usualPrefixes.
 func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix string, allowed bool, _ error) {
 	if listed := t.listedPrefixes(); len(listed) > 0 {
 		return listed[0], true, nil

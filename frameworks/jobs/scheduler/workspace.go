@@ -53,7 +53,7 @@ func isIdle(before, now *containerReport, hasGPUs bool) bool {
 	cpuSeconds := *to.UserSeconds + to.SystemSeconds - *from.UserSeconds - from.SystemSeconds
 	seconds := to.Timestamp - from.Timestamp
 	usesGPU := slices.ContainsFunc(now.GPUs, func(g gpuReport) bool { return g.Utilization == nil || *g.Utilization > 0 })
-	// Don't trust a long gap between measurements: the agent may have forgotten a connection, or its clock may have jumped.
+	// Don't trust a long gap between measurements: the agent reports only recent connections, and its clock may have jumped.
 	isGapless := seconds > 0 && seconds <= 3*usageInterval.Seconds()
 	return isGapless && *now.Connections == 0 && cpuSeconds < idleCPUs*seconds && !usesGPU
 }

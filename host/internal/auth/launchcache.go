@@ -32,7 +32,7 @@ func launchKeys(who Principal, objects []Object, fields []string) []launchKey {
 	return keys
 }
 
-// Disconnected tells Control that the authorizer's process has ended. Launch caching stays off until Run next sees a revision.
+// Disconnected tells Control that the authorizer's process has ended. Launches aren't cached until Run gets a policy revision again.
 func (c *Control) Disconnected() {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()

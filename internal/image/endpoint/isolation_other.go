@@ -4,5 +4,5 @@ package endpoint
 
 import "syscall"
 
-// markAsTask does nothing. On this system, tasks' connections aren't marked either, so they look like those of outside clients.
+// markAsTask does nothing, because this system doesn't mark tasks' connections. They look like connections from outside clients.
 func markAsTask(string, syscall.RawConn) error { return nil }

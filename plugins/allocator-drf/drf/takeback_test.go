@@ -268,8 +268,8 @@ func TestSubrolesLendUnderTheirParentsLimit(t *testing.T) {
 	w.expectTaken(0, 2)
 }
 
-// A subrole's task must be preempted because of the parent's limit. The owner fits in that task's place, so the younger task in
-// another role keeps running.
+// eng/a needs its guaranteed GPU, and eng is at its limit, so eng/b's task must be preempted. That also frees enough
+// resources for eng/a's task, so the younger task in the role "batch" keeps running.
 func TestTakesOneTaskForBothTheLimitAndTheAgent(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))

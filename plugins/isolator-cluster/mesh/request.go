@@ -44,7 +44,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	defer m.ask(g, needed+needed/4)()
-	m.askAgain(g) // ask causes no write if the request already includes this want
+	m.askAgain(g) // m.ask sends nothing if the agent has already requested these addresses
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
 	for {
@@ -73,7 +73,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 func (m *Mesh) askAgain(g lease.Group) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if lacksProof(m.view.Own, g) && time.Since(m.retried) > retryInterval/2 { // rate-limit the waiting launches' retries
+	if lacksProof(m.view.Own, g) && time.Since(m.retried) > retryInterval/2 { // every waiting launch retries, so limit the rate
 		m.retried = time.Now()
 		m.self.Attempt++
 		m.publish.send()

@@ -83,7 +83,8 @@ func nestedShares(t *testing.T, runtime string) {
 	r.Confinement = isolator.Confinement{SharedIPC: true, PIDNamespace: isolator.ParentPID}
 	r.Volumes = []isolator.TaskMount{{Mount: isolator.Mount{Type: "bind", Source: parent.Spec.Sandbox + "/new", Destination: r.Spec.Sandbox + "/data"}}}
 	start(t, i, r)
-	other := &isolator.Identity{UID: 65534, GID: 65534} // the runtime has to find the first process in the shared namespace
+	// A command for another user needs the PID of the container's first process, which isn't 1 in a shared PID namespace.
+	other := &isolator.Identity{UID: 65534, GID: 65534}
 	if got, err := entered(t, i, r.Spec.Container, other, shared+"pwd -P"); got != want+r.Spec.Sandbox+"\n" {
 		t.Errorf("the nested container has %q (%v), and its parent %q", got, err, want)
 	}
@@ -118,8 +119,8 @@ func TestNestedNeedsSameRuntime(t *testing.T) {
 	}
 }
 
-// A command that runs as another user is still in the container's cgroups. It doesn't inherit the holder's oom_score_adj,
-// and can't make the system calls that are allowed only for root.
+// A command that runs as another user is still in the container's cgroups. It doesn't inherit the oom_score_adj of the
+// holder (the process that supervises the container), and it can't make the system calls that are allowed only for root.
 func TestOtherUserIsConfined(t *testing.T) {
 	t.Parallel()
 	i, r := prepared(t, t.TempDir(), "exec sleep 1000")
@@ -152,7 +153,7 @@ func TestNoSessionsWhereTheyCouldBeTraced(t *testing.T) {
 	}
 }
 
-// A container controls its /etc/passwd and /etc/group, but can't use them to make the holder read anything else.
+// A container controls its /etc/passwd and /etc/group, but can't use them to trick its supervising process into reading other files.
 func TestReadList(t *testing.T) {
 	t.Parallel()
 	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "outside")
@@ -169,8 +170,8 @@ func TestReadList(t *testing.T) {
 	}
 }
 
-// A holder from an earlier release has no control socket. Its container can still be stopped, and a session fails with an
-// error that says what to do.
+// In earlier releases, the holder (the process that supervises a container) had no control socket. Such a container can
+// still be stopped. Running a command in it fails with an error that says what to do.
 func TestHolderWithoutSocket(t *testing.T) {
 	t.Parallel()
 	i, r := prepared(t, t.TempDir(), "exec sleep 1000")

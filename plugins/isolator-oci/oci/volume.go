@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// addVolumes returns the mounts for the task's volumes. It records in c.Root what the holder must prepare for them.
+// addVolumes returns the mounts for the task's volumes. It also records in c.Root the setup that prepareVolumes must do later.
 func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Mount, err error) {
 	c.Root.KeepOwners = r.Confinement.KeepOwners
 	c.Root.Seeds, c.Root.Owners = map[string]seed{}, map[string][]uint32{}
@@ -32,7 +32,7 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 		}
 		var syncs bool
 		syncs, m.Options = jobproto.CutSync(m.Options)
-		// Refuse a volume that contains a folder that must be hidden. Hiding the folder would require mounts that the kernel has locked.
+		// Refuse a volume if a folder in it must be hidden. Only a mount that the kernel locks in place could hide the folder reliably.
 		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
 			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
 		}) {
@@ -64,7 +64,7 @@ func (r *root) ownerAt(destination string) (uid, gid int) {
 	return int(r.UID), int(r.GID)
 }
 
-// prepareVolumes writes secrets, fills volumes and creates VOLUME folders. Call it while only the image is mounted at the root.
+// prepareVolumes writes secrets, fills volumes and creates VOLUME folders. Call it after mounting the image, but before any other mounts.
 func (r *root) prepareVolumes(at string) error {
 	for _, s := range r.Secrets {
 		if err := r.makeSecret(s); err != nil {
@@ -80,7 +80,7 @@ func (r *root) prepareVolumes(at string) error {
 	return r.addFolders(at)
 }
 
-// makeSecret writes a secret to a ramfs, which is never swapped out. Only the holder sees that mount.
+// makeSecret writes a secret to a ramfs, which is never swapped out. The ramfs is mounted only in the holder process's mount namespace.
 func (r *root) makeSecret(s isolator.TaskMount) error {
 	path := s.Mount.Source
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -18,10 +18,10 @@ import (
 
 const mib = 1 << 20
 
-// machine is the plugin on a small disk of its own.
+// machine runs the plugin on its own small disk.
 //
-// Tests that mount images must not run in parallel. Until a new child process has started its program, it has copies of the
-// files that other tests have open. That keeps their volumes mounted, and their deleted files on the disk.
+// Tests that mount images must not run in parallel. Between fork and exec, a child process has copies of every test's open
+// files. Those copies keep the other tests' volumes mounted, and keep deleted files on the disk.
 type machine struct {
 	*Volumes
 	t    *testing.T

@@ -43,13 +43,13 @@ type Entry struct {
 	Packing Packing
 	// Returning is the time when instances with kept ports began waiting to return to their previous agents. It may be zero.
 	Returning time.Time
-	// Amended is when volumes were last added for the VOLUME paths of the job's image.
+	// Amended is when the scheduler last added volumes to the job, to cover the VOLUME paths that its image declares.
 	Amended time.Time
 	// Killing is the time until which an agent may still be killing a task that the master has reported as gone.
 	Killing time.Time
 	// FirstSince is when the job became first in the queue, or zero. It's reset whenever the job launches an instance.
 	FirstSince time.Time
-	// GPUFailures has the times of recent GPU failures for which an instance was replaced without using a retry.
+	// GPUFailures has the times of recent GPU failures that didn't count against the job's retries.
 	GPUFailures []time.Time
 
 	stored job.Job
@@ -72,7 +72,7 @@ func (e *Entry) Wanting() bool {
 	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
 }
 
-// Stall marks a job as waiting for the agents to change. It sets e.Waiting to the given reason, unless a more specific one is there.
+// Stall marks a job as blocked, so it's reviewed when the agent list changes. It sets e.Waiting, unless that has a more specific reason.
 func (e *Entry) Stall(why string) {
 	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
 		e.Waiting = why
@@ -132,8 +132,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced saves a service instance's Replaced count, so that its successor can inherit it. The successor may start
-// before the old instance has ended, so the count is saved as soon as the old instance is about to fail or be lost.
+// passOnReplaced saves a service instance's count of consecutive failures (Replaced), so that its successor can inherit it. The
+// successor may start before the old instance has ended, so the count is saved as soon as the old instance is about to fail or be lost.
 func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
 	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
@@ -166,7 +166,7 @@ func (e *Entry) TakeReplaced(i *job.Instance) int {
 	return n
 }
 
-// ForgetReplaced drops the saved Replaced counts that don't apply to the new deployment's instances.
+// ForgetReplaced drops the failure counts in e.Replaced that don't apply to the new deployment's instances.
 func (e *Entry) ForgetReplaced() {
 	maps.DeleteFunc(e.Replaced, func(s job.Slot, _ int) bool { return e.Stopped || !s.Of(e.Current().Revision) })
 	if len(e.Replaced) == 0 {

@@ -28,7 +28,7 @@ func (c *Cache) DismissParts(h *fleet.Holder, why string) {
 	}
 }
 
-// FailParts ends the instances on the GPU of a holder that couldn't be launched. Each instance counts as a failed launch.
+// FailParts ends the instances that share a GPU if the task that holds the GPU couldn't be launched. Each counts as a failed launch.
 func (c *Cache) FailParts(h *fleet.Holder, why string) {
 	for _, i := range h.Parts {
 		if job.Live(i) {

@@ -33,8 +33,8 @@ func (im Images) AllHave(agents []string, task *job.Task) bool {
 
 func compareImages(a, b *Candidate) int { return step.Rank(a.lacksImage) - step.Rank(b.lacksImage) }
 
-// AddPull launches a job.Pull's task on this site, if it belongs here and fits. It returns the task's resources, or zero. The task
-// starts no process, so any one of CPUs, memory and disk is enough. That lets it run even on a full agent, or at the team's quota limit.
+// AddPull launches an image pull task on this site, if it's meant for this agent and fits. It returns the task's resources, or zero.
+// The task starts no process, so it needs only one resource: CPUs, memory or disk. That lets it run on a full agent or with a full quota.
 func (s *Site) AddPull(task *job.Instance, v *job.Version) fleet.Amounts {
 	if s.Agent.ID != task.Agent || s.Agent.Refusal != "" || len(s.Launches) >= maxLaunches {
 		return fleet.Amounts{}

@@ -32,12 +32,12 @@ func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
 	}
 }
 
-// NoteHolderFreed remembers that a shared GPU's holder has ended, because the next agent list may still count it.
+// NoteHolderFreed records that the task holding a shared GPU has ended. The next agent list may still show its resources as used.
 func NoteHolderFreed(q *Queue, h *fleet.Holder) {
 	q.freed[h.Agent] = q.freed[h.Agent].Plus(fleet.HolderAmounts())
 }
 
-// usedBy returns the total resources of the instances, including the holders of their shared GPUs.
+// usedBy returns the total resources of the instances, and of the tasks that hold their shared GPUs.
 func usedBy(instances []occupant) (used fleet.Amounts) {
 	holders := map[string]bool{}
 	for _, o := range instances {
@@ -49,8 +49,8 @@ func usedBy(instances []occupant) (used fleet.Amounts) {
 	return used.Plus(fleet.HolderAmounts().Times(len(holders)))
 }
 
-// piecesOn returns the Pieces to request for the given number of instances on a site. An instance that needs a new shared GPU must
-// also request resources for the GPU's holder. As a side effect, piecesOn subtracts these holders from the site and the quota.
+// piecesOn returns the resources to request for count instances on one agent. An instance that needs a new shared GPU also needs
+// resources for the task that holds the GPU. As a side effect, piecesOn subtracts these holder tasks from s and from the quota.
 func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.Allowance) []Piece {
 	holders := 0
 	for range count {

@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// goal is the desired version and count for a group of instances.
 type goal struct {
 	version *job.Version
 	count   int
@@ -62,11 +61,11 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 
 	missing, peers := g.count-len(staying)-len(finished), staying
 	if g.version.Spec.Type == job.System {
-		peers = group // include instances on unusable agents: an agent's offer can arrive before the agent list shows that it's usable again
+		peers = group // include instances on agents listed as unusable, because such an agent may send offers before the list is updated
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
 	} else {
-		// Unless max_surge is 0, an instance that someone else is killing doesn't count as present, so it's replaced at once.
+		// If someone else is killing an instance, replace it at once. But if max_surge is 0, wait until it has ended.
 		present := len(alive) + job.Count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
@@ -148,7 +147,7 @@ func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 }
 
 // sortByWorth puts the instances that are most worth keeping first. A newly ready instance is worth less, because it may be about
-// to crash. In a tie, an instance that already has a replacement goes last, so that the other indexes' addresses keep working.
+// to crash. In a tie, an instance that already has a replacement goes last, because its index stays reachable without it.
 func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[int]bool) {
 	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
@@ -179,9 +178,9 @@ func (ro *Rollouts) rebalance(e *cache.Entry) {
 	}
 }
 
-// dismissSurplus dismisses the instances whose index is too high for the goal, and returns the rest. It applies only to jobs that
-// must scale down from the highest index. Removing a lower index would leave a gap in the names of members. With local volumes, a
-// replacement would get another index's data. With at_most_one, a replacement would start while its predecessor still runs.
+// dismissSurplus dismisses the instances whose index is too high for the goal, and returns the rest. It applies only to jobs
+// where removing a lower index would do harm. If members have numbered DNS names, it would leave a gap in the names. With local
+// volumes, a replacement would get another index's data. With at_most_one, a replacement would start while its predecessor runs.
 func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) []*job.Instance {
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
 		surplus := i.Index >= g.first+g.count &&
@@ -249,7 +248,7 @@ func withNewImages(old, next *job.Task) []*job.Task {
 // nextAgent picks the agent for an instance's replacement. It prefers the instance's own agent, where room is about to become free.
 func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
 	s := &g.version.Spec
-	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // reuse a pull's agent, to avoid a second pull
+	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // also try agents that were asked to pull the image
 	for _, agent := range known {
 		if s.Type == job.System || ro.fleet.Usable(agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[agent]) == "" {
 			return agent
@@ -281,7 +280,7 @@ func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job
 	}
 }
 
-// unblock dismisses the old instances that still write to a volume that's needed to start one of the vacant indexes.
+// unblock dismisses old instances that keep a vacant index from starting, because they still write to a volume that the index needs.
 func (ro *Rollouts) unblock(e *cache.Entry, g goal, old, staying []*job.Instance, vacant []int, p *placement.Placer) {
 	wanted := map[fleet.Machine]bool{}
 	for _, index := range vacant {

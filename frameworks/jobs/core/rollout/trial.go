@@ -24,8 +24,8 @@ func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
 }
 
-// HeldFromTrial returns a volume that trial instances can't take over, because old instances outside the trial also
-// write to it. It returns nil if there is no such volume. The stable version can be nil.
+// HeldFromTrial returns a volume that an update's trial instances (such as canaries) can't use, because old instances
+// that they don't replace also write to it. It returns nil if there is no such volume. The stable version can be nil.
 func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	size := ro.TrialSize(&next.Spec)
 	if stable == nil || size == 0 || size >= ro.cache.CountOf(&stable.Spec) {

@@ -37,7 +37,8 @@ their saved login then has the new one. Browser sessions and open streams that b
 		if name == d.caller {
 			err = d.setOwnHash(cmd.Context(), secret.hash)
 		}
-		if name != d.caller || len(args) > 0 && leader.IsStatus(err, http.StatusForbidden) { // an admin may be signed in without the old secret
+		// The master refuses setOwnHash unless the caller signed in with the old secret. An admin can still use setHash.
+		if name != d.caller || len(args) > 0 && leader.IsStatus(err, http.StatusForbidden) {
 			err = d.setHash(cmd.Context(), name, secret.hash)
 		}
 		if errors.Is(err, leader.ErrUncertain) {

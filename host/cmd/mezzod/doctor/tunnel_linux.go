@@ -43,7 +43,7 @@ func (t *trial) documents() *replica.Replica {
 	return documents
 }
 
-// entries returns this machine's entry, and the other machines' entries. This machine's entry is empty until the masters have received it.
+// entries returns the network state that this machine and the others have published. own is empty until the masters have received it.
 func (t *trial) entries() (own entry, others []entry) {
 	for _, d := range t.documents().All() {
 		var e entry

@@ -21,7 +21,7 @@ func expand(pattern string) (all []string) {
 	return all
 }
 
-// A metric is a counter if its meaning begins with "Counts". Otherwise, it's a gauge.
+// A metric is a counter if its description in meanings.txt begins with "Counts". Otherwise, it's a gauge.
 func TestTypesMatchTheMeanings(t *testing.T) {
 	t.Parallel()
 	meanings, err := os.ReadFile("meanings.txt")

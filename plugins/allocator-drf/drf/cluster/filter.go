@@ -123,7 +123,7 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 	charged := ag.chargeTo(e)
 	if st.overcharged(e) && now.Sub(st.recounted).Abs() >= recountInterval {
 		st.recounted = now
-		latest, charges := ag.refused, ag.charges // the new filter needs these, but isn't added yet, so Compact may drop them
+		latest, charges := ag.refused, ag.charges // Compact may clear these fields, because the filter that needs them isn't added yet
 		st.Compact()
 		ag.refused, ag.charges = latest, charges
 	}
@@ -143,7 +143,7 @@ func (st *State) FilterFor(now time.Time, ag *Agent, c *Client, refused resource
 // the principal back under the limit, because cleared filters still count until Compact removes them.
 const recountInterval = 10 * time.Second
 
-// LeastCompact is the number of expiries below which Compact isn't worth calling.
+// LeastCompact is the minimum length of State.Expiries at which Compact is worth calling.
 const LeastCompact = 1024
 
 // Compact removes filters that were cleared or replaced, and their expiries. Without Compact, a framework could use
@@ -173,8 +173,8 @@ func (a *Agent) DropFilters(c *Client) {
 }
 
 const (
-	// MaxFilters limits how many of a principal's filters may last longer than one interval. Each filter takes over 100
-	// bytes, not counting its resources.
+	// MaxFilters limits a principal's filters. Beyond the limit, new filters last only one allocation interval. Each
+	// filter takes over 100 bytes, not counting its resources.
 	MaxFilters = 125_000
 	// MaxRefused limits the memory for the resources in a principal's filters, in bytes. In a large cluster, the limit
 	// is maxRefusedEach bytes per agent instead, which is enough for five different filters of ordinary size.

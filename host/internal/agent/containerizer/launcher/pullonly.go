@@ -21,7 +21,7 @@ func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) err
 	return errPulled
 }
 
-// markPullFailure prefixes a pull-only task's launch error with pullonly.Failed, whatever the cause, such as a missing registry secret.
+// markPullFailure adds the prefix pullonly.Failed to any launch error of a pull-only task. That includes a missing registry secret.
 func markPullFailure(c *container, err error) error {
 	if err == nil || c.spec.Labels[pullonly.Label] != "true" || errors.Is(err, errPulled) {
 		return err

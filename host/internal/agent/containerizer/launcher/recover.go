@@ -137,8 +137,8 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	return states, nil
 }
 
-// recordedState derives a container's state from its record, for when the runtime hasn't reported a state. In doubt, it
-// assumes that the command is running.
+// recordedState derives a container's state from its checkpoint. It's used when the runtime hasn't reported a state.
+// If the command may still be running, recordedState assumes that it is.
 func (l *Launcher) recordedState(c *container) *isolator.State {
 	r := &c.record
 	switch {

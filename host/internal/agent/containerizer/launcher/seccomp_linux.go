@@ -27,8 +27,8 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 }
 
 // profileCapabilities returns the capabilities that decide which rules of a seccomp profile apply. Normally, that's the bounding
-// set. If a non-root user just inherits the agent's bounding set, the result is a smaller set. The agent's set includes
-// CAP_SYS_ADMIN, so Docker's profile would otherwise let the user create user namespaces without holding that capability.
+// set. But a non-root user may inherit the agent's bounding set, which includes CAP_SYS_ADMIN. Docker's profile would then let
+// that user create user namespaces without holding the capability. So in that case, profileCapabilities returns a smaller set.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0
