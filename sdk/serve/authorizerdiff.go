@@ -8,7 +8,6 @@ import (
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
 )
 
-// replayServer serves an authorizer that is a Replayer.
 type replayServer struct {
 	authorizerv1.UnimplementedReplayServiceServer
 	s *authorizerServer

@@ -36,7 +36,7 @@ func createDocument(t *testing.T, c *cluster.Cluster, key document.Key, audience
 	}
 }
 
-// rewriteConfig replaces a text in a configuration file.
+// rewriteConfig replaces the first occurrence of old with next in a configuration file.
 func rewriteConfig(t *testing.T, path, old, next string) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -77,7 +77,7 @@ func TestLeaderDeletesEntriesOfFormerAgents(t *testing.T) {
 	if err := c.Get("/slaves", &state); err != nil {
 		t.Fatal(err)
 	}
-	createDocument(t, c, document.Key{Owner: "net", Name: "leases"}, document.Cluster, nil) // an agent's entry can't be the first document
+	createDocument(t, c, document.Key{Owner: "net", Name: "leases"}, document.Cluster, nil) // agents can't write the first shared document
 	staying := ""
 	for _, a := range state.Slaves {
 		createDocument(t, c, document.Key{Owner: "net", Name: document.AgentEntry(a.ID)}, document.Cluster, []byte("key"))

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Two services that each get ready only by reaching the other start up, and each finds itself by its name right away.
+// Two services start up even though each one's readiness check must reach the other. Each can also resolve its own name right away.
 func TestGroupStartsUpByItsNames(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, `

@@ -19,7 +19,7 @@ func TestVolumesOfJobs(t *testing.T) {
 	p := startBrowser(t).open(t, "http://"+s.scheduler.Address)
 	p.visit("/volumes", "No local volumes yet")
 
-	nowhere := cluster.FreeAddress(t) // no registry has the backup's image
+	nowhere := cluster.FreeAddress(t) // nothing listens here, so the backup will fail to pull its image
 	secret := base64.StdEncoding.EncodeToString([]byte("RESTIC_REPOSITORY=rest:http://" + nowhere + "/\nRESTIC_PASSWORD=password"))
 	post(t, s.scheduler, "/v1/jobs", fmt.Sprintf(`{"secrets": {"backups": %q}, "jobs": [{"name": "shop/db", "task": {
 		"command": "head -c 30M /dev/urandom >data/rows; sync data/rows; exec sleep 1000", "volume": [

@@ -33,7 +33,7 @@ func (s *listedScene) recordedUsage(p *page) {
 	p.shows("alice", "100%")
 }
 
-// backupWithUsage returns a scheduler's backup. In it, job n has held n GPUs for a day, on every nth of the last 200 days.
+// backupWithUsage returns a scheduler's backup with 200 days of usage. Job n used n GPUs for a whole day, once every n days.
 func backupWithUsage(t *testing.T) string {
 	today := time.Now().UTC().Truncate(24 * time.Hour)
 	var uses []ledger.Use[job.Consumer]

@@ -71,7 +71,7 @@ func (c *Client) Import(ctx context.Context, r job.VolumeRequest, archive io.Rea
 
 // stream sends a request without retries and without a timeout.
 func (c *Client) stream(ctx context.Context, r leader.Request) (*http.Response, error) {
-	if _, err := c.Volumes(ctx); err != nil { // this call retries until c.turn selects a working scheduler
+	if _, err := c.Volumes(ctx); err != nil { // call Volumes only to find a working scheduler, which c.turn then points to
 		return nil, err
 	}
 	schedulers, err := c.schedulers(ctx)

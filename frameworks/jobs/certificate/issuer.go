@@ -120,7 +120,7 @@ func authorize(ctx context.Context, client *acme.Client, url string) error {
 	if n < 0 {
 		return errors.New("the server doesn't offer the challenge http-01")
 	}
-	if challenge := authorization.Challenges[n]; challenge.Status == acme.StatusPending { // an earlier leader may have accepted it
+	if challenge := authorization.Challenges[n]; challenge.Status == acme.StatusPending { // skip one that an earlier leader accepted
 		if _, err := client.Accept(ctx, challenge); err != nil {
 			return err
 		}

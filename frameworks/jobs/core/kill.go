@@ -19,7 +19,7 @@ func (c *Core) noteKill(s *mesos.TaskStatus) {
 	}
 	i, _ := c.containerOf(s.GetTaskId().GetValue())
 	i = cmp.Or(i, c.cache.Instances[s.GetTaskId().GetValue()])
-	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // a failed GPU can be the reason that a gang was dismissed
+	if i == nil || i.Killed != "" || i.Dismissed && reason != job.GPUFailed { // still record a failed GPU: it may be why a gang was dismissed
 		return
 	}
 	c.cache.Edit(i)

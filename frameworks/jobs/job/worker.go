@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// DispatchState is the stage of its life cycle that a dispatch is in.
+// DispatchState is the state of a dispatch, which is one run of a parameterized job.
 type DispatchState string
 
 // The states of a dispatch. A dispatch waits until an instance runs, and waits again if that instance fails or is preempted.
@@ -17,12 +17,12 @@ const (
 	DispatchEnded    DispatchState = "ended"
 )
 
-// DispatchStatus is what a head job is told about a dispatch that it uses as a worker.
+// DispatchStatus describes a dispatch (one run of a parameterized job) to the job that uses it as a worker.
 type DispatchStatus struct {
 	// ID is the dispatch's ID. Job is the name of the job that the dispatch started.
 	ID  string `json:"id"`
 	Job string `json:"job"`
-	// Parameters has the values, including defaults.
+	// Parameters maps each of the job's parameters to its value in this dispatch. Default values are included.
 	Parameters map[string]string `json:"parameters"`
 	State      DispatchState     `json:"state"`
 	// Message says why the dispatch is waiting, is stopping, or has ended.
@@ -35,7 +35,7 @@ type DispatchStatus struct {
 	Idle bool `json:"idle"`
 }
 
-// IdleDispatches lists a job's dispatches that have no work. They're stopped first when borrowed resources are reclaimed.
+// IdleDispatches lists a job's workers (dispatches) that have no work. They're stopped first when borrowed resources are reclaimed.
 type IdleDispatches struct {
 	// Idle lists the IDs of the idle dispatches. The job's other dispatches count as busy. IDs without a running dispatch are ignored.
 	Idle []string `json:"idle"`
@@ -44,7 +44,7 @@ type IdleDispatches struct {
 // DispatchID returns the ID of the dispatch that created the job. The job must be a dispatch.
 func (s *Spec) DispatchID() string { return strings.TrimPrefix(s.Name, s.DispatchOf+dispatchMark) }
 
-// StatusOfDispatch returns the status of j, which must be a dispatch. The waiting argument says why j lacks instances.
+// StatusOfDispatch returns the status of j, which must be a run of a parameterized job. If j is waiting, pass the reason as waiting.
 func StatusOfDispatch(j *Job, instances []*Instance, waiting string) DispatchStatus {
 	s := DispatchStatus{ID: j.Spec().DispatchID(), Job: j.Name, Parameters: map[string]string{}}
 	for _, p := range j.Spec().Parameters {

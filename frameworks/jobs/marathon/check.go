@@ -79,8 +79,8 @@ func (t *translation) addChecks() {
 
 func rooted(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// addHealthChecks adds the app's health checks to the task. Only a task's first check can run on the agent, so a check
-// that needs the agent is moved to the front.
+// addHealthChecks adds the app's health checks to the task. Some checks, such as commands, can run only on the agent.
+// The agent runs only a task's first check, so such a check is moved to the front.
 func (t *translation) addHealthChecks() {
 	for n, h := range t.HealthChecks {
 		c, all := t.healthCheck(h), t.task.Health

@@ -95,7 +95,8 @@ func TestReplayComparesLoggedFilters(t *testing.T) {
 	}
 }
 
-// The cache, predicates and residuals must not change any result. They must not hide a conflict either.
+// Replay takes shortcuts: a cache, predicates and residual policies. They must not change any result, or hide the error
+// from rules that conflict.
 func TestReplayAgreesWithDecisions(t *testing.T) {
 	t.Parallel()
 	conflicting := policyDir(t, `most := 4 if input.object.user == "root"
@@ -170,8 +171,8 @@ func TestShadow(t *testing.T) {
 	})
 }
 
-// A list's objects have only the fields that the active policies read. So if a shadow policy reads other fields, the
-// comparison is reported as uncertain.
+// When a list is filtered, its objects contain only the fields that the active policies read. So if a shadow policy
+// reads other fields, the comparison is reported as uncertain.
 func TestShadowOfAList(t *testing.T) {
 	t.Parallel()
 	for field, want := range map[string]string{"labels": "denied", "volumes": "uncertain"} {

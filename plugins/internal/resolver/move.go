@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// move points running containers to the schedulers of a cluster that has been restored elsewhere.
+// move switches the resolvers of running containers to new schedulers, after the cluster has been restored elsewhere.
 type move struct {
 	// formerPort is the old schedulers' port. Containers whose schedulers use another port are left alone.
 	formerPort string
@@ -42,7 +42,7 @@ func runMove(arguments []string) {
 	os.Exit(0)
 }
 
-// run moves the containers of every runtime. The plugins argument is the folder that holds each plugin's data.
+// run updates the resolvers of every runtime's containers. The plugins argument is the folder that holds each plugin's data.
 func (m *move) run(ctx context.Context, plugins string) error {
 	if err := m.lookUp(); err != nil {
 		return err
@@ -68,8 +68,8 @@ func (m *move) lookUp() error {
 	return nil
 }
 
-// changeFolder rewrites the records in a Service.Folder. A running forwarder may be from an earlier release and not notice
-// the change, so changeFolder also kills the folder's forwarders. The plugin then starts a new one, which reads the records.
+// changeFolder rewrites each container's DNS settings (its Record) in a Service.Folder. A forwarder from an earlier release may
+// not notice the change, so changeFolder also kills the folder's forwarders. The plugin then starts one that reads the new settings.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
 	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes, and have no such folder
 	for _, c := range containers {
@@ -91,14 +91,14 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 	}
 	var r Record
 	if json.Unmarshal(text, &r) != nil {
-		return nil //nolint:nilerr // no forwarder can serve a container whose record is corrupt
+		return nil //nolint:nilerr // skip a corrupt Record: no forwarder could serve this container anyway
 	}
 	isFormer := func(server netip.AddrPort) bool { return strconv.Itoa(int(server.Port())) == m.formerPort }
 	if !slices.ContainsFunc(r.Zone.Servers, isFormer) {
 		return nil
 	}
 	r.Zone.Servers = m.servers
-	if len(r.Trusted) > 0 { // otherwise, the container queries the schedulers from its own network
+	if len(r.Trusted) > 0 { // if Trusted is empty, leave it so: the container queries the schedulers from its own network
 		r.Trusted, r.request.Masters = nil, m.schedulers
 		r.Trust(ctx)
 	}

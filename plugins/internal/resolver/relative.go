@@ -81,8 +81,8 @@ func (c *container) resolveJobLast(ctx context.Context, protocol string, query *
 	if m == nil {
 		return usual
 	}
-	// A client may be trying the bare name only because a search domain's servers failed. So use the job only if it's
-	// certain that no search domain has the name.
+	// A client may be trying the bare name only because a search domain's servers failed. So answer with the job's
+	// addresses only if it's certain that the name doesn't exist in any search domain.
 	for _, domain := range c.usualConfig().Search {
 		if domain == "." { // systemd-resolved writes this for "no search domain"
 			continue

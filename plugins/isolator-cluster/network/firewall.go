@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 )
 
-// firewall wraps the filter, and opens it only once the mesh's first view arrives. Until then, the previous plugin process's rules
-// stay in place. If the cluster has no network, no view ever arrives, so the machine gets no rules.
+// firewall wraps the filter, and opens it only when the first lease.View describes the cluster network. Until then, the previous
+// plugin process's rules stay in place. If the cluster has no network, no View ever arrives, so the machine gets no rules.
 type firewall struct {
 	mu     sync.RWMutex
 	filter *filter.Filter // nil until it's open
@@ -95,12 +95,12 @@ func (f *firewall) taskCgroups() ([]string, error) {
 	}
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.config.TaskCgroups(), nil // the filter must also recognize tasks that start before the first lease
+	return f.config.TaskCgroups(), nil // the filter isn't open yet, but once it is, it must recognize the tasks that start now
 }
 
 const rivalryInterval = 30 * time.Second
 
-// watchProblems keeps reporting the filter's problems. It reports them separately, because each may end in a command to paste.
+// watchProblems keeps reporting the filter's problems. Each gets its own report, because it may end in a command for the operator to copy.
 func watchProblems(f *filter.Filter, r reporter) {
 	const topics = 3
 	for waited := time.Duration(0); ; waited += time.Second {

@@ -12,7 +12,7 @@ import (
 
 const watchInterval = 250 * time.Millisecond
 
-// Watch tells the agent to kill a container if one of its GPUs fails, or if the holder of its shared GPU has ended.
+// Watch tells the agent to kill a container if one of its GPUs fails, or if it shares the GPU of another task that has ended.
 // Watch checks once more at Cleanup, because a program often crashes before the monitor notices that its GPU has failed.
 func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func(isolator.Limitation) error) error {
 	cleaned, _ := i.cleanups.LoadOrStore(r.Container.ID, make(chan struct{}))

@@ -65,7 +65,7 @@ func (m *machine) expectRefusal(err error, code sdk.Code, text string) {
 	}
 }
 
-// expectOnly checks that the disk has these volumes, and no drafts.
+// expectOnly checks that the disk has exactly these volumes, and no half-created or half-deleted ones.
 func (m *machine) expectOnly(names string) {
 	m.t.Helper()
 	if got := strings.Join(strings.Fields(string(shell(m.t, m.folder, "ls -A"))), " "); got != names {
@@ -195,8 +195,8 @@ func TestSnapshotUnderWrites(t *testing.T) {
 	}
 }
 
-// Older versions of mkfs.ext4 make file systems whose checksums depend on the UUID, or that have none. Each volume here also has
-// a deleted file that is still open.
+// File systems from older versions of mkfs.ext4 have either no checksums, or checksums that depend on the UUID. Each volume
+// in this test also has a deleted file that is still open.
 func TestSnapshotOfOlderFileSystem(t *testing.T) {
 	for _, features := range []string{"^metadata_csum_seed", "^metadata_csum_seed,^metadata_csum,uninit_bg", "metadata_csum"} {
 		m := newMachine(t, Config{})

@@ -119,7 +119,7 @@ func (c *Cache) GiveUp(i *job.Instance, why string) {
 	c.End(i, job.Lost)
 }
 
-// Kill asks the master to kill an instance's tasks. That counts as a failure unless the instance was dismissed.
+// Kill asks the master to kill an instance's tasks. The kill counts as a failure, unless the instance is no longer needed (see Dismiss).
 func (c *Cache) Kill(i *job.Instance) {
 	c.Enter(i, job.Killing)
 	for _, id := range i.TaskIDs() {
@@ -214,7 +214,7 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 		if (!job.Live(i) || c.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) && c.Spend(e) {
 			c.End(i, job.Lost)
 		}
-	case e.Spec().Type == job.System && !e.Stopped: // this only blocks its own agent, so don't report the whole job as waiting
+	case e.Spec().Type == job.System && !e.Stopped: // the instance blocks only its own agent, so don't report the whole job as waiting
 		e.Stalled = true
 	case c.volumes.MayWrite(i, e.VersionOf(i)):
 		e.Stall(volume.WaitingFor(i))
@@ -231,7 +231,7 @@ func (c *Cache) MustAwait(i *job.Instance) bool {
 	return e.Spec().AtMostOne && !c.fleet.HasSuccessor(i) || c.volumes.MayWrite(i, e.VersionOf(i))
 }
 
-// watchAnchored stalls a job if an instance can't move off a leaving agent because its local volume is there.
+// watchAnchored marks a job as waiting if an instance should move off its agent, but can't because its local volume is there.
 func (c *Cache) watchAnchored(e *Entry, i *job.Instance) {
 	if job.Live(i) && c.fleet.Leaving(i.Agent) && i.Reservation == "" && e.Anchored(i) {
 		e.Stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; %s", i.ID, i.Host, e.MoveAdvice(i)))

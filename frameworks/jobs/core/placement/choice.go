@@ -54,7 +54,7 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
-// objector returns the tally of a constraint that forbids another instance on the candidate, or nil if there is none.
+// objector finds a constraint that forbids another instance on the candidate. It returns that constraint's instance counts, or nil.
 func (p *Placer) objector(at *Candidate) *tally {
 	for n, t := range p.tallies {
 		if !t.admits(*at.counts[n]) {
@@ -218,7 +218,7 @@ func (p *Placer) ExplainFor(index int) string {
 		return why
 	}
 	pinned, pins := p.PinsOf(index)
-	for _, cl := range p.claims { // some volumes may already be restored, so prefer one whose machine is still unavailable
+	for _, cl := range p.claims { // some volumes may already be restored, so report a volume whose machine is still unavailable
 		if own := cl.Pins(index); len(own) == 1 && len(p.byMachine[own[0]]) == 0 {
 			pinned, pins = cl, own
 			break
@@ -265,7 +265,7 @@ func (p *Placer) ExplainOnce(index int) string {
 // residences describes where each index of a job with persistent volumes can run.
 type residences struct {
 	volumes int
-	// homes maps an index to the reservation that it must return to. sites maps each reservation to its site.
+	// homes maps an index to the reservation that it must return to. sites maps each reservation to its agent's available resources.
 	homes map[int]job.Home
 	sites map[fleet.Pool]*Site
 	// busy maps an index to its instance, if that instance hasn't ended yet.
@@ -285,7 +285,7 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	}
 	for _, at := range sites {
 		for p := range at.Stock {
-			if r.sites[p] == nil || at.Stock[p].Free.Volumes > 0 { // an agent can have several offers
+			if r.sites[p] == nil || at.Stock[p].Free.Volumes > 0 { // an agent can have several offers, so prefer one with free volumes
 				r.sites[p] = at
 			}
 		}
@@ -294,7 +294,7 @@ func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*jo
 	ps.Look(len(homes))
 	for index, h := range homes {
 		a := ps.fleet.AgentAt(h)
-		// Ignore a home whose volumes were never created: the scheduler may have died before it sent the launch.
+		// Ignore a recorded location if the volumes were never created there: the scheduler may have died before it sent the launch.
 		if h.Reservation == "" || !h.Used && a != nil && !a.Closed && a.Pools[fleet.ReservationOf(h)].Total.Volumes == 0 {
 			continue
 		}

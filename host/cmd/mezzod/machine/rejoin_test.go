@@ -61,7 +61,7 @@ func wantVolumes(t *testing.T, m *Machine, r *record, want map[string]string) {
 	}
 }
 
-// The test's folders are laid out as release 0.2.0 leaves them. That release never restored a volume.
+// The test's folders mimic a machine that ran release 0.2.0, which never restored volumes when the machine rejoined a cluster.
 func TestVolumesReturnOnlyToTheirCluster(t *testing.T) {
 	t.Parallel()
 	ours, r := newCA(t)

@@ -18,7 +18,7 @@ type Able interface {
 type Replaceable interface {
 	// Down returns the reason that the launcher is down, or nil if it's up.
 	Down() error
-	// Pin keeps the process from being replaced until release is called. Use the returned context for calls until then.
+	// Pin keeps the process from being replaced until you call release. While it's pinned, call the launcher with the returned context.
 	Pin(ctx context.Context) (_ context.Context, release func())
 }
 

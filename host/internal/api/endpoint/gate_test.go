@@ -186,7 +186,8 @@ func TestStrangersBodyTakesNoSeat(t *testing.T) {
 	})
 }
 
-// A request whose client has stopped reading holds no seat at the gate. Its response ends when the gate sheds the request.
+// If a client stops reading, its request doesn't count toward the gate's concurrency limit. If the gate sheds that request,
+// the response ends.
 func TestStalledReader(t *testing.T) {
 	t.Parallel()
 	tickets, ended := make(chan *admit.Ticket, 1), make(chan struct{})

@@ -23,7 +23,7 @@ const (
 
 // sweep is a search for offers that violate a limit or keep a guarantee from being met.
 type sweep struct {
-	number uint64  // identifies the sweep; stored in cluster.Use.Asked so that each Use is asked only once per sweep
+	number uint64  // identifies the sweep; stored in cluster.Use.Asked so that a sweep tries to rescind each Use's offers only once
 	factor float64 // the next round asks for this multiple of what is lacking
 	begins time.Time
 	next   time.Time // when the next round is due
@@ -82,8 +82,9 @@ func (p *Preemptor) sweepOffers(now time.Time) {
 	}
 }
 
-// inTheWay reports whether u holds resources that exceed a quota limit, or that other roles need for their guarantees. Resources
-// within the role's own guarantee don't count. The amounts that other roles would gain are subtracted from the given shortages.
+// inTheWay reports whether u holds resources that exceed a quota limit, or that other roles need for their guarantees.
+// Resources within the guarantee of u's own role don't count. The lacking argument holds what the guarantees still need,
+// and inTheWay reduces it by the amounts that u would give up.
 func (p *Preemptor) inTheWay(u *cluster.Use, lacking []float64) (yes bool) {
 	for x := range u.Resources.All() {
 		if !vector.Counted(&x) || vector.ReservedFor(&x) != "" {

@@ -20,10 +20,10 @@ const (
 	Uncontended               // no other framework wants offers
 	overShare                 // the role already has its fair share
 	inadmissible              // the request wouldn't even fit an idle cluster
-	backingOff                // the tenant has wasted kept room; see backoff.go
-	keeping                   // whatever becomes free on the planned agents is kept
-	atShare                   // as much is kept as the fair share allows, and the rest has to come as ordinary offers
-	offered                   // all of the room has been offered
+	backingOff                // the tenant didn't use resources that were set aside for it; see backoff.go
+	keeping                   // resources that become free on the planned agents are set aside for the request
+	atShare                   // the resources set aside have reached the fair share, so the rest must come as ordinary offers
+	offered                   // all of the requested resources have been offered
 )
 
 // maxShapes limits a request's distinct pieces, because each takes a pass over all agents. Pieces that name an agent don't count.
@@ -42,15 +42,15 @@ type Request struct {
 	Pieces []Piece // in the order in which they are placed; nil if they can't be placed at all
 	Sum    vector.Vector
 
-	// position is the request's place in line, or 0 if no room is being kept for it. Earlier requests take room from
-	// later ones, so two requests never wait for each other.
+	// position is the request's place in line, or 0 if no resources are being set aside for it. An earlier request can take
+	// what was set aside for a later one, so two requests never wait for each other.
 	position    uint64
-	assignments []*Assignment // the plan
+	assignments []*Assignment // the plan, which says how much of the request goes on each agent
 	pinned      bool          // true if the plan is fixed; see Pin
 	retryAt     time.Time     // when to make a new plan
 	attempt     attempt
 	offeredPlan []*Assignment // the plan that was offered; nil once offerAgain can no longer repeat the offer
-	joinUntil   time.Time     // when awaitRest stops waiting, or zero
+	joinUntil   time.Time     // how long a repeated offer may wait for other declined offers to merge with (see awaitRest), or zero
 }
 
 // Piece is an allocator.Piece with its amounts converted to a vector.
@@ -93,7 +93,7 @@ func (q *Queue) setRequest(c *cluster.Client, in allocator.Request) {
 	if r.Since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
 	}
-	q.release(r) // do this before clearing offeredPlan, or the room kept for it would never be released
+	q.release(r) // do this before clearing offeredPlan, or the resources set aside for that plan would never be released
 	r.asked, r.pinned, r.offeredPlan, r.retryAt = in.Pieces, false, nil, time.Time{}
 	if r.position == 0 && r.State != offered {
 		r.State = pending
