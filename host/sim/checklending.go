@@ -16,15 +16,14 @@ import (
 // loanCheck checks that a leader and its allocator take back only borrowed resources, and not too early.
 type loanCheck struct {
 	l *leader
-	// generation is the allocator generation whose notices the leader accepts, or 0.
+	// generation identifies the running allocator, or is 0 if there is none. The leader ignores notices from other generations.
 	generation uint64
 	// first maps each borrower to the time of its first notice from the allocator.
 	first map[borrower]time.Time
-	// deadlines holds the deadlines from notices, by borrower and then by loan name. Expired deadlines aren't removed.
+	// deadlines holds the deadlines from notices, by borrower and then by the name in Notice.Tasks. Expired deadlines aren't removed.
 	deadlines map[borrower]map[string]time.Time
 }
 
-// borrower is a framework on an agent.
 type borrower struct{ framework, agent string }
 
 func (c *loanCheck) init(l *leader) {

@@ -40,7 +40,7 @@ type demand struct {
 	announced resource.Scalar
 }
 
-// missing returns how many cpus the owner has yet to launch.
+// missing returns how many of the wanted cpus the owner's tasks don't cover yet.
 func (d *demand) missing() resource.Scalar {
 	missing := d.cpus
 	for t, cpus := range d.tasks {

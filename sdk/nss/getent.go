@@ -24,7 +24,6 @@ const (
 )
 
 const (
-	// timeout is how long getent may take.
 	timeout = 10 * time.Second
 	// maxOutput limits getent's output, in bytes. The limit is high because a group's line lists all of its members.
 	maxOutput = 16 << 20

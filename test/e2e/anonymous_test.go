@@ -13,7 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// Clients without credentials can only make the requests that allow_anonymous lists, and only if the policies allow those for their team.
+// A client without credentials can make a request only if allow_anonymous lists it, and the policies allow it for the
+// team "mezzo:anonymous".
 func TestAnonymousClients(t *testing.T) {
 	t.Parallel()
 	claimer := cluster.Login{Principal: "anonymous", Secret: "claimers-secret"}

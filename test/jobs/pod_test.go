@@ -59,7 +59,7 @@ func TestPods(t *testing.T) {
 	s.Kill()
 	s.Start()
 	two := strings.Replace(sitePod(dir), `"instances": 1`, `"instances": 2`, 1)
-	cluster.Eventually(t, "the scheduler takes changes", func() error { // it answers reads a little earlier
+	cluster.Eventually(t, "the scheduler takes changes", func() error { // the scheduler starts to answer reads before it accepts writes
 		if err := cluster.GetJSON(s.Address, "/v2/info", new(any)); err != nil {
 			return err
 		}
@@ -137,7 +137,8 @@ func (d deployer) awaitPod(id, what string, good func(*marathon.PodStatus) bool)
 	return s
 }
 
-// stablePod waits until a pod's deployment has ended with some instances, whose containers are in the given states.
+// stablePod waits until a pod's deployment is over, the pod has the given number of instances, and each instance's
+// containers are in the given states.
 func (d deployer) stablePod(id string, instances int, states ...string) []*marathon.PodInstanceStatus {
 	d.t.Helper()
 	return d.awaitPod(id, "stable instances", func(s *marathon.PodStatus) bool {

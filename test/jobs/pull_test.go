@@ -61,7 +61,8 @@ func newSlowRegistry(t *testing.T, tags ...string) *slowRegistry {
 	return r
 }
 
-// hold calls start, waits for a download, and holds up all downloads until meanwhile has returned.
+// hold blocks all downloads, calls start, and waits for a download to begin. It then calls the meanwhile function, and
+// unblocks the downloads when that function returns.
 func (r *slowRegistry) hold(t *testing.T, start, meanwhile func()) {
 	t.Helper()
 	r.gate.Lock()

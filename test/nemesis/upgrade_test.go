@@ -34,7 +34,7 @@ func leaderLast(leader int) (order []int) {
 	return order
 }
 
-// install replaces a machine's programs with today's, and writes the lock files of some daemons.
+// install replaces a machine's programs with the current build, and writes the plugin lock files of the given daemons.
 func (g *game) install(m *machine, daemons ...string) {
 	m.bin = cluster.Suite.Bin
 	m.do("mount --bind %q /mnt", m.bin)

@@ -71,8 +71,8 @@ func (s *site) tutorial(t *testing.T) {
 	checkLossFell(t, s.log(t, first[0]), s.log(t, s.gang(t, s.status(t).Ended)[0]))
 }
 
-// checkNobodyGetsIn checks that a worker's port is open to the team's other worker, but closed to another principal. It
-// tries that principal from each network on both agents.
+// checkNobodyGetsIn checks that a worker's port is open to the team's other worker, but closed to another principal. That
+// principal's tasks try to connect from each network on both agents.
 func (s *site) checkNobodyGetsIn(t *testing.T, worker, peer *job.Instance) {
 	t.Helper()
 	try := `timeout 20 bash -c ": </dev/tcp/` + worker.IP + `/29500" && echo open || echo closed`
@@ -121,7 +121,7 @@ func shows(output, text string) error {
 	return nil
 }
 
-// await repeats commands until their output shows a text.
+// await reruns a script on a machine until the script's output contains the given text. Numbers don't have to match.
 func (s *site) await(t *testing.T, machine, script, text string) {
 	t.Helper()
 	cluster.Within(t, patience, script, func() error {

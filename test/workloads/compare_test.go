@@ -59,7 +59,7 @@ var scenarios = []scenario{
 	{name: "exit status", config: v1.Config{Cmd: []string{"sh", "-c", "echo arguments: none; exit 7"}}},
 }
 
-// facts are what a process has seen, by name.
+// facts holds the "name: value" lines that a container has printed, and its exit status.
 type facts map[string]string
 
 func factsOf(t *testing.T, r cluster.Result) facts {
@@ -78,7 +78,7 @@ func factsOf(t *testing.T, r cluster.Result) facts {
 	return f
 }
 
-// comparison has Docker, Mezzo, and a registry for both.
+// comparison runs the same images on Docker and on Mezzo. Both pull from one registry.
 type comparison struct {
 	docker   *docker
 	site     *site
@@ -259,7 +259,7 @@ func (c *comparison) healthCheck(t *testing.T) {
 	}
 }
 
-// await waits until an output has a text.
+// await calls output repeatedly until the result contains the given text.
 func await(t *testing.T, text string, output func() string) {
 	t.Helper()
 	cluster.Eventually(t, "the output has "+text, func() error {

@@ -53,7 +53,7 @@ func layerOf(t *testing.T, entries ...entry) v1.Layer {
 	return static.NewLayer(b.Bytes(), types.OCIUncompressedLayer)
 }
 
-// packages returns a layer of Debian's packages, which the script install has made.
+// packages returns a layer of Debian packages. The ./install script builds the layer's tar file in advance.
 func packages(t *testing.T, name string) v1.Layer {
 	t.Helper()
 	return static.NewLayer([]byte(read(t, installed(t, name+".tar"))), types.OCIUncompressedLayer)
@@ -73,7 +73,7 @@ func debian(t *testing.T, users, groups string) []v1.Layer {
 	)}
 }
 
-// script returns a file of testdata as a program of an image.
+// script returns a layer entry that installs testdata/NAME as an executable in /usr/local/bin.
 func script(t *testing.T, name string) entry {
 	t.Helper()
 	return entry{name: "usr/local/bin/" + name, mode: 0o755, content: read(t, "testdata/"+name)}

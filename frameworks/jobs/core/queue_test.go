@@ -32,7 +32,8 @@ func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
 	}
 }
 
-// Three teams, one with a quota, submit jobs with priorities, while tasks fail and schedulers are killed. The market checks the rules.
+// Three teams, one with a quota, submit jobs with priorities, while tasks fail and schedulers are killed. The simulated
+// master (type market) checks the rules for gangs and preemption.
 func TestSimulatedQueues(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
@@ -74,7 +75,7 @@ func TestSimulatedBackfill(t *testing.T) {
 			m.pass(1)
 		}
 		for name, latest := range booked {
-			if late := team.started[name].Sub(latest); late > 10*time.Second { // allow some delay: the gang may be in a pause between holding offers
+			if late := team.started[name].Sub(latest); late > 10*time.Second { // allow for the pause that a gang takes after holding offers
 				t.Errorf("seed %d: %s started %v late", seed, name, late)
 			}
 			for other, started := range team.started {
@@ -145,7 +146,7 @@ func TestPreemption(t *testing.T) {
 		m.submit(team, s)
 		m.pass(5)
 	}
-	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // preemption wouldn't make the job too-large fit
+	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // nothing is preempted, because the job "too-large" still wouldn't fit
 	m.submit(team, batchJob("urgent", 1, 8, 60, priority(9)))
 	m.expect(m.running(), "map[firm:1 middle:1]")
 	team.SetAgents(m.list())

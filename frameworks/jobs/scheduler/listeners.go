@@ -17,7 +17,7 @@ type listeners struct {
 }
 
 // add returns a channel that receives events until ctx ends. If this scheduler isn't the leader, the channel is closed immediately.
-// The leader check runs under the lock. Otherwise, a session that is ending could miss the new channel and leave it open.
+// The leader check runs under the lock. Otherwise, a leader that is stepping down could miss the new channel and leave it open.
 func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	ls.mu.Lock()

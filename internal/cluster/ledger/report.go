@@ -19,7 +19,7 @@ type Query struct {
 type Report[K Key[K]] struct {
 	// Since and Until are the time range that the report covers. Periods aren't split, so it can be wider than the requested range.
 	Since, Until time.Time
-	// Periods are sorted, and lie between Since and Until. Callers must not modify their hours.
+	// Periods are sorted, and lie between Since and Until. Callers must not modify the Hours maps in their rows.
 	Periods []Period[K]
 }
 

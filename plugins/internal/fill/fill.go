@@ -23,13 +23,13 @@ type User struct {
 	UID, GID int  // the user's IDs on the machine
 	IsRoot   bool // the user is root inside the container
 	Trusted  bool // the image is trusted, so its files keep their owners when copied; a seed's files never do
-	Syncs    bool // the task wants its seed to update a volume that isn't empty
+	Syncs    bool // the task wants a nonempty volume to be updated from its sandbox folder (the seed)
 }
 
 // draft is the staging folder in a volume. A launch may be killed while copying, so a volume with only this folder counts as empty.
 const draft = ".mezzo-draft"
 
-// copied is a marker that says the draft is complete. It lets the next launch finish moving the draft into place after a crash.
+// copied marks the staging folder as complete. After a crash, it lets the next launch finish moving the staged files into place.
 const copied = draft + "/" + draft
 
 // filler copies files from an image to a volume. It uses os.Root, because other containers may add symlinks to the volume meanwhile.
@@ -72,7 +72,7 @@ func (f *filler) fillEmpty(volume, folder int) error {
 	}
 	from, _ := open(folder) // from is nil unless the descriptor refers to a folder
 	if from == nil {
-		// With nothing to copy, give the volume to the user if it's sticky (created for an unknown user) or the user can't write to it.
+		// With nothing to copy, make the user the owner if the volume is sticky (created for an unknown user) or the user can't write to it.
 		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) {
 			err = to.Chown(".", f.uid, f.gid)
 		}
@@ -178,7 +178,7 @@ func moveUp(volume *os.Root, top int) error {
 		return err
 	}
 	for _, name := range names {
-		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // never overwrite; NFS has no RENAME_NOREPLACE
+		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // don't overwrite; RENAME_NOREPLACE fails on NFS
 			continue
 		}
 		if err := unix.Renameat(fd, name, top, name); err != nil {
@@ -259,7 +259,7 @@ func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
 	if f.buffer == nil {
 		f.buffer = make([]byte, 32<<10)
 	}
-	_, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // with bare files, CopyBuffer ignores the buffer
+	_, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // CopyBuffer ignores the buffer for a plain *os.File
 	return err
 }
 

@@ -112,7 +112,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	var unrouted atomic.Int64
 	servers, from := c.usualServers()
 	borrowsNetwork := from != c.network
-	if borrowsNetwork && !isLookup(query) { // the machine's servers may trust loopback clients with updates and zone transfers
+	if borrowsNetwork && !isLookup(query) { // the machine's servers may allow updates and zone transfers from loopback
 		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
 	for _, server := range servers {

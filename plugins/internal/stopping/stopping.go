@@ -94,7 +94,7 @@ func (s *Stop) collect(due, processes []int) []int {
 		}
 		if isShell(pid) {
 			children := Children(pid)
-			// A shell with a trap is left to stop its background jobs. Signal its foreground command, because the trap runs only after that ends.
+			// If the shell has a trap, let the trap stop background jobs. Signal the foreground command, because the trap waits for it to end.
 			if hasSignal(pid, handled, s.signal) {
 				children = slices.DeleteFunc(children, inBackground)
 			}

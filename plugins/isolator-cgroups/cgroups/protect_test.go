@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// When memory runs short above the agent's cgroups, the kernel spares a container that is within its request, until there's
+// When the machine runs short of memory, the kernel spares a container that uses no more than it requested, until there's
 // nothing else to reclaim. Once the kernel does reclaim from that container, it counts a "low" event.
 func TestV2RequestIsProtected(t *testing.T) {
 	t.Parallel()

@@ -5,7 +5,8 @@ package gpu
 // This file tracks shared GPUs in the ledger. A holder is the task that's allocated a GPU, and parts are the tasks that use it;
 // see package gpupart. The ledger lists the GPU under all of these tasks, so the GPU isn't free until they're all cleaned up.
 
-// holderName identifies a holder. Only Task comes from a part's label. The agent fills in the rest, so parts can't use other teams' GPUs.
+// holderName identifies the task that holds a shared GPU. A container that wants to share the GPU sets only Task, through
+// a label. The agent supplies the other fields, so a container can't use another team's GPU.
 type holderName struct {
 	Principal string `json:"principal"`
 	Framework string `json:"framework"`
@@ -37,7 +38,7 @@ func (l *ledger) restoreSharing(handles map[string]handle) {
 	l.endOrphans()
 }
 
-// endOrphans marks each part as ended if its holder has ended.
+// endOrphans marks each container that shares a GPU as ended if the task that holds that GPU has ended.
 func (l *ledger) endOrphans() {
 	for container, p := range l.parts {
 		if l.holders[p.Holder] == nil {
@@ -52,7 +53,7 @@ func (l *ledger) addHolder(container string, name *holderName) {
 	l.holders[container] = name
 }
 
-// endHolder ends a holder's parts, and keeps new parts from joining. It does nothing if the container isn't a holder.
+// endHolder ends the containers that share this container's GPU, and lets no more join. It does nothing unless the container is a holder.
 func (l *ledger) endHolder(container string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +61,7 @@ func (l *ledger) endHolder(container string) {
 	l.endOrphans()
 }
 
-// join gives a container a holder's GPU. It returns false if the holder isn't running, or if the machine no longer has its GPU.
+// join lets a container share the GPU that the named task holds. It returns false if that task isn't running, or if the GPU is gone.
 func (l *ledger) join(container string, name holderName, fraction float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,7 +82,7 @@ func (l *ledger) sharing(container string) (isHolder bool, p *part) {
 	return l.holders[container] != nil, l.parts[container]
 }
 
-// sumFractions returns the total fraction of a holder's GPU that its parts use.
+// sumFractions returns the total fraction of the holder's GPU that is assigned to the containers that share it.
 func (l *ledger) sumFractions(holder string) (sum float64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

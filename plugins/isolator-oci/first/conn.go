@@ -26,7 +26,6 @@ type Conn struct {
 	sending sync.Mutex
 }
 
-// mostFiles is the maximum number of files attached to one message.
 const mostFiles = 8
 
 // Send sends a message and copies of files.

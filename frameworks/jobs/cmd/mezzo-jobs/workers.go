@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// printDispatches lists a parameterized job's dispatches, or a head job's workers. Ended dispatches appear only with -o wide.
+// printDispatches lists the jobs that were started from a parameterized job (its dispatches), or the dispatches that a job
+// uses as its workers. Those that have ended appear only with -o wide.
 func (a *app) printDispatches(ctx context.Context, s api.Status) {
 	sources := s.WorkerJobs
 	if len(s.Parameters) > 0 && s.DispatchOf == "" {
@@ -27,7 +28,6 @@ func (a *app) printDispatches(ctx context.Context, s api.Status) {
 	})
 }
 
-// marksOf returns the suffix for the state of an instance or a dispatch, such as " (idle)".
 func marksOf(borrowing, idle bool) string {
 	switch {
 	case borrowing && idle:

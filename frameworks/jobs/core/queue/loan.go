@@ -43,8 +43,9 @@ func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	}
 }
 
-// loansFor returns the sites whose borrowed offers a job may use. For a job with init steps, the master decides whether the job borrows
-// based only on the first step, which requests the GPUs. So such a job can borrow only if the ordinary offer has too few GPUs or no CPUs.
+// loansFor returns the sites whose borrowed offers a job may use. If a job has init steps, the master looks only at the first
+// step to decide whether the job borrows. That step requests the GPUs. So such a job can borrow only where the ordinary offer
+// can't run its first step, because the offer has too few GPUs or no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil
@@ -57,7 +58,7 @@ func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	return usable
 }
 
-// GPUUsers returns where the team's instances use GPUs.
+// GPUUsers returns the agents on which the team's instances use GPUs.
 func GPUUsers(c *cache.Cache) (users placement.GPUUsers) {
 	for _, i := range c.Instances {
 		users.Add(i, c.Jobs[i.Job].TaskOf(i))

@@ -19,7 +19,7 @@ type Assignment struct {
 	Agent   *cluster.Agent
 	Need    vector.Vector
 	Ports   uint64
-	kept    resource.Resources // included in Agent.Kept
+	kept    resource.Resources // resources set aside for the request; also counted in Agent.Kept
 	repeats int                // how often offerAgain has repeated the offer
 }
 
@@ -32,7 +32,6 @@ type Candidate struct {
 	score    float64
 }
 
-// planner places the pieces of a request on agents.
 type planner struct {
 	*Queue
 	now     time.Time
@@ -46,8 +45,8 @@ type planner struct {
 	throttled  bool                          // true once the principal's effort budget runs out; the plan is then incomplete
 }
 
-// Pin gives a request a fixed plan. The plan lasts until the pieces change, a planned agent goes away, or the room is
-// offered. A pinned request is first in line, and room is kept for it even if no other framework wants offers.
+// Pin gives a request a fixed plan, until its pieces change, a planned agent goes away, or the planned resources are offered.
+// A pinned request is first in line, and resources are set aside for it even if no other framework wants offers.
 func (q *Queue) Pin(r *Request, plan []*Assignment) {
 	q.release(r)
 	r.assignments, r.pinned = plan, true
@@ -62,8 +61,8 @@ func (q *Queue) Unpin(r *Request) {
 	}
 }
 
-// plan assigns the request's pieces to agents. It returns false if they don't fit, or if the planner is throttled. The caller must release
-// all kept room first.
+// plan assigns the request's pieces to agents. It returns false if they don't fit, or if the planner is throttled. The caller
+// must first release all resources that are set aside for requests.
 func (p *planner) plan() (plan []*Assignment, fits bool) {
 	p.seen = make(map[*cluster.Agent]*Candidate)
 	for _, c := range p.request.assignments { // start with the last plan's agents, so that they win ties
@@ -141,8 +140,9 @@ func (p *planner) candidateOf(ag *cluster.Agent) *Candidate {
 	return cand
 }
 
-// isQuiet reports whether no task has ended on the agent during the second half of the request's wait so far. That window keeps growing.
-// Once it's longer than a typical task, agents that run such tasks no longer look quiet, so the request stops switching agents.
+// isQuiet reports whether no task has ended on the agent recently, meaning in the second half of the request's wait so far.
+// This window grows so that the request eventually stops switching agents: once the window is longer than a typical
+// task, agents that run such tasks no longer look quiet.
 func (p *planner) isQuiet(ag *cluster.Agent) bool {
 	if p.request.position == 0 {
 		return false
@@ -172,7 +172,8 @@ func (cand *Candidate) Add(piece Piece, room vector.Vector, most int) int {
 	return n
 }
 
-// shortfall sums the fraction of each resource that the agent lacks for one more piece. A quiet agent (see isQuiet) gets a penalty.
+// shortfall measures how far the agent is from fitting one more piece, by adding up the missing fraction of each resource.
+// An agent on which no task has ended recently gets a penalty (see isQuiet).
 func (cand *Candidate) shortfall(piece Piece) (sum float64) {
 	for name, amount := range piece.Amounts {
 		if amount > 0 {
