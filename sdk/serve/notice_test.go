@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/allocatorconv"
 )
 
-// noticer is a Lender that always has a notice.
+// noticer is an allocator.Lender whose TakeBack always returns one notice.
 type noticer struct{ allocator.Allocator }
 
 func (noticer) Reset()                               {}

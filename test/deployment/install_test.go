@@ -104,7 +104,7 @@ func TestInstallDeb(t *testing.T) {
 		mezzo run -- true`)
 }
 
-// filesInGuides returns the files and folders of the repository that the guides and the commands' help name, except Mezzo's own source.
+// filesInGuides returns the repository paths that are mentioned in the guides or in command help. It skips Mezzo's own source.
 func filesInGuides(t *testing.T) (files []string) {
 	t.Helper()
 	source := []string{"bin", "cli", "data", "dist", "docs", "host", "internal", "libmesos", "plugins", "scripts", "test", "tools", "windows"}

@@ -89,7 +89,7 @@ func TestUsersOfADirectory(t *testing.T) {
 	badUsersFail(t, c, f, dir)
 }
 
-// badUsersFail launches tasks that must fail: their users can't be looked up, or have the IDs of accounts in the directory.
+// badUsersFail checks that a task fails if its user can't be looked up, or if a user from its image has the UID or GID of an NSS account.
 func badUsersFail(t *testing.T, c *cluster.Cluster, f *cluster.Framework, dir string) {
 	t.Helper()
 	image := inImage(push(t, serveRegistry(t, nil)+"/poses", busybox(t, v1.Config{},

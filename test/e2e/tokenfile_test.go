@@ -17,15 +17,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// watchToken describes the file that $TOKEN names, and then prints the claims of each new token in it. It never prints a whole token.
-// An ES256 signature has 86 characters.
+// watchToken runs ls on the file that $TOKEN names, and then prints the claims of each new token in it. It never prints a whole token.
+// It prints "torn" if it reads a partial token, which it detects because a complete ES256 signature has 86 characters.
 const watchToken = `cd /; ls -ln "$TOKEN"; while :; do
 	read -r token <"$TOKEN"; signature=${token##*.}; [ ${#signature} = 86 ] || echo torn
 	[ "$token" = "$last" ] || { last=$token; token=${token#*.}; echo "${token%.*}"; }
 	sleep 0.1
 done`
 
-// tokenAt asks for a token for the audience "db", and sets $TOKEN.
+// tokenAt gives a task an identity token for the audience "db" in the file at path. It sets $TOKEN to the variable argument.
 func tokenAt(path, variable string) cluster.Change {
 	return func(t *mesos.TaskInfo) {
 		secretFile(path, storedSecret(secret.IdentityName, "db"))(t)
@@ -33,7 +33,7 @@ func tokenAt(path, variable string) cluster.Change {
 	}
 }
 
-// tokenWatchers are running tasks with the command watchToken.
+// tokenWatchers is a set of tasks that each run the watchToken script.
 type tokenWatchers struct {
 	t     *testing.T
 	agent *cluster.Agent
@@ -86,7 +86,7 @@ func (w tokenWatchers) renewed(when string) {
 	}
 }
 
-// checkOutput checks that each task has only seen whole tokens of its own, in a private file.
+// checkOutput checks that only the task's user can read each token file, and that no task has seen a partial token or another task's token.
 func (w tokenWatchers) checkOutput() {
 	for id, owner := range w.owners {
 		lines := w.output(id)

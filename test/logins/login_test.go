@@ -33,7 +33,7 @@ func readFile(t *testing.T, path ...string) string {
 	return string(data)
 }
 
-// startWithTLS starts a cluster whose master sends its CA, and returns the CA's fingerprint.
+// startWithTLS starts a cluster whose master includes the CA in its certificate chain, and returns the CA's fingerprint.
 func startWithTLS(t *testing.T) (_ *cluster.Cluster, fingerprint string) {
 	t.Helper()
 	site := movingSite(t)
@@ -148,7 +148,7 @@ func TestSingleSignOn(t *testing.T) {
 	renewInPython(t, p, names[0], c.Agents[0].Address)
 }
 
-// renewInPython lets the Python client call a server after the token in a saved login has expired.
+// renewInPython checks that the Python client renews a saved login's expired token when it calls a server.
 func renewInPython(t *testing.T, p person, file, server string) {
 	t.Helper()
 	var saved savedlogin.Login
@@ -166,7 +166,8 @@ func renewInPython(t *testing.T, p person, file, server string) {
 	}
 }
 
-// beginSignOn starts `mezzo login`, and opens its address like a browser. finish pastes a code, and waits for the command.
+// beginSignOn starts `mezzo login`, fetches the URL that it prints, and returns the code on that page. The finish function
+// enters a code at the command's prompt, and waits for the command to exit.
 func beginSignOn(t *testing.T, p person, c *cluster.Cluster) (code string, finish func(code string) error) {
 	t.Helper()
 	screen, err := os.Create(filepath.Join(t.TempDir(), "screen"))

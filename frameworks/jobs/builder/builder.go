@@ -40,10 +40,9 @@ const stopTime = 10 * time.Second
 type Builder struct {
 	program string
 	// kind is the program's name, without its folder and extension.
-	kind   string
-	output io.Writer
-	// scratch is a temporary folder with the saved images.
-	scratch string
+	kind    string
+	output  io.Writer
+	scratch string // a temporary folder with the saved images
 }
 
 // Find returns the builder that Variable names, or else the first installed builder. The builder's messages go to output.
@@ -132,7 +131,7 @@ func (b *Builder) Open(ctx context.Context, name string) (*Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	const file = "image.tar" // Podman and Buildah would misread a path with a colon
+	const file = "image.tar" // relative to dir, because the full path may contain a colon, which Podman and Buildah would misread
 	args := []string{"save", "--output", file, "--", name}
 	switch b.kind {
 	case podman:

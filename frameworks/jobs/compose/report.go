@@ -54,7 +54,7 @@ func (r *report) finish() ([]Note, error) {
 	return r.notes, errors.Join(refusals...)
 }
 
-// Condense keeps only the first note on each topic, and appends the services, volumes or variables that the others were about.
+// Condense merges all notes on a topic into the first one. The merged note lists the other affected services, volumes or variables.
 func Condense(all []Note) (short []Note) {
 	others := map[string][]string{}
 	for _, n := range all {

@@ -18,7 +18,7 @@ func (w *world) templated(name string, n int, command, onChange string) {
 		file "f" { content = "source"; template = true; on_change = %q } } }`, name, n, command, onChange)
 }
 
-// render records the result of a job's template, for all revisions that need it.
+// render pretends that the job's template was rendered with the given result, for each revision of the job that needs rendering.
 func (w *world) render(name string, result job.RenderedFile) {
 	result.Path = "f"
 	for _, v := range w.state.Job(name).Templating(w.state.Instances(name)) {
@@ -28,7 +28,7 @@ func (w *world) render(name string, result job.RenderedFile) {
 	w.checkStore()
 }
 
-// files counts a job's tasks by the file that they were launched with.
+// files counts a job's tasks, grouped by the content that their template file had at launch.
 func (w *world) files(name string) map[string]int {
 	counts := map[string]int{}
 	for _, p := range w.tasks {
@@ -181,7 +181,7 @@ func TestJobsThatReplaceEachOtherComeToRest(t *testing.T) {
 	}
 }
 
-// Job a restarts when b's endpoints change, but b only gets a signal when a's change. So the two jobs don't form a restart loop.
+// Jobs "a" and "b" read each other's endpoints. A change restarts "a" but only sends a signal to "b", so there is no restart loop.
 func TestLoopWithASignalIsNone(t *testing.T) {
 	t.Parallel()
 	w, reads := newWorld(t, "a"), map[string]string{"a": "b", "b": "a"}

@@ -20,7 +20,7 @@ import (
 
 // Report describes a configuration for `mezzo config` and `mezzo doctor`, which read it as JSON.
 type Report struct {
-	// Invalid is the error of [Load]. The other fields are then empty.
+	// Invalid is the error that [Load] returned, if any. If it's set, the other fields are empty.
 	Invalid  string    `json:"invalid,omitempty"`
 	Settings []Setting `json:"settings"`
 	Warnings []string  `json:"warnings"`

@@ -2,7 +2,7 @@ package job
 
 import "testing"
 
-// If a job's chosen host name were recorded, the job could use it to bypass the policies for aliases.
+// An instance must not record a host name that its job chose. Otherwise, the name would work like an alias that no policy has checked.
 func TestOnlyGeneratedHostnamesAreNoted(t *testing.T) {
 	t.Parallel()
 	for chosen, want := range map[string]string{"": "container-id", "ldap": ""} {

@@ -44,8 +44,8 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	return cty.StringVal(standIn), nil
 }
 
-// restore replaces the placeholders from include with the real content. JSON strings can't be binary, so binary content
-// is allowed only as the content of a task's file.
+// restore replaces the placeholders that File.include returned with the real content. It does so in the job's JSON form,
+// which can't hold binary data. So binary data is allowed only as the content of a task's file, which is restored separately.
 func (f *File) restore(s *job.Spec) error {
 	if len(f.standIns) == 0 {
 		return nil

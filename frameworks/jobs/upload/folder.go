@@ -48,8 +48,8 @@ type Folder struct {
 	MaxSize, Quota int64
 	// ImageQuota limits the total size of a team's images.
 	ImageQuota int64
-	// Used returns the digests of the uploads that a team's stored jobs use. If team is a name from ImagesOf, Used returns
-	// the digests of the manifests to keep.
+	// Used returns the digests of the uploads that a team's stored jobs use. When it's called with ImagesOf(team),
+	// it returns the digests of the image manifests to keep instead.
 	Used func(team string) map[string]bool
 	// History returns the digests of a team's old image manifests, oldest first. Those images are kept while the quota allows.
 	History func(team string) []string
@@ -325,7 +325,7 @@ func (f *Folder) verify(team, digest string, maxSize int64) error {
 	content, size, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil { // an error such as a missing key doesn't mean damage
+	} else if err != nil { // keep the copy: an error such as a missing encryption key doesn't mean that it's damaged
 		return fmt.Errorf("open upload %s of team %s: %w", digest, team, err)
 	}
 	if size > maxSize {

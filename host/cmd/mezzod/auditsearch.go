@@ -55,8 +55,7 @@ type auditSource struct {
 type auditCall struct {
 	audit.Daemon
 
-	// guessed is set if the address is only a guess, so there may be no daemon there.
-	guessed bool
+	guessed bool // the address is only a guess, so there may be no daemon there
 	result  audit.Result
 	err     error
 }

@@ -191,7 +191,7 @@ To use the cluster from elsewhere, or as another user, run:
 		readiness) + s.describeTrial(r.Findings)
 }
 
-// describeTrial formats a trial's warnings and errors for the user. It returns "" if there are none.
+// describeTrial formats the warnings and errors from checking whether this machine can run containers. It returns "" if there are none.
 func (s *setUpFlags) describeTrial(found []doctor.Finding) string {
 	found = slices.DeleteFunc(slices.Clone(found), func(f doctor.Finding) bool { return f.State == doctor.OK })
 	again := "mezzo doctor"

@@ -17,7 +17,7 @@ import (
 )
 
 func newMigrateState(o *cli.Options) *cobra.Command {
-	var from leader.Login // separate from the Mezzo login, whose secret must not go to another cluster
+	var from leader.Login // Mesos gets its own login, so that the user's Mezzo secret is never sent to another cluster
 	var dryRun, overwrite bool
 	cmd := &cobra.Command{
 		Use: "state --from ADDRESS", Short: "Copy quotas, weights and the maintenance schedule from Mesos", Args: cli.Args(cobra.NoArgs),

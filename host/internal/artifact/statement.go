@@ -23,7 +23,7 @@ const (
 	SignatureFile = StatementFile + ".minisig"
 )
 
-// Any is the platform of scripts. Other platforms look like linux/amd64.
+// Any is the platform name for a program that runs everywhere, such as a script. Other platform names look like linux/amd64.
 const Any = "any"
 
 // Format is the value of Statement.Format. It ensures that no other file signed by the vendor can pass as a statement.
@@ -40,7 +40,7 @@ type Statement struct {
 	Doc          string            `json:"doc,omitempty"`
 	Services     []string          `json:"services"`
 	Capabilities []string          `json:"capabilities,omitempty"`
-	// Schema describes the config block, as in the lock file.
+	// Schema describes the plugin's config block, in the same format as the lock file uses.
 	Schema json.RawMessage `json:"schema"`
 }
 
@@ -74,7 +74,7 @@ func CheckPlatforms(platforms map[string]string) error {
 	return nil
 }
 
-// ProgramFile returns the file name of a platform's program.
+// ProgramFile returns the file name of the plugin's executable for a platform, such as "linux-amd64".
 func ProgramFile(platform string) string {
 	if strings.HasPrefix(platform, "windows/") {
 		platform += ".exe"

@@ -61,7 +61,7 @@ type Team struct {
 	// Budget has the resource-hours that the team's jobs may use in a calendar month, by resource name.
 	Budget map[string]float64 `json:"budget,omitempty"`
 
-	// The fields below are the team's rights. A nil list means the key is missing, which isn't always the same as an empty list.
+	// The fields below are the team's rights. A nil list is left out of the JSON, which can mean something different from an empty list.
 
 	Roles            []string `json:"roles,omitzero"`
 	Users            []string `json:"users,omitzero"`

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// No field is lost when reading a note that an earlier release's mezzo-init holds.
+// A mezzo-init from an earlier release may still hold a Note. This release must read that Note without losing any field.
 func TestPromisedNote(t *testing.T) {
 	t.Parallel()
 	recorded.Format(t, "container-note", Note{Version: noteVersion}, nil, ".Users.LowPorts") // LowPorts only matters at startup

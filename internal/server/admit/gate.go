@@ -28,7 +28,8 @@ type class struct {
 	waiting list.List
 }
 
-// accountKey identifies an account. The stranger flag keeps a client's address from colliding with a principal's name.
+// accountKey identifies an account. For a client that hasn't signed in, name is its address, and stranger is set
+// so that the address can't collide with a principal's name.
 type accountKey struct {
 	name     string
 	stranger bool
@@ -151,7 +152,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 			return
 		}
 		g.mu.Lock()
-		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // waiting hasn't freed enough memory, so try shedding
+		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // waiting hasn't freed enough memory, so try canceling other requests
 			g.makeRoom(t, 0)
 			g.dispatch()
 		}
@@ -159,7 +160,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 	}
 }
 
-// start tries to give a ticket its seats and charge its cost to the ledger. It reports success. The ticket's flow must be active.
+// start tries to reserve a ticket's seats and memory, and reports whether it succeeded. The ticket's flow must be active.
 func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
 	free := c.taken+t.width <= seats || c.taken == 0

@@ -19,7 +19,7 @@ type busyPool struct {
 	*world
 	tasks   []allocator.Allocation           // small's tasks, oldest first
 	running map[[2]string]resource.Resources // by framework and agent
-	held    []allocator.Allocation           // unanswered offers to frameworks other than small
+	held    []allocator.Allocation           // unanswered offers to frameworks other than "small"
 }
 
 func newBusyPool(t testing.TB, agents, cpus int) *busyPool {
@@ -48,7 +48,7 @@ func (p *busyPool) occupy(o allocator.Allocation, all resource.Resources) {
 	p.update(allocator.InUse{Framework: o.Framework, Agent: o.Agent, Resources: all.Allocate(o.Role)})
 }
 
-// step lets a second pass. The framework "small" uses all the CPUs that it's offered.
+// step advances the clock by one second. The framework "small" uses all the CPUs that it's offered.
 func (p *busyPool) step() {
 	for _, o := range p.tick() {
 		if o.Framework != "small" {
@@ -65,7 +65,7 @@ func (p *busyPool) step() {
 	}
 }
 
-// end ends one of small's tasks, and lets a second pass.
+// end finishes task i of the framework "small", and advances the clock by one second.
 func (p *busyPool) end(i int) {
 	task := p.tasks[i]
 	p.tasks = slices.Delete(p.tasks, i, i+1)
@@ -74,7 +74,8 @@ func (p *busyPool) end(i int) {
 	p.step()
 }
 
-// churn ends up to n tasks, oldest first. It returns true as soon as "big" gets an offer with the given CPUs. Smaller offers are declined.
+// churn stops at most n tasks, oldest first. It returns true as soon as "big" gets an offer with at least the given
+// CPUs. Smaller offers are declined.
 func (p *busyPool) churn(n int, cpus float64) (fits bool) {
 	for range n {
 		p.end(0)
@@ -348,7 +349,8 @@ func TestTwoRequestsDontWaitForEachOther(t *testing.T) {
 	}
 }
 
-// After random changes, the totals must still be right: nothing beyond the fair share is kept, and nothing stays kept once requests end.
+// After random changes, the totals must still be right. The allocator must never set aside more than the fair share for
+// a request, and must release all that it set aside once the requests end.
 func TestKeptRoomAddsUp(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {

@@ -104,7 +104,7 @@ func (r *round) readLeases() {
 	}
 }
 
-// forgetLaunches deletes the lease.Launched documents of agents that no longer have an entry.
+// forgetLaunches deletes the lease.Launched documents of agents whose request documents no longer exist.
 func (r *round) forgetLaunches() {
 	for key, d := range r.documents {
 		if id, ok := strings.CutPrefix(key.Name, lease.LaunchedName("")); ok && r.get(document.AgentEntry(id)).Version == 0 {
@@ -145,8 +145,8 @@ func (r *round) fillPool(network lease.Network) {
 	}
 }
 
-// answer updates an agent's lease. A group's blocks are withdrawn some time after the group's last task on the agent
-// ends, even if the agent still asks for them.
+// answer updates an agent's lease in response to the agent's request. Some time after a group's last task on the agent ends,
+// the group loses its address blocks there, even if the agent still asks for them.
 func (r *round) answer(e entry) {
 	l, launched := r.leases[e.agentID], r.launched(e.agentID)
 	followTasks(&l, launched)
@@ -199,7 +199,7 @@ func (r *round) launched(agentID string) (l lease.Launched) {
 	return l
 }
 
-// grant adds blocks to a lease until a group has the addresses that the agent wants.
+// grant adds address blocks to a lease until w.Group has at least w.Addresses addresses. If it can't, it records the reason in the lease.
 func (r *round) grant(l *lease.Lease, w lease.Want) {
 	for _, has := l.BlocksOf(w.Group); has < w.Addresses; {
 		if len(l.Blocks)+len(l.Withdrawn) >= r.settings.maxBlocks {

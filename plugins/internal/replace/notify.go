@@ -19,7 +19,7 @@ import (
 type notifier struct {
 	proc   int // a file descriptor for the machine's /proc
 	signal unix.Signal
-	// mounts identifies the container's mount namespace. Nested containers have their own mount namespaces.
+	// mounts is the inode of the container's mount namespace. Processes in any other one, such as a nested container's, aren't signaled.
 	mounts uint64
 }
 
@@ -54,7 +54,7 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	// A process that blocks the signal will read it later, so blocking counts as handling. That doesn't apply to
 	// shells, which block signals while they fork.
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
-	// With an EXIT trap, bash catches every fatal signal but still exits. A SIGSEGV handler suggests such a trap, so try the children first.
+	// A shell that catches SIGSEGV is probably bash with an EXIT trap, which catches fatal signals but still exits. Try its children first.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {
 		for _, child := range n.childrenOf(pid) {
 			sent = n.send(child, pid) || sent

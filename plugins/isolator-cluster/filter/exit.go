@@ -21,7 +21,7 @@ type exit struct {
 	address netip.Prefix
 }
 
-// exitsAmong returns the addresses that can serve as exits. It keeps the kernel's order.
+// exitsAmong returns the addresses that can be the source of containers' outgoing flows. It keeps the kernel's order.
 func exitsAmong(addresses []netlink.Addr) (exits []exit) {
 	for _, a := range addresses {
 		if a.Scope != unix.RT_SCOPE_UNIVERSE || a.Flags&unix.IFA_F_SECONDARY != 0 || isOurs(a) {
@@ -64,8 +64,8 @@ func (l layout) translateLeaving(leaving clause) []clause {
 				first = append(first, rule(matches, translate))
 			}
 		}
-		// An interface with no known address uses masquerading, which keeps a privileged source port privileged. Drop
-		// flows from such ports.
+		// An interface with no known address falls back to masquerading, which would map a privileged source port to another
+		// privileged port. So on those interfaces, drop flows that come from privileged ports.
 		other = append(other, rule(leaving, hasPorts, sourcePort.among(privilegedPorts), drop))
 	}
 	return slices.Concat(exact, first, other, []clause{rule(leaving, masqueradeRandomly)})

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// keepalive is how often a probed peer gets a packet.
+// keepalive is the interval between WireGuard keepalives. Only the peers that handshakes.probed returns get them.
 const keepalive = 25 * time.Second
 
 // peer is an agent on another machine.

@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The runtime treats a nested container as a separate container, with its own holder. That holder connects to the
-// parent's holder to get the parent's namespaces. It then keeps the connection open to learn when the parent ends.
+// The runtime treats a nested container as a separate container, with its own supervising process (its holder). That
+// process gets the parent's namespaces from the parent's holder, and then keeps the connection open to learn when the parent ends.
 
 // heritage is what a nested container needs to know about its parent.
 type heritage struct {
@@ -93,15 +93,15 @@ func (c *Container) openNamespaces() error {
 	return nil
 }
 
-// bequeath sends the container's heritage and namespaces to a nested container's holder, and returns when that holder exits.
+// bequeath sends c.Heritage and c's namespaces to the process that supervises a nested container. It returns when that process exits.
 func (c *Container) bequeath(nested *first.Conn) {
 	if nested.Send(reply{Heritage: &c.Heritage}, c.namespaces...) == nil {
 		_, _ = io.Copy(io.Discard, nested)
 	}
 }
 
-// joinParent adds the parent's namespaces to the bundle. It returns a connection to the parent's holder, which closes
-// when the parent ends. It also returns the parent's mount namespace.
+// joinParent adds the parent's namespaces to the bundle. It returns a connection to the process that supervises
+// the parent, and the parent's mount namespace. The connection closes when the parent ends.
 func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	ctx := context.Background()
 	if parent, err = send(ctx, c.Parent, request{Nest: true}); err != nil {

@@ -75,7 +75,7 @@ func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) er
 	return err
 }
 
-// copyImage copies an image to draft. The top argument is the image's mounted top folder.
+// copyImage copies a volume's disk image to a new file at the path draft. The top argument is the root folder of the mounted image.
 func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, draft string) (paused time.Duration, _ error) {
 	if err := syncAll(top); err != nil { // syncing now shortens the freeze below, and makes the image's disk usage accurate
 		return 0, err
@@ -128,7 +128,8 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	return func() error { return copyExtents(ctx, from, to, v.watchDisk(nil)) }, v.checkDisk(file.Blocks * 512)
 }
 
-// claimRoom makes a draft count toward the size limits by giving it the original image's size and creator. It fails if a limit is exceeded.
+// claimRoom gives an unfinished copy the original image's size and creator, so that the copy counts toward the size limits.
+// It fails if the copy would exceed a limit.
 func (v *Volumes) claimRoom(image string, draft *os.File, size int64) error {
 	v.creating.Lock()
 	defer v.creating.Unlock()

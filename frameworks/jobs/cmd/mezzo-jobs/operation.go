@@ -194,7 +194,7 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	}
 }
 
-// wasReplacedBy reports whether a volume's retired copy comes from the given operation, and not from an earlier one.
+// wasReplacedBy reports whether v, an old copy of a volume, was replaced by the given operation rather than by an earlier one.
 func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
 	return slices.ContainsFunc(o.Volumes, func(name string) bool {
 		return v.Name == name || strings.HasPrefix(v.Name, name+".retired-") && v.Name >= job.RetiredName(name, o.Started)

@@ -39,7 +39,7 @@ type DaemonSetup struct {
 
 	replica.Revisions
 
-	// TeamBlocks is the revision of the teams in a job scheduler's own configuration.
+	// TeamBlocks is the revision of the team blocks in a job scheduler's configuration file, as opposed to the cluster's shared teams.
 	TeamBlocks string `json:"team_blocks,omitempty"`
 }
 
@@ -57,7 +57,7 @@ func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error)
 	var agents []members.AgentRevisions
 	for path, into := range map[string]any{"/masters": &masters, members.RevisionsPath: &agents} {
 		err := c.GetJSON(ctx, nil, path, into)
-		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 has no revisions
+		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 lacks RevisionsPath
 			return nil, err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// ManagedVolumes manages the volumes that plugins keep on this machine. Its errors have the codes of package sdk.
+// ManagedVolumes manages the volumes that plugins keep on this machine. Its errors carry a code; see sdk.CodeOf.
 type ManagedVolumes interface {
 	// ListVolumes returns the volumes of all plugins that can list theirs.
 	ListVolumes(ctx context.Context) ([]ManagedVolume, error)

@@ -40,7 +40,7 @@ func TestContainersAreReadFromDisk(t *testing.T) {
 	dir := t.TempDir()
 	s, _ := open(t, dir, strict)
 	want := map[string]string{"task/f/t": "running"}
-	for n := range 1000 { // several frames
+	for n := range 1000 { // enough data to fill several frames of a snapshot
 		want[record.ContainerKey(strconv.Itoa(n))] = strings.Repeat(fmt.Sprintf("%04d", n), 200)
 	}
 	for key, value := range want {
