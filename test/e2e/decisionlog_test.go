@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// A decision log that can't be written shows in the doctor and in the list of plugins, and the master stays healthy.
+// If the decision log can't be written, `mezzo doctor` and `mezzo plugin list` report the problem, and the master stays healthy.
 func TestUnwritableDecisionLog(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Site{Authorizer: `user = "dynamic"`})

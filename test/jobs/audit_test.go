@@ -20,7 +20,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// auditPolicy lets everybody GET and view. Only the operator may do more at endpoints, and mallory may do nothing else.
+// auditPolicy lets everybody send GET requests, view objects and run tasks. Only the operator may call endpoints with other
+// methods. All other actions are open to the operator, alice and web, but not to mallory.
 const auditPolicy = `package mezzo.authz
 
 allow if input.subject.principal == "operator"

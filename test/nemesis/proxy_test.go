@@ -14,7 +14,8 @@ import (
 
 const proxyPort = 31080
 
-// afterUpgrade wraps a workload that the release can't run. If the game begins on the release, the workload starts after the upgrade.
+// afterUpgrade wraps a workload that the previous release can't run. If the cluster starts on that release, the workload
+// waits until the cluster has been upgraded.
 type afterUpgrade struct {
 	workload
 
@@ -43,8 +44,8 @@ func (a *afterUpgrade) finish(ctx context.Context) error {
 	return a.workload.finish(ctx)
 }
 
-// proxies are an nginx on each machine, in front of the web service. They keep the addresses that they have looked up at their start,
-// while the service's instances crash, move and are updated.
+// proxies runs an nginx on each machine, in front of the web service. Each nginx looks up the service's addresses only at
+// startup. It keeps using those addresses while the service's instances crash, move and are updated.
 type proxies struct{ *game }
 
 func proxyLane(machine int) string { return fmt.Sprint("pages through nginx on m", machine) }

@@ -51,7 +51,7 @@ func pages(t *testing.T) []string {
 	return slices.DeleteFunc(repositoryFiles(t), func(file string) bool { return path.Ext(file) != ".md" })
 }
 
-// linksOf returns the targets of a page's links within the repository, as paths from its top.
+// linksOf returns the targets of a page's links, as paths relative to the repository's root. It skips external links.
 func linksOf(t *testing.T, page string) (targets []string) {
 	t.Helper()
 	text := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(textOf(t, page), ""), "")
@@ -170,7 +170,7 @@ func TestNavigationHasEveryPage(t *testing.T) {
 	}
 }
 
-// A guide has one task, so a long one must be split. Words are counted as by wc. Generated text doesn't count.
+// A guide should cover one task, so a long guide must be split. Words are counted the way wc counts them. Generated text doesn't count.
 func TestGuidesAreShort(t *testing.T) {
 	t.Parallel()
 	const maxWords = 2_500

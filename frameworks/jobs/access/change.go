@@ -23,7 +23,7 @@ const maxAttempts = 20
 type Change struct {
 	job.Submission
 
-	// Scaled names the jobs that the request only scales. Their update settings may change too, because they depend on the count.
+	// Scaled names the jobs that the request only scales. A job's update settings depend on its count, so those settings may change too.
 	Scaled []string
 	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string
@@ -52,8 +52,8 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 				recorded[key] = true
 				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
 			}
-			// Start over if the job changes after the decision. Without policies, only the job's name affects the
-			// decision, so there's no need to start over unless the caller is a head job.
+			// Start over if the job changes after the decision. Without policies, the decision depends only on the job's name,
+			// so there's no need to start over. The exception is a request from a head job, which manages worker jobs.
 			if s.job != "" && (verdicts[n].revision != "" || t.caller.HeadOf != nil) {
 				basis.Add(s.job, state.Job(s.job))
 			}

@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A head job acts with the rights of its grantor, the user who last ran it, but only while the grantor still has those rights.
-// The scheduler stores no user credentials. To ask the masters about the grantor, it uses the cluster's key to sign in as the
-// shared team. If the team comes from a team block instead, the scheduler only checks that the grantor is still a member.
+// A head job starts and stops other jobs, its workers. It acts with the rights of the user who last ran it (its grantor), but only
+// while that user still has those rights. The scheduler stores no user credentials. So to ask the masters about the grantor, it signs
+// in as the shared team, using the cluster's key. For a team from a team block, it only checks that the grantor is still a member.
 
 // absentCaller returns a Caller for asking the policies about a grantor, who didn't send the current request.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
@@ -38,7 +38,7 @@ func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, err
 	return answer.User, err
 }
 
-// headGrants makes the caller the grantor of each head job that the steps run. The result is keyed by job name.
+// headGrants lets each head job that the steps run (see Spec.IsHead) act with the caller's rights. The result is keyed by job name.
 func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Grantor, error) {
 	var g *job.Grantor
 	if c := t.caller; c.Principal != "" {
@@ -58,17 +58,17 @@ func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Gra
 	return grants, err
 }
 
-// Head describes a head's request to perform an action on some of its workers.
+// Head is a request from a head job (a job that starts and stops worker jobs) to perform an action on some of its workers.
 type Head struct {
 	Team    *scheduler.Team
 	Job     *job.Job
 	Workers []string
 	Action  authorizer.Action
-	// StandingOf returns a caller's current standing in the team.
+	// StandingOf returns a caller's current rights in the team.
 	StandingOf func(Caller) Standing
 }
 
-// WorkersOf returns the workers on which the head's grantor may still perform h.Action. If there are none, it returns a 403 error.
+// WorkersOf returns the workers on which the user who last ran h.Job may still perform h.Action. If there are none, it returns a 403.
 func (p *Policies) WorkersOf(ctx context.Context, h Head) ([]string, error) {
 	g := h.Job.Grantor
 	if g == nil {

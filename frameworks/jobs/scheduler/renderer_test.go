@@ -13,7 +13,8 @@ import (
 
 func TestChangesSettleBeforeTheyAreRendered(t *testing.T) {
 	t.Parallel()
-	// Each letter is the endpoints' tag in one round. A capital letter marks a round in which the templates are rendered.
+	// Each letter is one check of the endpoints, and a new letter means that they have changed. A capital letter marks a
+	// check at which the templates are rendered.
 	for _, rounds := range []string{
 		"aaaaaaaaaaaaaaaaaaaabbbbbBbbb",
 		"abbbbaaaaaaaaaaaaaaaaaa",

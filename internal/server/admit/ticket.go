@@ -16,7 +16,7 @@ type Ticket struct {
 
 	// The gate's lock guards the fields below.
 	class          Class
-	width          int   // number of seats that the request needs
+	width          int   // number of seats (concurrency slots) that the request needs
 	cost           int64 // bytes that aren't charged yet
 	bytes          int64
 	seated, done   bool
@@ -35,9 +35,9 @@ func From(ctx context.Context) *Ticket {
 // Context returns the request's context. It's canceled by Done, or when the request is shed. After shedding, its cause is a *Refusal.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
-// Hold charges the ledger for bytes that the request has allocated, such as a decoded call or unread events. A negative
-// number releases bytes. Hold never waits: if the ledger is full, it sheds requests of the principal that holds the
-// most. If this request is shed, Hold returns the refusal.
+// Hold counts bytes that the request has allocated, such as a decoded call or unread events, toward the gate's memory limit.
+// A negative number releases bytes. Hold never waits: at the limit, it cancels requests of the principal that holds the most
+// memory. If this request is canceled that way, Hold returns the refusal.
 func (t *Ticket) Hold(bytes int64) error {
 	if t == nil || t.gate == nil {
 		return nil
@@ -53,7 +53,7 @@ func (t *Ticket) Hold(bytes int64) error {
 	return nil
 }
 
-// Seated returns the request's class, and reports whether the request currently holds seats.
+// Seated returns the request's class, and reports whether the request currently holds seats (concurrency slots).
 func (t *Ticket) Seated() (Class, bool) {
 	if t == nil || t.gate == nil {
 		return 0, false
@@ -63,7 +63,7 @@ func (t *Ticket) Seated() (Class, bool) {
 	return t.class, t.seated
 }
 
-// Spare reports whether the ledger would be at most half full with the given bytes added. Check it before an optional allocation.
+// Spare reports whether requests would use at most half of the memory limit after adding bytes. Check it before an optional allocation.
 func (t *Ticket) Spare(bytes int64) bool {
 	if t == nil || t.gate == nil {
 		return true
@@ -73,7 +73,7 @@ func (t *Ticket) Spare(bytes int64) bool {
 	return t.gate.fits(t.gate.bytes + 2*bytes)
 }
 
-// Pause gives up the request's seats. Call it before waiting for something that can take long, such as the client. It is idempotent.
+// Pause frees the request's seats (concurrency slots). Call it before a long wait, such as for the client. It is idempotent.
 func (t *Ticket) Pause() {
 	if t == nil || t.gate == nil {
 		return
@@ -84,8 +84,8 @@ func (t *Ticket) Pause() {
 	t.gate.dispatch()
 }
 
-// Resume gives up the request's seats, and then waits for one seat in class c, behind the principal's other requests. This lets a long
-// response take turns with others, and lets a call change its class once it's decoded. Resume fails only if the Context has ended.
+// Resume frees the request's seats (concurrency slots), then waits for one in class c, behind the principal's other requests. This lets a
+// long response take turns with others, and lets a call change its class once it's decoded. Resume fails only if the Context has ended.
 func (t *Ticket) Resume(c Class) error {
 	if t == nil || t.gate == nil {
 		return nil

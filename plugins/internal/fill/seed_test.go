@@ -133,7 +133,8 @@ func TestSeedNeverOverwritesChanges(t *testing.T) {
 	}
 }
 
-// Earlier releases stored no summary on a volume. A seed must never overwrite the files of such a volume.
+// Earlier releases didn't store a fingerprint of the files on a volume. Seed can't tell whether such a volume's files have
+// changed, so it must never overwrite them.
 func TestVolumeWithoutSummary(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()

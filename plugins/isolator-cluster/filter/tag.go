@@ -42,7 +42,7 @@ var (
 	}}
 )
 
-// tagsOf returns the tags of a block's addresses, encoded as set keys. It returns nil if the block is too small to have its own tag.
+// tagsOf returns the packet tags that identify a block of addresses, as nftables set keys. A block too small for its own tag gets nil.
 func tagsOf(block netip.Prefix) (tags []string) {
 	first := binary.BigEndian.Uint32(block.Masked().Addr().AsSlice())
 	for offset := 0; offset+1<<tagShift <= lease.Size(block); offset += 1 << tagShift {

@@ -19,11 +19,11 @@ type Demand struct {
 	// Suspects ranks the agents where the job has just failed; see package queue. Agents ranked above Tolerated are skipped.
 	Suspects  map[string]int
 	Tolerated int
-	// PerMachine, if not 0, excludes machines that already have this many members. An index that's tied to a machine is exempt.
+	// PerMachine, if not 0, limits the job's instances per machine, to spread out their data. An index that's tied to a machine is exempt.
 	PerMachine int
-	// Awaited, if not nil, excludes the offers that pack worse than the awaited agent.
+	// Awaited, if not nil, is the agent whose offer the instances are waiting for. Offers that are a worse fit are skipped.
 	Awaited *Awaited
-	// Returns maps each index with Keep ports to the agent that it should return to.
+	// Returns maps an index to the agent that it should go back to, because one of its ports has the keep setting.
 	Returns map[int]Return
 	// Pulled has the agents that have pulled images for these instances.
 	Pulled map[string]bool
@@ -40,10 +40,10 @@ const (
 	Inadmissible
 )
 
-// Acceptable filters out the offers whose agents rank above Tolerated in Suspects.
+// Acceptable drops the offers from agents where the job has just failed, unless their rank in Suspects is at most Tolerated.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
-// Ranked filters out the sites whose agents rank above the given limit in Suspects.
+// Ranked drops the sites on agents where the job has just failed, unless their rank in Suspects is within the given limit.
 func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	if len(d.Suspects) == 0 {
 		return sites
@@ -93,7 +93,7 @@ type Site struct {
 	Loan  Loan
 	// Ports is the number of ports that the launches use.
 	Ports int
-	// Stock has the resources of every pool but the zero Pool, which uses Room. rooms is filled lazily with what's left of each pool.
+	// Stock has each resource pool except the default one (the zero Pool), which is in Room. rooms lazily tracks what's left in each pool.
 	Stock map[fleet.Pool]fleet.Stock
 	rooms map[fleet.Pool]*fleet.Room
 }
@@ -137,7 +137,7 @@ func (s *Site) roomIn(p fleet.Pool) *fleet.Room {
 	return s.rooms[p]
 }
 
-// Fork returns a copy whose rooms can change without affecting the original.
+// Fork returns a copy of the site. Taking resources from the copy doesn't affect the original.
 func (s *Site) Fork() *Site {
 	other := new(*s)
 	other.rooms = nil
@@ -147,8 +147,8 @@ func (s *Site) Fork() *Site {
 	return other
 }
 
-// candidateIn makes a site into a candidate that uses the first pool with room, or pools[0] if none has room. Pools
-// overlap, so all launches on an offer must use the same pool.
+// candidateIn returns s as a placement candidate for n. It picks the first resource pool that has room for n, or pools[0] if
+// none does. Pools overlap, so all launches on an offer must use the same pool.
 func (s *Site) candidateIn(pools []fleet.Pool, n *fleet.Need) *Candidate {
 	open := func(p fleet.Pool) bool { return len(s.Launches) == 0 || s.Launches[0].Pool == p }
 	at := &Candidate{Site: s, Pool: pools[0], Room: &fleet.Room{}, Need: n}

@@ -11,7 +11,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// pushPoll is how often a push checks which machines have the new policies.
 const pushPoll = 250 * time.Millisecond
 
 // awaitMachines waits until all connected daemons with an authorizer use the pushed revision. After the timeout, it lists the late daemons.

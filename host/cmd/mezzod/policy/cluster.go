@@ -24,7 +24,7 @@ type policyCluster struct {
 	policystore.State
 
 	documents replica.Client
-	// recovering is true if the user passed --recover. The command's token is then only valid for documents.
+	// recovering is true if the user passed --recover. The command's token then gives access only to the shared documents.
 	recovering bool
 	// config is the path of a configuration file. The policy tools come from that file's authorizer, or by default from authorizer-opa.
 	config string
@@ -92,7 +92,7 @@ func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, team
 }
 
 // checkSettings returns an error if the authorizer is configured to ignore pushed policies. With --recover, the command
-// can't ask the master about that, so checkSettings reads the settings from t.
+// can't ask the master for the authorizer's settings, so checkSettings gets them from the local policy tools.
 func (c *policyCluster) checkSettings(t *policytools.Tools) error {
 	text, err := t.Settings()
 	if err != nil {

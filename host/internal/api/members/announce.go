@@ -17,7 +17,7 @@ func NotMember(c *config.Master) string {
 	return fmt.Sprintf("this master belongs to no cluster: add it with `mezzo master join %s`, or stop it and create one with `mezzo master init`", c.RaftAddress())
 }
 
-// Problems returns this master's cluster problems: it isn't a member, there's no leader, or its region differs from the leader's.
+// Problems returns a message if this master isn't a cluster member, knows of no leader, or has a different region than the leader.
 func (a *API) Problems() []string {
 	if !a.Store.IsMember() {
 		return []string{NotMember(a.Conf)}

@@ -42,7 +42,7 @@ func (st *State) AddLoan(u allocator.Borrowed) {
 	l.Amounts = st.Names.Lendable(u.Resources)
 	st.Quotas.CountLoan(&ag.Agent, l.Role, l.Amounts, 1)
 	st.borrowed.AddAll(l.Amounts, 1)
-	st.ReleaseHeld() // a loan reported after a failover adds to what can be taken back, which may allow more ordinary offers
+	st.ReleaseHeld() // after a failover, a newly reported loan means that more can be taken back, so more ordinary offers may be possible
 }
 
 // RemoveLoan records that a task no longer borrows. The agent may be nil.

@@ -44,7 +44,8 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (boo
 		return false, errors.New(who + ", so the container can't be privileged")
 	case !able:
 		return false, fmt.Errorf("%s, so isolator %q can't start the container", who, m.launcher)
-	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // tasks without a principal have the same IDs
+	// All tasks without a principal map to the same host IDs, so a shared namespace would let them reach each other.
+	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""):
 		return false, errors.New(who + ", so the container can't share the agent's PID or IPC namespace")
 	}
 	return true, nil
@@ -113,8 +114,8 @@ func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	return nil
 }
 
-// confineNamed decides how to mount a driver's volume in an InNamespace container; see confineVolumes. It returns the
-// UID on disk of the files that the container's root creates in the volume.
+// confineNamed decides how to mount a driver's volume if policy requires a user namespace; see confineVolumes. It returns
+// the on-disk UID that a file in the volume gets when the container's root creates it.
 //
 // Unless the plugin is known to keep its volumes private, assume that the volume is also mounted elsewhere without nosuid.
 func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, plugin, path string, writable bool) (uint32, error) {
@@ -140,7 +141,7 @@ func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, pl
 	return 0, nil
 }
 
-// checkClosed returns an error unless only root can reach a persistent volume, as InNamespace requires; see confineVolumes.
+// checkClosed returns an error if users other than root can reach a persistent volume. See confineVolumes for why that's unsafe.
 func (a attachment) checkClosed() error {
 	if onlyRootReaches(a.Source) {
 		return nil
@@ -148,8 +149,8 @@ func (a attachment) checkClosed() error {
 	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
 }
 
-// lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, a task
-// needs NET_BIND_SERVICE. That capability has no effect in a user namespace, so there the ports are opened if the task has it.
+// lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, only a
+// task with NET_BIND_SERVICE may use them. That capability has no effect in a user namespace, so lowPorts opens the ports instead.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
