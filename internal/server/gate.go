@@ -44,7 +44,7 @@ func Address(remote string) string {
 	return ip.String()
 }
 
-// strangerBody frees an unauthenticated request's seat before reading its body. Otherwise, a few stalled bodies would block all sign-ins.
+// strangerBody frees an unauthenticated request's concurrency slot before a read. Otherwise, a few stalled bodies would block all sign-ins.
 type strangerBody struct {
 	io.ReadCloser
 	ticket *admit.Ticket

@@ -43,7 +43,7 @@ func (s *sourced) reload() cluster.Result {
 	return s.Mezzo("plugin", "reload", "--agent", s.agent.Address, "hook", "site")
 }
 
-// runs checks that a version is running, and that tasks get its variable.
+// runs checks that the given version of the plugin is running, and that tasks see that version in $SITE.
 func (s *sourced) runs(version string) pluginStatus {
 	s.T.Helper()
 	now := ready(s.T, s.agent.Address, "hook", 0)
@@ -107,7 +107,7 @@ func TestSourceCached(t *testing.T) {
 	}
 	s.registry.Stop()
 	s.agent.End(syscall.SIGTERM)
-	locks(t, s.agent.Config) // as an upgrade of the package does
+	locks(t, s.agent.Config) // a package upgrade also runs `mezzo plugin lock`
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", s.agent.Config), 0)
 	s.Restart(s.agent)
 	s.runs("0.1.0")
@@ -118,7 +118,7 @@ func TestSourceCached(t *testing.T) {
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", s.agent.Config), 1, `hook "site"`, s.source+":0.1.0", "connection refused")
 }
 
-// A mirror and a folder replace the registry, with the same lock file.
+// The agent can fetch a plugin from a mirror or a folder instead of the registry, and the lock file doesn't have to change.
 func TestSourceWithoutInternet(t *testing.T) {
 	t.Parallel()
 	r, mirror, folder := cluster.StartRegistry(t), cluster.StartRegistry(t), t.TempDir()
@@ -201,6 +201,6 @@ func TestShippingGuide(t *testing.T) {
 		t.Errorf("%+v", now)
 	}
 	followShipping(t, c, dir, "docs/extensions.md", "Work without internet access", hosts...)
-	// A vendor can test a new build with the block that operators use.
+	// A vendor can test a new build against the same plugin block that operators have in their configuration.
 	mustSay(t, cluster.Command(t, "mezzo", "plugin", "verify", "--config", c.Agents[0].Config, filepath.Join(cluster.Suite.Bin, "hook-site")), 0)
 }

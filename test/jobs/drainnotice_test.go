@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// mover is a framework with one task that takes part in drains.
+// mover is a framework that takes part in drains. It runs one task.
 type mover struct {
 	*cluster.Framework
 
@@ -47,7 +47,7 @@ func (m *mover) asked() *mesos.InverseOffer {
 	return o
 }
 
-// reportDone tells the drain of an inverse offer that nothing is left to move.
+// reportDone reports that nothing is left to move for the drain that caused the inverse offer o.
 func (m *mover) reportDone(o *mesos.InverseOffer) {
 	text, _ := json.Marshal(map[string]evacuate.Report{m.agent: {Start: lending.Deadline(o)}})
 	m.Info.Id, m.Info.Labels.Labels[0].Value = o.GetFrameworkId(), new(string(text))

@@ -44,7 +44,7 @@ func TestJobUsageSurvivesFailovers(t *testing.T) {
 	says(t, u.run("a", `count = 2;  task {;  command = "exec sleep 1000";  cpus = 1;  };  `+quick), 0)
 	instances := u.serving("a", 2).Instances
 	for round := range 10 {
-		says(t, u.run(fmt.Sprint("idle", round), "count = 0;  "+sleeper), 0) // so that each leader has begun its work
+		says(t, u.run(fmt.Sprint("idle", round), "count = 0;  "+sleeper), 0) // make sure that the leader is working before it's killed
 		n := u.leader()
 		all[n].Kill()
 		all[n].Start()
@@ -83,7 +83,7 @@ func TestJobUsageSurvivesFailovers(t *testing.T) {
 	}
 }
 
-// taskSeconds returns the time from the first to the last status of all tasks, once there are n and they have ended.
+// taskSeconds adds up each task's time from its first to its last status. It fails unless there are n tasks and all have ended.
 func taskSeconds(c *cluster.Cluster, n int) (seconds float64, _ error) {
 	var listed struct {
 		Tasks []struct {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// daskPrelude has drive, which runs a scenario of testdata/dask/scenarios.py as red-dev, with a saved login.
-// The scenario acts on the machines by sending lines of shell back. If one of them fails, so does the test.
+// daskPrelude defines the shell function drive, which runs a scenario from testdata/dask/scenarios.py as the user red-dev,
+// with a saved login. To act on the machines, the scenario sends shell commands back to drive. If a command fails, so does the test.
 const daskPrelude = `
 export MEZZO_CONFIG_DIR=$PWD/saved
 mezzo login 10.7.0.1:5050 --ca-file ca.pem --principal red-dev --secret-file red-dev
@@ -36,14 +36,15 @@ func runDask(t *testing.T, scenarios ...string) {
 	t.Log(runPool(t, shared, "", script, want...))
 }
 
-// A cluster grows from no workers and shrinks to none, with and without an image, and says why it can't start.
+// A Dask cluster scales up from zero workers and back down, with or without an image. If it can't start, it says why.
 func TestDask(t *testing.T) { runDask(t, "adapting", "bad_input", "in_image") }
 
 // A client that reaches only the master gets results.
 func TestDaskThroughMaster(t *testing.T) { runDask(t, "through_master") }
 
-// Idle workers are taken back first, and busy ones hand over their results.
+// When the lender takes back its resources, idle workers are stopped first. Busy workers hand over their results.
 func TestDaskBorrows(t *testing.T) { runDask(t, "borrowing") }
 
-// Work survives a worker and the job scheduler. No worker survives its head, or the user's process.
+// The work continues if a worker is killed or the job scheduler restarts.
+// All workers end if Dask's own scheduler or the user's process is killed.
 func TestDaskFaults(t *testing.T) { runDask(t, "faults", "killed_owner") }

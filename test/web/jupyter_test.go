@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// jupyterScenes has the workspace on m2, and Chromium on m9, which reaches only the master. The test controls Chromium through two
-// named pipes, and writes the file browsed when it's done.
+// jupyterScenes runs the workspace on m2, and Chromium on m9, which can reach only the master. The test controls Chromium
+// through two named pipes. When the test is done with Chromium, it creates a file named "browsed".
 const jupyterScenes = `
 cluster 2
 as admin agents deactivate m1
@@ -119,7 +119,8 @@ func awaitSlowly(p *page, expression string) {
 	p.until("%s", expression)
 }
 
-// browserAtPipes returns a browser that somebody else starts, with the named pipes commands and answers in a folder.
+// browserAtPipes returns a client for a browser that is started elsewhere.
+// It talks to the browser through two named pipes that it creates in dir: "commands" and "answers".
 func browserAtPipes(t *testing.T, dir string) *browser {
 	t.Helper()
 	pipe := func(name string) *os.File {

@@ -156,7 +156,7 @@ func (t *Team) onInstances(state *job.State, op operation, ids []string) (steps 
 	return steps
 }
 
-// onNote returns the step that changes a note. Unless the note is about a group, it's authorized as a change to all of the team's jobs.
+// onNote returns the step that changes a stored note. Unless the note is for a Marathon group, the step counts as changing all team jobs.
 func (t *Team) onNote(op operation, note string) step {
 	if id, ok := strings.CutPrefix(note, GroupNote); ok {
 		return step{operation: op, object: t.unstored(op.name, GroupName(id)), target: "group " + audit.ID(id)}

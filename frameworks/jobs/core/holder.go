@@ -32,7 +32,7 @@ func (c *Core) noteHolders(s *mesos.TaskStatus) (done bool) {
 	if settled := holders.SetUnaccounted(id, s.GetAgentId().GetValue(), stranger); settled && len(holders.ByID) > 0 {
 		c.Out.Revive = true
 	}
-	// When a holder ends, the agent usually reports the instances on that GPU first. Don't wait for the holder's status to dismiss them.
+	// When a GPU's holder task ends, the agent usually reports the GPU's instances first. End them without waiting for the holder's status.
 	if i != nil && holders.ByID[i.GPU.Holder] != nil && strings.Contains(s.GetMessage(), gpupart.HolderGone) {
 		c.cache.DismissParts(holders.ByID[i.GPU.Holder], gpupart.HolderGone)
 	}

@@ -18,8 +18,8 @@ func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskI
 	return info
 }
 
-// withPeople removes the labels that only the scheduler may set, and adds labels for the job's owner and person. Executors get these
-// labels too, because policies check the executor's labels when someone enters one of its tasks. The labels argument may be nil.
+// withPeople removes the labels that only the scheduler may set. It then labels the job's owner and, for a personal job, whose job it is.
+// Executors get these labels too, because policies check an executor's labels when someone enters one of its tasks. labels may be nil.
 func withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
 	reserved := []string{team.TeamLabel, team.JobLabel, team.OwnerLabel, team.PersonLabel}
 	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool { return slices.Contains(reserved, l.GetKey()) })

@@ -25,7 +25,7 @@ type occupation struct {
 	resources resource.Resources
 }
 
-// account holds the total resources that a key occupies, and the time when that total last changed.
+// account holds the total resources in use for one key (role, principal and framework), and the time when that total last changed.
 type account struct {
 	since time.Time
 	held  map[string]resource.Scalar

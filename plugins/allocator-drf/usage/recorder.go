@@ -23,7 +23,7 @@ type Recorder struct {
 	options Options
 	store   store
 	meter   meter
-	// recovery is nil once the gaps have been closed.
+	// recovery tracks the agents that come back after a failover. It's nil once the gaps in the recorded usage have been closed.
 	recovery *recovery
 	term     term
 	latest   time.Time
@@ -35,7 +35,7 @@ type term struct {
 	start time.Time
 	// version is the version of the last checkpoint that was written in this term, or 0.
 	version uint64
-	// unsaved holds the measurements that have left the meter but aren't part of a write yet.
+	// unsaved holds the measurements that were taken out of Recorder.meter, but aren't part of a write yet.
 	unsaved entries
 	// pending is the write that UpdateDocuments hasn't confirmed yet, or nil.
 	pending *write
@@ -49,7 +49,7 @@ type term struct {
 // entries are measurements that have to be added to the documents.
 type entries struct {
 	periods periods
-	// reports lists the resources in use on returning agents. Each report covers the time from the term's start to the agent's return.
+	// reports lists what was in use on each agent that came back after a failover. A report spans from term.start to the agent's return.
 	reports []use
 }
 
@@ -63,7 +63,7 @@ func NewRecorder(o Options) *Recorder {
 	return r
 }
 
-// Reset discards the cluster's state and all unwritten usage. The time since the last write becomes a gap, which later updates fill.
+// Reset discards the cluster's state and all unwritten usage. That leaves a gap in the usage since the last write. Later updates fill it.
 func (r *Recorder) Reset() {
 	r.meter, r.term, r.recovery = newMeter(), term{}, &recovery{unreported: map[placement]bool{}}
 }
@@ -159,7 +159,7 @@ func (r *Recorder) addUp(now time.Time, more []use) {
 	r.term.unsaved.periods, r.meter.measured = all, nil
 }
 
-// uses converts the periods back to uses, so that they can be added to another ledger.
+// uses converts each row of e.periods back to a use value, so that the rows can be added to another list of periods.
 func (e entries) uses() (uses []use) {
 	for _, p := range e.periods {
 		for _, one := range p.Rows {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// others returns the children of this process, except the commands of guests.
+// others returns the children of this process, except those that are the commands of nested containers (guests).
 func (all *guests) others() []int {
 	children := stopping.Children(os.Getpid())
 	all.mu.Lock()
@@ -49,8 +49,8 @@ func (g *guest) among(processes []int) []int {
 	return slices.DeleteFunc(processes, func(pid int) bool { return mountsInode(strconv.Itoa(pid)) != own.Ino })
 }
 
-// remaining returns a function that lists the processes left behind by a guest's command. When that function first
-// finds any, it writes initproto.Reaped to the status file, so that the agent waits for them.
+// remaining returns a function that lists the processes left behind by a nested container's command. The first time that
+// function finds any, it writes initproto.Reaped to the status file, so that the agent waits for those processes.
 func (all *guests) remaining(g *guest) func() ([]int, bool) {
 	tell := sync.OnceFunc(func() { record(g.status, initproto.Reaped, 0) })
 	return func() (orphans []int, left bool) {

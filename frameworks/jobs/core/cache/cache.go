@@ -129,7 +129,7 @@ func (c *Cache) Due(e *Entry, t time.Time) bool {
 	return !t.After(c.Now)
 }
 
-// Overdue is like Due for start+timeout, but the timeout never expires while the master is disconnected, and restarts on reconnect.
+// Overdue is like Due(e, start+timeout), but it's false while the master is disconnected. After a reconnect, the timeout starts over.
 func (c *Cache) Overdue(e *Entry, start time.Time, timeout time.Duration) bool {
 	return !c.fleet.Connected.IsZero() && c.Due(e, c.fleet.Connected.Add(timeout)) && c.Due(e, start.Add(timeout))
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// judgeGang returns why a gang is waiting, and sets d.Admissibility, which tells the queue whether to hold offers or book resources.
+// judgeGang returns why a gang is waiting. It also sets d.Admissibility, so the queue knows whether to hold offers or set resources aside.
 func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	if !q.fleet.Listed {
 		return fleet.Unlisted
@@ -110,12 +110,12 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 		return false
 	}
 	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
-	if p.Unchecked() { // unlike the simulation, a real launch must wait for the agents to confirm their volumes
+	if p.Unchecked() { // unlike the dry run above, a real launch must wait for the agents to confirm their volumes
 		return false
 	}
 	size := cache.SizeOf([]*job.Version{d.Version}) + e.Rendering(d.Version.Revision).Size() + len(peers)*(len(e.Name)+step.ItemSize)
 	for len(d.Indexes) > 0 {
-		at := p.BestFor(d.Indexes[0]) // picks the same site as the simulation did
+		at := p.BestFor(d.Indexes[0]) // picks the same site as the dry run above
 		i := q.launch(e, d, at, size)
 		p.Occupy(at, i)
 		peers[i.Index], at.Launches[len(at.Launches)-1].Peers = *i, peers
@@ -175,7 +175,7 @@ type admission struct {
 	hold gang.Hold
 	// offers lists the held offers. Unless the state is holding, the queue takes them back on its next pass.
 	offers []*placement.Site
-	// launches maps each agent to the launches that wait for its offer in the delivering state. They're abandoned at the deadline.
+	// In the delivering state, launches maps each agent to the launches that are waiting for its offer. They're abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
 	// expired counts how many times in a row a gang's waiting launches were abandoned.

@@ -59,7 +59,7 @@ func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 	return !left.Total.Covers(fleet.NeedOf(&s.Task).Amounts.Times(instances))
 }
 
-// returnsToLender reports whether an instance's borrowed resources would go back to the lender when it ends, instead of to the given job.
+// returnsToLender reports whether the job s can't reuse an instance's resources, because they're borrowed and would go back to the lender.
 func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
 	return o.Borrowed && !s.Preemptible && q.status.heldBackFrom(s) != fleet.Amounts{}
 }

@@ -41,8 +41,8 @@ func (vs *Volumes) RemoveWriter(i *job.Instance, t *job.Task) {
 	}
 }
 
-// admits reports whether w and next may write to a volume at the same time. Pass true for peer if w's instance is live
-// and next isn't replacing that instance.
+// admits reports whether w and next may write to a volume at the same time. Set peer if w's instance is live and next
+// would run alongside that instance instead of replacing it.
 func (w writer) admits(next writer, sameJob, peer bool) bool {
 	if !sameJob {
 		return w.shared && next.shared || w.Jobs && next.Jobs && peer

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// offerRoom proposes a request's room on all of its agents at once, even if the framework has declined those resources before.
+// offerRoom offers the resources set aside for a request, on all of its agents at once, even if the framework has declined them before.
 func (q *Queue) offerRoom(now time.Time, r *Request, parts []*allocationProgress) error {
 	for _, pr := range parts {
 		pr.Agent.DropFilters(r.Client)
@@ -66,11 +66,11 @@ func (r *Request) isNextFor(resources, held vector.Vector) bool {
 	return true
 }
 
-// MaxRepeats is how many times room on an agent is offered again after it has come back unused.
+// MaxRepeats is how many times a request's resources on an agent are offered again after the framework has returned them unused.
 const MaxRepeats = 2
 
-// offerAgain repeats the offer of room that has come back unused, because the framework may still want it. The framework
-// may have returned several small offers so that they'd be merged, or declined one part just before the rest arrived.
+// offerAgain offers a request's resources again after they've come back unused, because the framework may still want them. It
+// may have returned several small offers so that they'd be merged, or declined one offer just before the rest arrived.
 func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	unsuitable := func(c *Assignment) bool {
 		suitable, _ := q.cluster.Suits(now, r.Client, c.Agent)
@@ -100,9 +100,9 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 	return nil
 }
 
-// awaitRest reports whether to delay a repeated offer, and if so, keeps the room. Offers that are declined together can
-// come back one by one, and would never be merged if each were repeated right away. So the repeat waits, for up to one
-// interval, until the framework has returned its other offers on the same agent.
+// awaitRest reports whether to delay a repeated offer. If so, it keeps the resources set aside. Offers that are declined together
+// can come back one by one, and would never be merged if each were repeated right away. So the repeat waits, for up to one
+// allocation interval, until the framework has returned its other offers on the same agent.
 func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
 	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
 	if split && r.joinUntil.IsZero() {
@@ -130,7 +130,7 @@ func (r *Request) isGuaranteed() bool {
 	return false
 }
 
-// holdsPiece reports whether enough is set aside on the agent for one of the request's pieces.
+// holdsPiece reports whether the resources set aside on the agent are enough for at least one item in r.Pieces.
 func (pr *allocationProgress) holdsPiece(r *Request) bool {
 	return slices.ContainsFunc(r.Pieces, func(p Piece) bool {
 		return (p.Agent == "" || p.Agent == pr.Agent.ID) && p.Amounts.Beyond(pr.taken).IsZero()
@@ -154,8 +154,8 @@ func (q *Queue) offerTaken(now time.Time, r *Request, pr *allocationProgress) (b
 	return true, nil
 }
 
-// buildOffer returns what was set aside on an agent, plus the role's reservations and any kinds of resource that the
-// request doesn't mention. The offer is empty if the framework's outstanding offers already cover the assignment.
+// buildOffer returns what was set aside on an agent, plus the role's reservations and any kinds of resource that the request
+// doesn't mention. The offer is empty if the framework's outstanding offers already cover what the request needs on this agent.
 func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (resource.Resources, error) {
 	if pr.taken.IsZero() && pr.Need.Beyond(pr.offered).IsZero() {
 		return resource.Resources{}, nil
@@ -174,11 +174,11 @@ func (q *Queue) buildOffer(now time.Time, r *Request, pr *allocationProgress) (r
 	}))
 }
 
-// offerByBorrowing offers a request its room right away if borrowing makes the request fit, and reports whether it did
-// so. The last argument is what the client can get without borrowing. The framework may be unable to run this work on
-// borrowed resources, so its filters still apply and the request stays in line.
+// offerByBorrowing offers the requested resources right away if borrowing makes the request fit, and reports whether it did
+// so. The allowed argument is what the client can get without borrowing. The framework may be unable to run this work on
+// borrowed resources, so its filters still apply and the request stays in the queue.
 //
-// The normal offer cycle can't do this: it would offer the borrowed GPUs without the CPUs that are kept for the request.
+// The normal offer cycle can't do this: it would offer the borrowed GPUs without the CPUs that are set aside for the request.
 func (q *Queue) offerByBorrowing(now time.Time, r *Request, parts []*allocationProgress, allowed vector.Vector) (bool, error) {
 	c := r.Client
 	if !q.cluster.Quotas.Lends || r.pinned || !q.offers.MayBorrow(c) {
@@ -217,7 +217,7 @@ func (pr *allocationProgress) declined(now time.Time, q *Queue, c *cluster.Clien
 	return err != nil || filtered && !taken.IsEmpty() || !pr.Agent.BorrowedOffersOf(c).IsZero()
 }
 
-// offerBorrowed offers what was set aside as borrowed resources. It adds any kinds of resource that the request doesn't mention.
+// offerBorrowed makes a borrowed offer of the resources that were set aside. It adds any kinds of resource that the request omits.
 func (q *Queue) offerBorrowed(now time.Time, r *Request, pr *allocationProgress) error {
 	offer, err := q.cluster.Names.Cut(pr.Agent.Available().Unreserved(), pr.taken)
 	if err != nil {
