@@ -58,17 +58,18 @@ type Borrowed struct {
 	Since time.Time
 }
 
-// Returned means that a borrowing task has ended. A separate Recovered releases its resources, as for any other task. The
-// host sends no Returned for the tasks of a removed agent. The allocator should ignore a Returned for an unknown task.
+// Returned means that a task on borrowed resources has ended. As for any task, a separate Recovered update releases the resources.
+// The host sends no Returned for the tasks of a removed agent. The allocator should ignore a Returned for an unknown task.
 type Returned struct {
 	Framework string
 	Agent     string
 	Task      string
 }
 
-// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. The host sends it in snapshots. If a borrowed
-// allocation was proposed before a Reset, the host also sends a BorrowedOffer after the Allocated update. To track the total in
-// borrowed offers, add each BorrowedOffer and each borrowed allocation that an Answer accepts, and subtract each OfferSettled.
+// BorrowedOffer says how much of a framework's Use on an agent is in offers of borrowed resources. The host sends it in snapshots,
+// and also after the Allocated update for a borrowed allocation that was proposed before a Reset.
+// To track the total in such offers, add each BorrowedOffer, add each borrowed allocation that an Answer accepts, and
+// subtract each OfferSettled.
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
@@ -120,7 +121,7 @@ type Notice struct {
 	// Resources is how much the framework is asked to give back. Each resource names the role it's allocated to.
 	Resources resource.Resources
 	Deadline  time.Time
-	// Tasks holds task names from Borrowed updates.
+	// Tasks lists the tasks that must end, named as in Borrowed.Task.
 	Tasks []string
 	// Owner is the role that needs the resources. It's used in messages to operators.
 	Owner string
@@ -158,7 +159,7 @@ type Share struct {
 type Waiter struct {
 	Framework string    `json:"framework_id"`
 	Since     time.Time `json:"since"`
-	// Wants is the sum of the pieces, and Kept is how much the allocator keeps free for them.
+	// Wants is the total that the request asks for, and Kept is how much the allocator has set aside for it.
 	Wants map[string]float64 `json:"wants"`
 	Kept  map[string]float64 `json:"kept,omitempty"`
 	// Code and Text say why the request is waiting. Text must not name other roles or their frameworks.

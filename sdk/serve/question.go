@@ -14,8 +14,8 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// A question is a call to an allocator that arrives outside the Run stream. The Run loop executes it anyway, so that
-// calls to the plugin never overlap. The loop passes true once the allocator has received a snapshot of the cluster.
+// A question is a call to an allocator that arrives outside the Run stream. The Run loop executes it anyway, so that calls
+// to the plugin never overlap. The ready argument is true once the allocator has received a snapshot of the cluster.
 type question func(ready bool)
 
 // askAllocator calls f in the Run loop. It returns a copy of f's result, because the allocator keeps running while gRPC encodes the result.

@@ -35,7 +35,7 @@ func routedJob(name string, hosts ...string) string {
 	return fmt.Sprintf(`{"name": %q, "count": 0, "route": [%s], "task": {"command": "true"}}`, name, strings.Join(routes, ","))
 }
 
-// awaitLost waits until a job of the team shop has lost exactly these hosts, and their certificates.
+// awaitLost waits until a job of the "shop" team has lost the right to exactly these host names, and has no certificates for them.
 func (s governedSite) awaitLost(name string, want ...string) {
 	s.T.Helper()
 	cluster.Eventually(s.T, fmt.Sprintf("job %s has lost %q", name, want), func() error {

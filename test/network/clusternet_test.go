@@ -28,8 +28,8 @@ import (
 
 // The tests in this file aren't parallel, because they look at all interfaces of the machine.
 
-// withClusterNetwork starts a cluster whose agent loads the isolators from more, and then isolator-cluster. hook holds
-// the settings of hook-cluster. If hook is empty, the masters don't load that plugin.
+// withClusterNetwork starts a cluster whose agent loads isolator-cluster, after any isolators that the more callback returns.
+// The hook argument holds the settings of the hook-cluster plugin. If it's empty, the masters don't load that plugin.
 func withClusterNetwork(t *testing.T, hook string, more func(*cluster.Cluster) string) (*cluster.Cluster, *cluster.Agent) {
 	t.Helper()
 	c := newWithClusterNetwork(t, hook, more)
@@ -102,7 +102,7 @@ func awaitDisconnected(t *testing.T, a *cluster.Agent) {
 	})
 }
 
-// killClusterPlugin kills an agent's isolator-cluster, as soon as it has one.
+// killClusterPlugin waits until an agent's isolator-cluster plugin is running, and then kills the plugin.
 func killClusterPlugin(t *testing.T, a *cluster.Agent) {
 	t.Helper()
 	cluster.Eventually(t, "the agent has an isolator-cluster", func() error {
@@ -361,7 +361,7 @@ func TestClusterNetworkKilledAtEachStep(t *testing.T) { //nolint:paralleltest //
 	}
 }
 
-// After a reboot, the plugin's records describe kernel objects that no longer exist. The agent cleans up, and launches work again.
+// After a reboot, the plugin's records describe kernel objects that no longer exist. The agent cleans up, and can launch tasks again.
 func TestClusterNetworkAfterReboot(t *testing.T) { //nolint:paralleltest // see above
 	c, a := withClusterNetwork(t, `range = "10.245.0.0/16"`, nil)
 	f, on := cluster.Subscribe(t, c, ofPrincipal("shop")), joining(clusternet.Name)

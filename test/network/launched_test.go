@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// The leader's "launched/" document lists only the principals whose tasks it launched on the network, even after a failover.
+// The leader's "launched/" document lists a principal only if that principal's tasks were launched on the cluster network.
+// The list stays correct after a failover.
 func TestClusterNetworkLeaderVouchesForTasks(t *testing.T) { //nolint:paralleltest // it looks at all interfaces
 	c, _ := withClusterNetwork(t, `range = "10.249.0.0/16"`, nil)
 	on := joining(clusternet.Name)
@@ -98,7 +99,7 @@ func TestAddressesEndWithTheLastTask(t *testing.T) {
 		`^I am vault$`, `^I am db$`)
 }
 
-// A machine that has registered under a second ID loses both when it's revoked, even if it revokes itself.
+// If a machine has registered under two agent IDs, revoking the machine removes both agents, even if the machine revokes itself.
 func TestRevokedMachineLosesAllItsAgents(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), leasePrelude+`
 		cluster 2

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// Without systemd, a stopped daemon is reported, and running init again restarts it. Prompts stay on the screen, and
-// errors say what to do.
+// Without systemd, a stopped daemon is reported, and running init again restarts it. The test also checks that the progress
+// line doesn't overwrite a login prompt, and that errors say what to do.
 func TestClusterInForeground(t *testing.T) {
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
-// Ledger returns the resource usage, up to now, of the jobs that the caller may view. For a purged job, the policies see only the name.
+// Ledger returns the resource usage, up to now, of the jobs that the caller may view. Access to a purged job is decided by its name alone.
 func (t *Team) Ledger(ctx context.Context, now time.Time) (ledger.Ledger[job.Consumer], error) {
 	state := t.state()
 	if t.team.ID != "" && state.Owner != "" && state.Owner != t.team.ID { // the state belongs to an earlier team of this name

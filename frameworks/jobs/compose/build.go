@@ -31,7 +31,7 @@ func (s *service) build() {
 	if name := take(&c.Dockerfile); name != "Dockerfile" { // leave out the default name, so that Podman can also find a Containerfile
 		b.Dockerfile = name
 	}
-	if platforms := take(&c.Platforms); len(platforms) == 1 { // if there are several, build only for the agents' platform
+	if platforms := take(&c.Platforms); len(platforms) == 1 { // a list of several is ignored; the default is the agents' platform
 		b.Platform = cmp.Or(b.Platform, platforms[0])
 	}
 	b.Options = slices.Concat(buildOptions(&c), s.buildInputs(&c, k))

@@ -13,7 +13,8 @@ func mounting(names ...string) (blocks string) {
 	return blocks
 }
 
-// Jobs a and b share no volume. But the job that starts last needs both of their volumes, and must run in a specific rack.
+// Jobs a and b share no volume, but must still be placed on the same agent. That's because a third job starts later and
+// needs both of their volumes. The agent must also be in the rack that the third job requires.
 func TestJobsWithSharedVolumesStayTogether(t *testing.T) {
 	for rack, host := range map[string]string{"a": "a0", "b": "a1", "c": "a2"} {
 		t.Run(rack, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // entry has the lines that a job or a certificate adds to HAProxy's files. It doesn't depend on other entries.
 type entry struct {
 	team string
-	// key is unique. Its hash determines which part the entry goes into.
+	// key is unique. Its hash determines which of the packed files (parts) the entry goes into.
 	key string
 	// An entry belongs to either a job or a certificate. certifies lists the certificate's hosts.
 	job       jobID
@@ -37,8 +37,8 @@ func (e *entry) add(file, lines string) {
 	}
 }
 
-// pack distributes entries over the parts, and also returns the entries that don't fit. Teams with the least data go
-// first, so a team that fills the front doors loses only its own routes.
+// pack distributes entries over a fixed number of files (parts), and also returns the entries that don't fit. Teams with
+// the least data go first, so a team that uses up all the space loses only its own routes.
 func pack(entries []*entry) (parts []string, left []*entry) {
 	sizes := map[string]int{}
 	for _, e := range entries {

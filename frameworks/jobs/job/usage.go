@@ -36,7 +36,7 @@ type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
 	Team  string    `json:"team"`
-	// Job is the job's name. A dispatch counts under its parameterized job. If a period has too many jobs, the rest count under "".
+	// Job is the job's name. Runs of a parameterized job count under that job. If a period has too many jobs, the rest count under "".
 	Job string `json:"job"`
 	// Person is the principal that submitted the job version that the instances ran. It's empty for an anonymous client.
 	Person string `json:"person"`
@@ -67,7 +67,7 @@ type usageMeter struct {
 	ledger ledger.Ledger[Consumer]
 }
 
-// Metered returns the time of the last Change.Metered. It's zero while usage isn't counted.
+// Metered returns the time up to which all usage has been added to the stored ledger. It's zero while usage isn't counted.
 func (s *State) Metered() time.Time { return s.meter.until }
 
 // Ledger returns the usage of the team's jobs up to now, including running instances and purged jobs.

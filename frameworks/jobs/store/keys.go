@@ -23,7 +23,7 @@ import (
 // derives its own AES key from the configured key and the salt, so the chunk number is a safe nonce. All chunks are
 // full except the last, which is always shorter than chunkSize, so a truncated message can't pass for a whole one.
 const (
-	magic      = "mezzo-encrypted-1 " // JSON never begins like this
+	magic      = "mezzo-encrypted-1 " // can't be mistaken for the start of unencrypted JSON
 	idSize     = 16
 	saltSize   = 32
 	headerSize = len(magic) + idSize + saltSize

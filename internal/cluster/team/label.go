@@ -7,8 +7,8 @@ const (
 	JobLabel  = "mezzo.job"
 )
 
-// The job scheduler uses these labels to name people. OwnerLabel says who started the task's job, and is only for display.
-// PersonLabel is set if the job is personal. The shipped policies deny other people access to a task with that label.
+// The job scheduler puts people's names in these labels. OwnerLabel says who started the task's job, and is only for display.
+// PersonLabel is set if the job belongs to one person. The shipped policies deny other people access to a task with that label.
 const (
 	OwnerLabel  = "mezzo.owner"
 	PersonLabel = "mezzo.person"

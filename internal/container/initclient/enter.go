@@ -68,9 +68,9 @@ func (r *Runtime) Output(ctx context.Context, c isolator.Container, as *isolator
 // visit is a command to run in a container.
 type visit struct {
 	request isolator.EnterRequest
-	note    *Note       // the container's note; nil if not fetched yet
+	note    *Note       // the settings for starting a command in the container; nil if not fetched yet
 	files   [3]*os.File // nil for the null device
-	planned func()      // called when the note is no longer needed; may be nil
+	planned func()      // called when the note field is no longer needed; may be nil
 }
 
 func (v *visit) closeFiles() { closeFiles(v.files[:]...) }
@@ -112,7 +112,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	}
 	started(s)
 	var b [1]byte
-	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // ReplyEnded saves waiting a millisecond for mezzo-init to exit
+	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // after ReplyEnded, skip the millisecond that mezzo-init takes to exit
 		if err := s.await(r.ctx); err != nil {
 			return none, err
 		}
@@ -164,7 +164,7 @@ func (v *visit) plan(ctx context.Context, s *Container) (p *initproto.Plan, err 
 	return p, err
 }
 
-// Recall fetches a running container's Note from its mezzo-init.
+// Recall asks a running container's mezzo-init for its Note, which holds the settings for starting another command there.
 func (c *Container) Recall(ctx context.Context) (n *Note, _ error) {
 	if c.Heritage.Traces {
 		return nil, errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
@@ -189,14 +189,14 @@ func (c *Container) Recall(ctx context.Context) (n *Note, _ error) {
 	return n, nil
 }
 
-// Inspect returns the agent's memo about a container; see isolator.Enterer.
+// Inspect returns the memo, which is opaque data that the agent passed in when it launched the container; see isolator.Enterer.
 func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) (isolator.Inspection, error) {
 	found, _, err := r.Describe(ctx, request.Container.ID)
 	return found, err
 }
 
-// Describe is like Inspect, but also reports whether the container has its own root filesystem. A Note that an older
-// agent wrote has no memo. In that case, Describe returns the Note itself as the memo, minus its secrets.
+// Describe is like Inspect, but also reports whether the container has its own root filesystem. If an older agent launched
+// the container, there is no memo. Describe then returns the container's Note, minus its secrets, in place of the memo.
 func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
 	c, err := r.Find(id)
 	if err != nil {

@@ -77,7 +77,6 @@ func parseAuths(text []byte) (map[string]authn.AuthConfig, error) {
 	return auths, nil
 }
 
-// loginAdvice says what to do if a registry refuses a pull.
 func loginAdvice(job image.Job, registry string) string {
 	if job.Logins[endpoint.Canonical(registry)].Skipped {
 		return "credsStore wasn't asked for this registry, so add it to credHelpers in the agent's docker_config, or give the task its own credentials"

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// rosterLag is how long a job's roster may lag behind a DNS answer. After that, an instance missing from the roster counts as ended.
+// rosterLag is how long a job's instance list (roster) may lag behind a DNS answer. After that, an unlisted instance counts as ended.
 const rosterLag = 2 * time.Second
 
 // refusalTime is how long an address refuses connections after its instance has ended without a successor. After that
@@ -20,7 +20,7 @@ const refusalTime = 10 * time.Minute
 
 // route says where packets for an address go. The zero value sends them to the address's original instance.
 type route struct {
-	// To is the address of the successor, if there is one.
+	// To is the address of the instance that has taken over from the original one (its successor), if any.
 	To netip.Addr `json:"to,omitzero"`
 	// Ended is set once the original instance is gone. Any job could get the address next, so connections are refused unless To is set.
 	Ended bool `json:"ended,omitempty"`
@@ -101,7 +101,7 @@ func (g *given) follow(r *roster) {
 	g.limitRefusal(r.heard)
 }
 
-// limitRefusal clears a route that has refused connections for refusalTime. A successor that appears later can still take over.
+// limitRefusal resets a route once it has been refusing connections for refusalTime. A new instance can still take over the address later.
 func (g *given) limitRefusal(now time.Time) {
 	switch {
 	case g.Route != route{Ended: true}:

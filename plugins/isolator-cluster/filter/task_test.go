@@ -42,7 +42,7 @@ func TestTasksMakeManyConnections(t *testing.T) {
 	})
 }
 
-// Gossip protocols know their peers by the source port.
+// A task's source port must stay unchanged, because gossip protocols use it to identify their peers.
 func TestTasksKeepTheirSourcePort(t *testing.T) {
 	a, b, _ := newMachines(t)
 	b.serve("machine", 90)
@@ -60,7 +60,8 @@ func TestTasksAreKnownAtAnyAddress(t *testing.T) {
 	}
 }
 
-// Outgoing flows get ephemeral source ports, because NFS servers trust ports below 1024, and offered ports belong to other tasks.
+// Outgoing flows must get ephemeral source ports. Other ports aren't safe to use: NFS servers trust ports below 1024, and
+// the ports that the agent offers belong to other tasks.
 func TestContainersLeaveFromOrdinaryPorts(t *testing.T) {
 	a, _, outside := newMachines(t)
 	outside.serve("outside", 80)
@@ -99,8 +100,8 @@ func TestTasksAreKnownAtAnAgentsOtherAddresses(t *testing.T) {
 	outside.expect("tcp", "192.0.2.12:31000", "db")
 }
 
-// breakLacking replaces each expression that m.lacks selects with an extension that doesn't exist. The kernel then returns
-// the same error as for a missing module.
+// breakLacking simulates missing kernel modules. It replaces each expression for which m.lacks returns true with an
+// extension that doesn't exist. The kernel then returns the same error as for a missing module.
 func (m *machine) breakLacking(chains []chain) {
 	for _, c := range chains {
 		for _, r := range c.rules {

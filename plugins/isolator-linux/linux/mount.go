@@ -41,7 +41,7 @@ func hideControl(p *initproto.Plan, folder string) {
 }
 
 // hideFolders mounts an empty, read-only folder over each of the given folders. To save resources, they all share one
-// tmpfs. They can't share the mount that hides the sandboxes, because volumes must not be mounted on that mount.
+// tmpfs. It's separate from the mount that hides the sandboxes, which must not have volumes mounted on it.
 func hideFolders(p *initproto.Plan, folders []string) {
 	if len(folders) == 0 {
 		return

@@ -37,7 +37,6 @@ func (a *app) jobsOf(ctx context.Context, group string) ([]api.Status, error) {
 	return all, err
 }
 
-// expandGroups replaces each group in names with the group's jobs.
 func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error) {
 	jobs := slices.DeleteFunc(slices.Clone(names), isGroup)
 	for _, name := range names {

@@ -2,8 +2,8 @@ package endpoint
 
 import "testing"
 
-// TakeAllPieces exhausts the shared pool of pieces until the test ends, so that responses have to encode their long lists
-// twice. The test can't be parallel.
+// TakeAllPieces exhausts the shared pool of response buffers until the test ends, so that responses have to encode their
+// long lists twice. The test can't be parallel.
 func TakeAllPieces(t *testing.T) {
 	t.Helper()
 	lentPieces.Add(maxPieces)

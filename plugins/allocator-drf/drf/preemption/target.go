@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// candidate is an agent that the owner can use. If the owner has no request, one candidate stands for all of those agents together.
+// candidate is an agent that an Owner (a client waiting for its guaranteed resources) can use. If the owner has no
+// request, a single candidate stands for all the agents that the owner can use.
 type candidate struct {
 	request.Candidate
 	reserved vector.Vector // the part of the room that is reserved for the owner's role
@@ -35,8 +36,8 @@ func (cand *candidate) lacking() vector.Vector {
 	return cand.Need.Beyond(cand.Room)
 }
 
-// findTargets chooses an owner's victims, and counts the owner's need as allocated in the simulation. If no choice of victims is enough,
-// findTargets changes nothing and returns false.
+// findTargets chooses the tasks and offers to preempt for o (its victims), and counts what o needs as allocated in the
+// simulation. If no choice of victims frees enough, findTargets changes nothing and returns false.
 func (sim *simulation) findTargets(o *Owner) bool {
 	if !sim.chooseVictims(o) {
 		o.candidates = nil
@@ -44,7 +45,7 @@ func (sim *simulation) findTargets(o *Owner) bool {
 		return false
 	}
 	sim.setNeeded(o)
-	if o.request == nil { // an owner without a request accepts part of what it needs
+	if o.request == nil { // without a request, getting only some of the resources is fine, so reduce the need to what o can get
 		o.need = o.need.Beyond(sim.lackingFor(o, &victim{candidate: o.candidates[0]}))
 		o.candidates[0].Need = o.need
 	}
@@ -68,7 +69,7 @@ func (sim *simulation) chooseVictims(o *Owner) bool {
 	}
 	forQuotas := sim.takeUntil(o, all, overQuota)
 	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 {
-		// The victims in forQuotas have to go anyway, and the pieces may fit in the room that they free. So place the pieces again.
+		// The victims in forQuotas have to go anyway, and the request may fit in the resources that they free. So place it again.
 		for _, v := range o.victims {
 			sim.setTaken(v, false)
 		}
@@ -91,8 +92,8 @@ func (o *Owner) undo(sim *simulation) {
 	}
 }
 
-// findCandidates sets the owner's candidates, and returns the possible victims on all agents. Even a victim on an agent that the
-// owner can't use helps: its resources cover other roles' guarantees, so less has to be held back on the owner's candidates.
+// findCandidates stores the agents that o can use in o.candidates, and returns the possible victims on all agents. Even a victim on an
+// agent that o can't use helps: its resources can cover other roles' guarantees, so o's agents need to keep less free for those roles.
 func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 	c, everywhere := o.Client, &candidate{}
 	if o.request == nil {
@@ -106,7 +107,7 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 		}
 		victims := slices.DeleteFunc(sim.victimsOn(ag, o), func(v *victim) bool {
 			mine := v.task == nil && v.framework == c.Framework.ID && v.role == c.Role
-			if mine && o.request != nil && v.kind == borrowedOffers { // keep these offers as victims: tasks launched on them would borrow
+			if mine && o.request != nil && v.kind == borrowedOffers { // keep as victims: tasks on these offers would use borrowed resources
 				return false
 			}
 			if mine && o.request != nil {
@@ -131,7 +132,7 @@ func (sim *simulation) findCandidates(o *Owner) (all []*victim) {
 	return slices.DeleteFunc(all, func(v *victim) bool { return o.request == nil && v.kind == ordinaryOffers })
 }
 
-// packGPUs sorts the owner's candidates if it requests GPUs, so that its tasks are placed next to other ordinary GPU tasks.
+// packGPUs sorts the candidates if o requests GPUs, so that o's tasks are placed next to other GPU tasks that aren't borrowing.
 func (sim *simulation) packGPUs(o *Owner) {
 	gpus, known := sim.cluster.Names.Index["gpus"]
 	if !known || o.request == nil || o.need.Get(gpus) == 0 {
@@ -148,7 +149,7 @@ func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims
 	cand.Agent, cand.Room = ag, sim.cluster.AmountsFor(c, ag.Available()).Plus(sim.change[ag])
 	if i := ag.UseOf(c); i >= 0 {
 		unreserved := sim.cluster.Names.Lendable(ag.Uses[i].Resources)
-		offered := sim.cluster.OfferedTo(c, ag).Beyond(unreserved) // at least this much of the client's offers is reserved
+		offered := sim.cluster.OfferedTo(c, ag).Beyond(unreserved) // a lower bound on the reserved resources in the client's offers
 		cand.Room, cand.reserved = cand.Room.Plus(offered), cand.reserved.Plus(offered)
 	}
 	for _, v := range victims {
@@ -158,8 +159,8 @@ func (sim *simulation) candidateOn(c *cluster.Client, ag *cluster.Agent, victims
 	return cand
 }
 
-// include merges another agent into the combined candidate of an owner that has no request. No room is held for such an owner, so
-// rescinding ordinary offers wouldn't help. Those offers count as free instead, because the owner is first in line when they come back.
+// include merges another agent into the single candidate of an owner that has no request. Nothing is set aside for such an owner, so
+// rescinding ordinary (unborrowed) offers wouldn't help. They count as free instead, because the owner is first in line once they return.
 func (cand *candidate) include(one *candidate) {
 	for _, v := range one.victims {
 		if v.kind == ordinaryOffers {
@@ -212,7 +213,7 @@ func (sim *simulation) place(o *Owner, piece request.Piece, candidates []*candid
 		}
 	}
 	for first := true; left > 0 && len(open) > 0; first = false {
-		// A candidate gets no credit for fitting more pieces than are left to place, so the order can change once left drops below most.
+		// Costs count only the pieces that are left to place. So sort again once a candidate could fit more pieces than are left.
 		if first || left < most {
 			sim.work += len(open)
 			slices.SortStableFunc(open, cheaper)
@@ -273,7 +274,7 @@ func (p *preemptionCost) compare(o *preemptionCost, left int) int {
 	)
 }
 
-// overQuota returns the part of an owner's need that the quotas don't allow yet. An owner never takes back more than its guarantee.
+// overQuota returns how much of what o needs the quotas don't allow yet. Preemption never takes back more than the guarantee of o's role.
 func (sim *simulation) overQuota(o *Owner) vector.Vector {
 	one, allowed := o.Client.Node.Quota, make(vector.Vector, len(o.need))
 	for name := range allowed {
@@ -294,7 +295,7 @@ func (o *Owner) isEntitled() bool {
 	return false
 }
 
-// lackingFor returns the larger of two shortages: what the owner lacks on the victim's agent, and what the quotas don't allow yet.
+// lackingFor returns the larger of two shortages: what o still needs on the victim's agent, and what the quotas don't allow yet.
 func (sim *simulation) lackingFor(o *Owner, v *victim) vector.Vector {
 	over := sim.overQuota(o)
 	return over.Plus(v.candidate.lacking().Beyond(over))
