@@ -38,7 +38,8 @@ func TestJobsSurviveLostGPUs(t *testing.T) {
 	}
 }
 
-// awaitJob waits until a job's status, in JSON, has a text. After a GPU has failed, the scheduler avoids the only agent for 30 s.
+// awaitJob waits until a job's JSON status contains want. The timeout is doubled, because after a GPU fails, the
+// scheduler avoids the test's only agent for 30 seconds.
 func awaitJob(t *testing.T, address, name, want string) {
 	t.Helper()
 	cluster.Within(t, 2*cluster.Timeout, name+" has "+want, func() error {

@@ -34,7 +34,7 @@ type fleet struct {
 	*cluster.Cluster
 	registry  *cluster.Registry
 	framework *cluster.Framework
-	// tasks are the processes of one task on each agent.
+	// tasks holds the processes of the long-running tasks. Each agent runs one such task.
 	tasks []leak.Process
 }
 
@@ -144,7 +144,7 @@ func TestRollout(t *testing.T) {
 	mustSay(t, f.rollout("9.9.9"), 1, "rollout of 9.9.9 stopped")
 	f.allRun("1.1.0", "put-back")
 
-	// The agents need no registry to restart with the chosen version, or to go back.
+	// Even with the registry down, the agents can restart with the new version, and can roll back to the old one.
 	f.registry.Stop()
 	f.Agents[0].Kill()
 	f.Restart(f.Agents[0])
@@ -162,7 +162,8 @@ func TestRollout(t *testing.T) {
 	}
 }
 
-// loseAgentInRollout kills one of the first two agents while a rollout from 1.0.0 watches them.
+// loseAgentInRollout starts a rollout from 1.0.0 to 1.1.0. It kills one of the first two upgraded agents while the
+// rollout is still checking their health.
 func (f *fleet) loseAgentInRollout() {
 	t, result := f.T, make(chan cluster.Result, 1)
 	go func() { result <- f.rollout("1.1.0", "--healthy-for", "2m", "--agent-timeout", "1s") }()

@@ -16,8 +16,8 @@ import (
 // printIdentity prints the user's ID, and the ID that root maps to on the machine. The second is 0 outside a user namespace.
 const printIdentity = `set -- $(cat /proc/self/uid_map); echo $(id -u) $2`
 
-// The machine IDs that root maps to, as printIdentity prints them. The first is for the web team, and the second is for
-// tasks without a principal.
+// The UIDs on the machine that a container's root maps to, as printIdentity prints them. The first is for the web team,
+// and the second is for tasks without a principal.
 const inNamespace, inSharedRange = " 2116485120\n", " 1879048192\n"
 
 // machineOnly is a policy that doesn't know about user namespaces. Everyone except the operator must run tasks as the user nobody.
@@ -29,7 +29,7 @@ deny contains "only nobody" if {
 	input.object.user != "nobody"
 }`
 
-// imageOfApp returns an image whose USER is app, and whose nobody has the ID 0.
+// imageOfApp returns an image whose USER is "app". Its /etc/passwd gives the user "nobody" UID 0.
 func imageOfApp(t *testing.T) string {
 	t.Helper()
 	return push(t, serveRegistry(t, nil)+"/app:1", busybox(t, v1.Config{Env: []string{"PATH=/bin"}, User: "app"},
@@ -89,7 +89,8 @@ func TestPolicyDecidesWhoAnImageMayBe(t *testing.T) {
 	}
 }
 
-// A team can enter its container as any user there, also after the agent has restarted, but gets nothing outside of the namespace.
+// A team can exec into its container as any of the container's users, even after the agent restarts. It can't start a
+// process outside the user namespace.
 func TestTeamEntersItsUserNamespace(t *testing.T) {
 	t.Parallel()
 	image, c := imageOfApp(t), cluster.Start(t, guarded(t))

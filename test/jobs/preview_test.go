@@ -18,7 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// releases returns a file with services that only wait. Each is NAME=RELEASE, and has the secret password.
+// releases writes a job file and returns its path. Each argument, NAME=RELEASE, becomes a service that only sleeps, and
+// that uses the secret named "password".
 func releases(t *testing.T, services ...string) string {
 	var text strings.Builder
 	for _, s := range services {

@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The Python client works with variables, with a saved login, and in a head that carries it.
+// The Python client works with environment variables and with a saved login. It also works when it's shipped in a head
+// job, which is a job that starts workers.
 func TestPythonClient(t *testing.T) {
 	shared := t.TempDir()
 	if err := os.CopyFS(shared, os.DirFS("testdata/pools")); err != nil {
@@ -60,7 +61,7 @@ func TestPythonClient(t *testing.T) {
 		`own/head: run 1 succeeded`)
 }
 
-// saveHeadOfGuide writes the guide's head in Python to head.py, and its jobs to guide.hcl.
+// saveHeadOfGuide extracts the example "A head in Python" from docs/workers.md. It writes the code to head.py, and the jobs to guide.hcl.
 func saveHeadOfGuide(t *testing.T, dir string) {
 	t.Helper()
 	guide, err := os.ReadFile("../../docs/workers.md")

@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// Earlier stores and backups keep their content when they get a key, and none of their secrets stays readable.
+// When encryption is turned on, stores and backups from earlier releases keep their content, and no secret remains readable on disk.
 func TestJobStoreIsEncrypted(t *testing.T) {
 	t.Parallel()
-	const secret = "c2VjcmV0cw" // as it is in the recordings
+	const secret = "c2VjcmV0cw" // as it appears in the recorded stores
 	keys, err := store.ParseKeys(strings.Repeat("a", 64))
 	recorded.Must(t, err)
 	recorded.Each(t, "job-store.tar.gz", func(t *testing.T, d recorded.Data) {
@@ -37,7 +37,8 @@ func TestJobStoreIsEncrypted(t *testing.T) {
 	})
 }
 
-// Encrypted stores and backups open with their key. They have the same content as the plain store of the same commit.
+// Recorded encrypted stores and backups can be opened with their key. Each has the same content as the unencrypted
+// store that was recorded at the same Git commit.
 func TestEncryptedJobStore(t *testing.T) {
 	t.Parallel()
 	keys, err := store.ParseKeys(strings.Repeat("a", 64)) // as in testdata/writers

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package workloads runs ordinary work with the defaults: PostgreSQL, Redis and nginx in images that are shaped like the stock ones,
-// and the same images on Docker and on Mezzo. Run `scripts/deps workloads` first.
+// Package workloads tests common software with Mezzo's default settings. It runs PostgreSQL, Redis and nginx from images that
+// mimic the official ones, and runs the same images on both Docker and Mezzo. Run `scripts/deps workloads` first.
 // All tests share a network namespace of their own.
 package workloads
 
@@ -34,7 +34,7 @@ func read(t *testing.T, path string) string {
 	return string(data)
 }
 
-// installed returns the path of what matches a pattern among the files that the script install has unpacked.
+// installed returns the first path that matches pattern, among the files unpacked by the script test/workloads/install.
 func installed(t *testing.T, pattern string) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()

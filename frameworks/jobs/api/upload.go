@@ -23,7 +23,7 @@ const (
 	imagesPath  = "/v1/images"
 	// uploadStall is how long an upload may go without progress. Its total time is unlimited.
 	uploadStall = time.Minute
-	// maxOffer is the size limit of an upload offer. It's big enough for the largest job.
+	// maxOffer limits the size of a job.UploadOffer, which announces an upload. It's big enough for the largest job.
 	maxOffer = 256 << 10
 	// copyMemory estimates the memory needed to decrypt and stream an upload.
 	copyMemory = 128 << 10

@@ -53,7 +53,7 @@ func (i ClusterImage) String() string {
 	return text
 }
 
-// TagNote returns the name of the note that stores the digest for the image's tag.
+// TagNote returns the key in State.Notes under which the digest for the image's tag is stored.
 func (i ClusterImage) TagNote() string { return tagNote + i.Name + ":" + i.Tag }
 
 // ClusterImages returns pointers to all Image fields that refer to ImageHost. It looks at the task, its containers and their backups.

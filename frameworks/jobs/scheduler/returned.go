@@ -19,7 +19,7 @@ const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 type reconnectTracker struct {
 	// seen has the IDs of the agents that are known to have reregistered. It's nil until the first agent list arrives.
 	seen map[string]bool
-	// unsearched counts the agents that have reconnected since the last search. next is the earliest time for another search.
+	// unsearched counts the agents that have reconnected since the last search for unknown tasks. next is when another search may start.
 	unsearched int
 	next       time.Time
 	// closed has the IDs of the agents that were marked Closed in the last agent list. A closed agent takes no new tasks.

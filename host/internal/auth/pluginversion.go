@@ -5,7 +5,7 @@ import "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 // PluginVersion is the policy object for a plugin version that an agent is asked to run.
 type PluginVersion struct{ PluginKind, Name, Version, Agent string }
 
-// Kind returns PluginKind.
+// Kind returns authorizer.PluginKind.
 func (PluginVersion) Kind() authorizer.Kind { return authorizer.PluginKind }
 
 // Field implements authorizer.FieldSource.

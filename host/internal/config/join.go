@@ -81,7 +81,7 @@ func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) 
 		return hcl.Diagnostics{mistake(at.NameRange, "Conflicting settings", "Use only one of join_token, join_token_file and a tls block.")}
 	}
 	a.TLS = JoinedTLS(a.WorkDir)
-	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // not the token's line, which errors would quote
+	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // errors quote this line, so avoid the token's line
 	return nil
 }
 

@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	// handshakeTimeout is how long a client of TLS.Listener may take for the handshake.
 	handshakeTimeout = 10 * time.Second
 	// In each logPeriod, a failed handshake is logged only once for each client and reason. At most maxLogged failures
 	// are logged per period, so that a port scanner can't fill the disk.

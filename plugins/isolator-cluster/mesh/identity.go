@@ -22,7 +22,7 @@ type identity struct {
 	PrivateKey []byte `json:"private_key"`
 }
 
-// loadIdentity returns the zero identity if the file is missing or damaged. The agent then makes a new key, and keeps its blocks.
+// loadIdentity returns the zero identity if the file is missing or damaged. The agent then makes a new key, but keeps its address blocks.
 func loadIdentity(dir string) identity {
 	var id identity
 	data, err := os.ReadFile(filepath.Join(dir, identityFile))

@@ -112,7 +112,7 @@ func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *reco
 
 const setupTimeout = 10 * time.Second
 
-// blocks returns a group's blocks. The error is permanent if the masters don't run hook-cluster, because retrying wouldn't help.
+// blocks returns a group's address blocks. The error is permanent if the masters don't run hook-cluster, because retrying wouldn't help.
 func (i *Isolator) blocks(ctx context.Context, group lease.Group, needed int) ([]netip.Prefix, error) {
 	isSetUp := func() bool { return i.mesh.View().Network.Range.IsValid() }
 	if !isSetUp() {

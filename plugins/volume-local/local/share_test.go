@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// newSharedMachine returns a machine with a 200 MiB disk and a team_share. It doesn't run ration in the background.
+// newSharedMachine returns a machine with a 200 MiB disk and a team_share. Nothing calls Volumes.ration in the background.
 func newSharedMachine(t *testing.T, share float64) *machine {
 	t.Helper()
 	m := newMachine(t, Config{})

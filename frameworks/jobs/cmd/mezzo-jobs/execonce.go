@@ -75,7 +75,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 		t.FileBlocks[n].OnChange, t.FileBlocks[n].Signal = "", ""
 	}
 	group, name := path.Split(v.Spec.Name)
-	if len(job.WorkspaceKeys(name)) > 0 { // a workspace's name plus a suffix would be reserved for another person
+	if len(job.WorkspaceKeys(name)) > 0 { // with the suffix below, the name would look like another person's workspace, and be reserved
 		name = "workspace"
 	}
 	return job.Spec{
@@ -94,7 +94,7 @@ func borrowVolumes(s *job.Spec, running bool) {
 		v := &t.Volumes[n]
 		v.Backup = nil
 		switch {
-		case v.Anonymous: // with this name, the scheduler deletes the volume together with the one-off job
+		case v.Anonymous: // name the volume after the one-off job, so that the scheduler deletes them together
 			v.Anonymous, v.Name = false, v.Name+"-"+path.Base(s.Name)
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)

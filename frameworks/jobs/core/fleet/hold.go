@@ -120,7 +120,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 			slices.Sort(numbers)
 			index.doors = append(index.doors, doorHold{h, fl.RulesOf(h.spec), numbers})
 		} else if a := fl.AgentAt(h.home); a != nil {
-			// Two jobs can hold a port if one took it while the other was stopped. They would block each other, so the latest launch wins.
+			// Two jobs hold the same port if one took it while the other was stopped. To avoid a deadlock, the job that launched last wins.
 			at := agentPort{a.ID, h.number}
 			if rival := index.kept[at]; rival == nil || rival.launched.Before(h.launched) {
 				index.kept[at] = h

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Launcher creates an instance for a demand's first index, and adds it to the candidate's launches. The last argument sets Launch.Size.
+// Launcher creates an instance for d.Indexes[0], and adds it to the candidate's launches. The last argument sets Launch.Size.
 type Launcher func(e *cache.Entry, d *placement.Demand, at *placement.Candidate, size int) *job.Instance
 
 // Queue assigns offers to a team's jobs. Its state is kept only in memory.
@@ -36,7 +36,7 @@ type Queue struct {
 	answers []placement.Answer
 	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
 	turns *job.FairQueue
-	// launched is the size in bytes of the launches on the current offers. unsent is the size of earlier launches that await sending.
+	// launched is the byte size of the launches made in this round of offers. unsent is that of earlier launches not yet sent.
 	launched, unsent int
 
 	// limit is the team's quota. others maps each agent to what other frameworks use there. freed maps each agent to
@@ -81,7 +81,7 @@ func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Place
 	}
 }
 
-// validity says how stale the booking is. A higher value is more stale, and only planQueue lowers it.
+// validity says how stale Queue.booking is. A higher value is more stale, and only planQueue lowers it.
 type validity int
 
 const (
@@ -92,14 +92,14 @@ const (
 	overtaken
 )
 
-// NoteReview must be called before a job is reviewed.
+// NoteReview must be called before the core reviews a job, that is, compares the job with its desired state.
 func (q *Queue) NoteReview(e *cache.Entry) {
 	if q.ranked || e.Spec().Queues() || starves(e, q.Now) || q.booking != nil && q.booking.head == e {
 		q.validity = max(q.validity, doubtful)
 	}
 }
 
-// NoteReviewed must be called after a job is reviewed.
+// NoteReviewed must be called after the core has compared a job with its desired state.
 func (q *Queue) NoteReviewed(e *cache.Entry) {
 	if !e.Wanting() {
 		e.FirstSince = time.Time{}
@@ -122,7 +122,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 	case !q.cache.Due(e, e.NotBefore):
 		e.Waiting = e.Pausing()
 	case q.Limiter.admits(e, d) == 0:
-		e.Demands = append(e.Demands, d) // so that the job can start as soon as another instance ends, without a review
+		e.Demands = append(e.Demands, d) // keep the demand, so that an instance can start as soon as another one ends
 		q.Limiter.holdBack(e, d)
 	case d.Version.Spec.Gang:
 		e.Demands, e.Waiting = append(e.Demands, d), q.judgeGang(e, d)
@@ -157,7 +157,7 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 		return false
 	}
 	latest := step.Last(e.Instances, 1)
-	if q.allowanceOf(e, s) == nil { // a job behind the queue's head may not get to reuse what its ended instances freed
+	if q.allowanceOf(e, s) == nil { // otherwise, the resources that ended instances freed may go to the job at the head of the queue
 		latest = slices.Concat(step.Last(e.Ended, 1), latest)
 	}
 	return slices.ContainsFunc(latest, func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
@@ -218,7 +218,7 @@ func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]i
 	return ranks
 }
 
-// awaitsOthers reports whether a retry should keep waiting for another agent. The agent where the job failed is often offered first.
+// awaitsOthers reports whether a retry should wait for another agent's offer, since the agent where it failed is often offered first.
 func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	if len(d.Suspects) == 0 || d.Version.Spec.Type == job.System {
 		return false
@@ -226,7 +226,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a retry skip agents that rank worse in d.Suspects than the best candidate with room. The candidate can be nil.
+// awaitBetter makes a retry skip agents that are more suspect than best, which is the best agent with room, or nil. See suspects.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

@@ -22,8 +22,8 @@ func (g goal) namesMember(e *cache.Entry, i *job.Instance) bool {
 	return g.version.Spec.NamesMembers() && e.VersionOf(i).Spec.NamesMembers()
 }
 
-// withoutTaken drops the indexes whose old instances haven't ended, so that no two members have the same name. Unlike
-// with at_most_one, an unreachable instance no longer holds its index once the scheduler has given up on it.
+// withoutTaken drops the indexes whose old instances haven't ended, so that no two members have the same name. Once the
+// scheduler gives up on an unreachable instance, its index counts as free. The at_most_one setting is stricter about that.
 func withoutTaken(indexes []int, group []*job.Instance) []int {
 	present, _ := job.Split(group, func(i *job.Instance) bool { return i.Phase.Active() && !job.OutOfTouch(i) })
 	taken := job.IndexesOf(present)
@@ -52,9 +52,10 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even past the
-// deadline, which fails the drain. A peer whose data is on the drained agent can't start, so the member doesn't wait for that peer, unless
-// the job has member_env or peers. Such a job certainly needs a quorum, so the member stays and the operator must decide what to do.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member
+// stays even past the drain's deadline, and the drain then fails.
+// If the peer's data is also on the drained agent, the peer can't start, so the member normally doesn't wait for it. But a job
+// with member_env or peers certainly needs a quorum. Its member stays anyway, and the operator must decide what to do.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

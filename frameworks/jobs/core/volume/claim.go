@@ -24,8 +24,8 @@ type Claim struct {
 	holders map[fleet.Machine]string
 	// busy maps an index to the instance that is writing to that index's anonymous volume.
 	busy map[int]*job.Instance
-	// hindrances says why each unusable copy of the volume can't be used. unchecked has the copies that can't be used
-	// until their agent has listed its volumes, also with a reason.
+	// hindrances maps each unusable copy of the volume to the reason why it's unusable. unchecked does the same for copies
+	// that are unusable only until their agent has listed its volumes.
 	hindrances, unchecked map[place]string
 	// survey, if not empty, says why launches must wait until all agents have listed their volumes.
 	survey string
@@ -99,7 +99,7 @@ func (vs *Volumes) findWriters(cl *Claim, v *job.Version, staying map[*job.Insta
 	}
 }
 
-// findHindrances records which copies of the volume can't be used. If vacated is true, it skips the checks that only a real launch needs.
+// findHindrances records which copies of the volume can't be used. If vacated is true (see ClaimsOf), it skips the launch-only checks.
 func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 	records := vs.Records.byStem[cl.Stem()]
 	vs.Look(len(records))
@@ -172,7 +172,7 @@ func (cl *Claim) Explain(index int, m fleet.Machine) string {
 	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at])
 }
 
-// isPredecessor reports whether a writer is the index's own live instance. It's always false unless each index has its own machine.
+// isPredecessor reports whether writer is this job's live instance with the given index. It's false unless each index has its own machine.
 func (cl *Claim) isPredecessor(writer *job.Instance, index int) bool {
 	apart := len(cl.homes) > 1 && len(cl.homes) == len(cl.owners)
 	return apart && writer.Job == cl.job && writer.Index == index && job.Live(writer) && !job.OutOfTouch(writer)

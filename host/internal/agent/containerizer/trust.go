@@ -4,8 +4,8 @@ package containerizer
 type Trust uint8
 
 const (
-	// AsUser runs the command with the machine's IDs for its user, whatever the image says. Containers without an image
-	// always use AsUser.
+	// AsUser runs the command with the UID and GID that its user has on the machine, whatever the image says. Containers
+	// without an image always use AsUser.
 	AsUser Trust = iota
 	// AsRoot is for a principal that may be root on the machine. Users are looked up in the image, and the container
 	// has the same privileges as in Docker.

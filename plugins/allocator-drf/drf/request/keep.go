@@ -24,8 +24,8 @@ func (pr *allocationProgress) missing() vector.Vector {
 	return pr.want.Beyond(pr.offered).Beyond(pr.taken)
 }
 
-// collect offers a request its room if all pieces fit. Otherwise, it keeps as much as the fair share and the quotas allow, and
-// adds the amounts that are still missing to the given map. That stops later requests from counting on the same resources.
+// collect makes offers for a request if all of it fits. Otherwise, it sets aside as much as the fair share and the quotas allow.
+// It adds the amounts that are still missing to the given map, so that later requests don't count on the same resources.
 func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vector.Vector) error {
 	if r.position == 0 {
 		q.lastPosition++
@@ -64,8 +64,8 @@ func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vect
 	return nil
 }
 
-// keepOrOffer keeps what was set aside on an agent. But if the request is within its role's guarantee and a whole piece
-// fits, it tries to offer the room instead, because a role may use its guarantee as it likes.
+// keepOrOffer withholds the resources that were set aside on an agent. But if the request is within its role's guarantee and one of
+// its pieces fits completely, keepOrOffer tries to offer the resources instead, because a role may use its guarantee as it likes.
 func (q *Queue) keepOrOffer(now time.Time, r *Request, pr *allocationProgress, guaranteed bool) error {
 	if guaranteed && pr.holdsPiece(r) {
 		if offered, err := q.offerTaken(now, r, pr); offered || err != nil {
@@ -124,7 +124,7 @@ func (q *Queue) topUp(parts []*allocationProgress, budget vector.Vector) (taken 
 	return taken
 }
 
-// keep withholds what was set aside on an agent from ordinary offers, along with the ports that the pieces need.
+// keep excludes the resources that were set aside on an agent from ordinary offers. It also withholds ports for the request.
 func (q *Queue) keep(c *cluster.Client, pr *allocationProgress) error {
 	if pr.taken.IsZero() {
 		return nil
@@ -146,7 +146,7 @@ func (q *Queue) keep(c *cluster.Client, pr *allocationProgress) error {
 	return nil
 }
 
-// release frees the room that is kept for a request. The request's plan doesn't change.
+// release frees the resources that are set aside for a request. The request's plan doesn't change.
 func (q *Queue) release(r *Request) {
 	for _, c := range slices.Concat(r.assignments, r.offeredPlan) {
 		if c.kept.IsEmpty() {
@@ -161,7 +161,7 @@ func (q *Queue) release(r *Request) {
 	}
 }
 
-// ReleaseAll releases all kept room until the requests are served again.
+// ReleaseAll frees the resources that are set aside for all requests. They stay free until the requests are served again.
 func (q *Queue) ReleaseAll() {
 	for _, r := range q.All {
 		q.release(r)
@@ -179,7 +179,7 @@ func (q *Queue) countKept(c *cluster.Client, cl *Assignment, sign int64) {
 	}
 }
 
-// markReleased schedules new offers for the agents on which less is kept than before.
+// markReleased schedules new offers for each agent where some resources are no longer set aside.
 func (q *Queue) markReleased() {
 	var released []*cluster.Agent
 	for ag, before := range q.changed {

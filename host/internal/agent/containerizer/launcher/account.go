@@ -188,7 +188,7 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 // fetcher can see the machine's files, so it must never run with IDs that an image has chosen.
 func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
-		last := firstID + initproto.UserIDs - 1 // images don't use ID 65535, so no team's files in host paths belong to it
+		last := firstID + initproto.UserIDs - 1 // ID 65535 in the namespace; images don't use it, so it owns no team's files in host paths
 		return &fetcher.Owner{UID: last, GID: last}, nil
 	}
 	owner, err := l.resolve(ctx, s.User)
