@@ -35,7 +35,7 @@ func newPushSite(t *testing.T) pushSite {
 	return pushSite{c, filepath.Join(c.Dir, "master.hcl")}
 }
 
-// share adds shared = true to a daemon's configuration. If only is set, it also removes the setting for the policy folder.
+// share adds shared = true to a daemon's configuration. If the "only" argument is true, it also removes the policy folder setting.
 func (c pushSite) share(config string, only bool) {
 	c.T.Helper()
 	folder := fmt.Sprintf("policies = %q", c.Site.Policies)
@@ -73,7 +73,7 @@ func (c pushSite) setTeams(teams string) {
 	}
 }
 
-// A running cluster moves to shared policies, one daemon after the other. Pushes and rollbacks then reach both.
+// A running cluster switches to shared policies, one daemon at a time. Pushes and rollbacks then reach both the master and the agent.
 func TestPolicyPush(t *testing.T) {
 	t.Parallel()
 	c := newPushSite(t)
@@ -133,7 +133,7 @@ func TestPolicyPush(t *testing.T) {
 	}
 }
 
-// A cluster without folders waits for its first policies, refuses bad ones, and can be recovered.
+// A cluster with no local policy folders waits for its first policies, refuses bad ones, and can recover from a lockout.
 func TestPolicyLockOutAndRecovery(t *testing.T) {
 	t.Parallel()
 	c := newPushSite(t)
@@ -221,7 +221,7 @@ func TestSharedTeamsInPolicies(t *testing.T) {
 		})
 	}
 	awaitExplained("denied")
-	web.Launch(cluster.Sleeper("late")) // the master has cached its decision about the task "early"
+	web.Launch(cluster.Sleeper("late")) // use a new ID, because the master has cached its decision about "early"
 	web.Await("late", mesos.TaskState_TASK_ERROR)
 
 	c.Master.End(syscall.SIGTERM)

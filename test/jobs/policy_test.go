@@ -130,7 +130,8 @@ func TestViewersAndDeployers(t *testing.T) {
 	says(t, s.as("vera", "job", "scale", "payroll", "2"), 1, "scale job payroll")
 	says(t, s.as("vera", "job", "secret", "list"), 1, "list the secrets")
 	says(t, s.as("vera", "job", "plan", s.file("payroll", `command = "other"`)), 1, "task.command", "denied: ", "run job payroll")
-	s.expect("vera", "POST /v1/plan", `{"secrets": {"key": "aHVudGVyMg=="}}`, http.StatusForbidden, "set secret key") // no way to guess a value
+	// Planning a secret is denied too. Otherwise, a viewer could test guesses of the secret's value.
+	s.expect("vera", "POST /v1/plan", `{"secrets": {"key": "aHVudGVyMg=="}}`, http.StatusForbidden, "set secret key")
 
 	says(t, s.as("ci", "job", "plan", s.file("site", sleeps)), 0, "new job")
 	says(t, s.as("ci", "job", "run", s.file("site", sleeps)), 0, "site: ")
@@ -210,7 +211,7 @@ func eventsAreFiltered(s governedSite) {
 	if strings.Contains(events, "private") || !strings.Contains(events, "/app/a") || !strings.Contains(events, "deployment_success") {
 		s.T.Errorf("the deployer gets these events:\n%s", events)
 	}
-	// The hidden apps have the first service ports.
+	// Ports 10000 to 10002 are taken, two of them by apps that the deployer can't see.
 	s.expect("ci", "POST /v2/apps", fmt.Sprintf(app, "/app/b"), http.StatusCreated, `"port":10003`)
 	for _, path := range []string{"apps", "groups", "tasks", "deployments", "queue"} {
 		if list := s.expect("ci", "GET /v2/"+path, "", http.StatusOK, ""); strings.Contains(list, "private") {
@@ -291,8 +292,8 @@ func runCrasher(s governedSite) (crash func()) {
 	}
 }
 
-// Policies that predate the job actions allow either none of those actions or all of them. With such policies, members
-// keep their rights, and nobody gains any.
+// Policies that were written before job actions existed either allow all job actions or deny them all. With such
+// policies, a team's members keep their rights, and nobody gains any.
 func withoutTheMarker(s governedSite) {
 	must(s.T, os.Remove(filepath.Join(s.Site.Policies, "jobs.rego")))
 	s.addRules(`

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// On one network, both machines give their first container the same address, so a job on the other machine doesn't
-// resolve. On a network with a different subnet on each machine, names work across machines.
+// On the network "same", both machines give their first container the same address, so the name of a job on the other
+// machine doesn't resolve. The network "routed" has a different subnet on each machine, so names work across machines.
 func TestNamesOnBridges(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// poolPrelude makes Ray and Dask the machines' own programs, and starts the cluster. Its arguments are the virtual
+// poolPrelude installs Ray and Dask in the machines' /usr/local, and starts the cluster. Its arguments are the virtual
 // environment, the Python SDK and the flags. The SDK isn't on Python's path, because packages must work without it.
 //
 // Ray and Dask learn their own address by connecting a UDP socket to a public DNS server, which sends nothing but needs
@@ -47,7 +47,7 @@ func runPool(t testing.TB, shared, flags, script string, want ...string) string 
 	return lan.RunMachines(t, shared, fmt.Sprintf(poolPrelude, venv, sdk, flags)+script, want...)
 }
 
-// installed returns the virtual environment that a group of scripts/deps has made.
+// installed returns the path of the Python virtual environment that `scripts/deps GROUP` has created.
 func installed(t testing.TB, group string) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -61,7 +61,7 @@ func installed(t testing.TB, group string) string {
 	return venv
 }
 
-// A default team's task finds the systems, and an address on the team's network.
+// A task of a team with default settings can run Ray, Dask and Slurm, and finds its own address on the team's network.
 func TestPoolMachines(t *testing.T) {
 	runPool(t, t.TempDir(), "", `
 		as red-dev job run - <<-'END' || as red-dev logs --stderr look

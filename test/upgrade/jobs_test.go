@@ -49,7 +49,7 @@ job "yearly" {
 }
 `
 
-// jobs holds the jobs that one user submitted to the release's job scheduler.
+// jobs holds the jobs that one user submitted before the upgrade, to the previous release's job scheduler.
 type jobs struct {
 	site        *site
 	owner       cluster.Login
@@ -119,7 +119,8 @@ func (j *jobs) check() {
 	}
 }
 
-// update submits the same file again, which changes nothing, and then a new version. Its instances must see what the old ones saw.
+// update submits the same file again, which changes nothing, and then a new version. The new instances must have the
+// same users, secrets and files as the old ones.
 func (j *jobs) update() {
 	t, u := j.site.T, j.site.as(j.owner, cluster.Suite.Bin)
 	old := j.running("db")[0]

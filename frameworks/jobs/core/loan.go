@@ -13,9 +13,9 @@ func mayBorrow(e *cache.Entry) bool {
 	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
 }
 
-// noteTakeBack dismisses an instance that the master is killing to reclaim borrowed resources. The instance may save a checkpoint
-// and exit with 0, so its exit counts as neither a success nor a failure. A status from reconciliation doesn't say why a task was
-// killed, so noteTakeBack assumes preemption if the instance was borrowing and the scheduler didn't ask for the kill.
+// noteTakeBack marks an instance as Dismissed if the master is killing it to reclaim borrowed resources. Its exit then counts as
+// neither a success nor a failure, because it may save a checkpoint and exit with 0. A status from reconciliation doesn't say why a
+// task was killed, so noteTakeBack assumes preemption if the instance was borrowing and the scheduler didn't ask for the kill.
 func (c *Core) noteTakeBack(s *mesos.TaskStatus) {
 	reason, state := s.GetReason(), s.GetState()
 	preempted := reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED

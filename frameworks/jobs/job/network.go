@@ -82,9 +82,9 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	return s.chooseInnerPorts()
 }
 
-// chooseHostNetwork moves the name "host" from Networks to the HostNetwork flag, unless "host" is a CNI network. This
-// way, a task with Networks always has its own network. Marathon apps are skipped, because they use a network mode
-// instead. The "before" argument is the job's stored spec.
+// chooseHostNetwork replaces "host" in Networks with the HostNetwork flag, so that a task with Networks always has its
+// own network. It does nothing if "host" is a CNI network, or for a Marathon app, which selects the host's network with a
+// network mode. The "before" argument is the job's stored spec.
 func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
 	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
@@ -116,8 +116,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with this spec would get by default, or "". After ChooseNetwork, it
-// returns a name only for an existing job that was left on its agents' network instead of getting the default.
+// DefaultNetwork returns the network that a new job with this spec would get by default, or "". If the spec has been
+// through ChooseNetwork, the result is "", unless this is an existing job that was left on its agents' network.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {

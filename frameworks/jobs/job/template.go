@@ -61,7 +61,7 @@ type Templated struct {
 // ValidName reports whether name is a valid job name.
 func ValidName(name string) bool { return len(name) <= 128 && jobName.MatchString(name) }
 
-// Templates returns the task's template files, followed by a front door's generated files. Rendering.Files has the same order.
+// Templates returns the task's template files, then any files generated for its FrontDoor (HAProxy). Rendering.Files has the same order.
 func (t *Task) Templates() (all []File) {
 	for _, f := range t.FileBlocks {
 		if f.Template {
@@ -79,7 +79,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns one version of each revision whose templates need rendering, because it has instances or may start some.
+// Templating returns the versions whose templates need rendering: one for each revision that has instances or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil
@@ -140,7 +140,7 @@ func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// Behind returns the hosts of the serving instances that have outdated files. Each value is the last generation that the instance got.
+// Behind finds the serving instances with outdated files. It maps each instance's host to the last generation that the instance received.
 func (j *Job) Behind(instances []*Instance) map[string]int {
 	hosts := map[string]int{}
 	for _, i := range instances {

@@ -29,7 +29,7 @@ func (r *rig) exitChecks(container string, statuses ...int) {
 	}
 }
 
-// The check runs every second at the start, and at the image's interval once it has passed.
+// The check runs every second until it first succeeds. After that, it runs at the image's interval.
 func TestImageCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -31,7 +31,7 @@ func (a *Agent) keepSandbox(c record.Container) {
 	a.scheduleRemoval(key, c)
 }
 
-// scheduleRemoval adds a sandbox to its principal's queue. Readers share the queue's array, so its entries must never change.
+// scheduleRemoval adds a sandbox to its principal's queue. The published state shares the queue's array, so never modify an entry.
 func (a *Agent) scheduleRemoval(key string, c record.Container) {
 	split := max(strings.LastIndex(c.Directory, "executors"), 0)
 	s := sandbox{

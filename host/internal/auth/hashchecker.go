@@ -19,7 +19,7 @@ type hashChecker struct {
 	quick   sync.Map // maps a user name to its cached quick hash (type learned)
 }
 
-// learned caches a quick hash of a correct secret. Its sum field identifies the stored slow hash that the secret matched.
+// learned is a cached quick hash of a correct secret. Its sum field identifies the stored slow hash that the secret matched.
 type learned struct {
 	sum   string
 	quick user.Hash

@@ -19,8 +19,8 @@ import (
 // enrollmentPoll is how often the leader looks for agents that have been revoked, and for changes among the masters.
 const enrollmentPoll = 500 * time.Millisecond
 
-// openEnrollment gives the shared documents to the join authority. If `renew` is set, it also renews the master's
-// certificate when that's due. Call it before the listeners read the certificate.
+// openEnrollment gives the shared documents to the join.Authority, which issues tokens and certificates. If `renew` is set,
+// it also renews the master's certificate when that's due. Call it before the listeners read the certificate.
 func (m *masterDaemon) openEnrollment() error {
 	if m.joined != nil {
 		m.joined.Follow(m.documents)

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Other replaces names that were merged because there were too many to store. No role can have this name.
+// Other is the placeholder for names that were merged because there were too many to store. No role can have this name.
 const Other = "(all others)"
 
 const (
@@ -34,7 +34,6 @@ type (
 	row     = ledger.Row[key]
 	use     = ledger.Use[key]
 	periods = ledger.Ledger[key]
-	// amounts maps resource names to quantities.
 	amounts = map[string]float64
 )
 
@@ -43,11 +42,11 @@ func (k key) Compare(o key) int {
 	return cmp.Or(cmp.Compare(k.Role, o.Role), cmp.Compare(k.Principal, o.Principal), cmp.Compare(k.Framework, o.Framework))
 }
 
-// Overflow implements ledger.Key. The ledger's own limit on rows favors older keys, so Overflow returns k unchanged to
-// keep the ledger from merging any rows. The fit function limits the rows instead.
+// Overflow implements ledger.Key. It returns k unchanged, so that the ledger never merges rows: the ledger's way of
+// limiting rows favors older keys. The fit function limits the rows instead.
 func (k key) Overflow() key { return k }
 
-// wider returns the next more general key, following the steps by which fold merges rows. It returns false if there is none.
+// wider returns the next more general key that fold can merge this key's row into. It returns false if there is none.
 func (k key) wider() (_ key, ok bool) {
 	if k.Framework != Other {
 		k.Framework = Other

@@ -80,7 +80,7 @@ func (r *Recorder) prepare(now time.Time) *write {
 	for _, c := range w.changes {
 		t.size += len(c.Data)
 	}
-	t.size = min(t.size, 2*maxBytes) // cap the size, so that filling a long gap doesn't delay the next write for long
+	t.size = min(t.size, 2*maxBytes) // size sets the wait before the next write, so cap it: filling a gap can write a lot
 	return w
 }
 
@@ -92,7 +92,7 @@ func (r *Recorder) UpdateDocuments(u document.Update) {
 	switch w := t.pending; {
 	case w != nil && bytes.Equal(saved.Data, w.changes[0].Data):
 		t.version, t.pending = saved.Version, nil
-	case t.version != 0 && t.version != saved.Version: // another leader has recorded some of this term
+	case t.version != 0 && t.version != saved.Version: // another leader has written a checkpoint since ours
 		r.TakeOver()
 	case w != nil && slices.ContainsFunc(w.changes, outdated): // the write can't succeed, so move its entries to the next write
 		t.unsaved = entries{t.unsaved.periods.Add(r.latest, w.entries.uses()...), slices.Concat(w.entries.reports, t.unsaved.reports)}

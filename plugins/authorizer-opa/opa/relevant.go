@@ -11,7 +11,7 @@ import (
 // actionFields are the fields of the input that say what kind of request it is.
 var actionFields = []string{`"action"`, `"kind"`, `"access"`}
 
-// forThisAction filters a trace's attempts, including nested ones. It drops the attempts whose rules are meant for other actions.
+// forThisAction filters a trace's rule evaluations, including nested ones. It drops those whose rules are meant for other actions.
 func (t *trace) forThisAction(ctx context.Context, all []*attempt, excluded map[*ast.Rule]bool) []*attempt {
 	return slices.DeleteFunc(all, func(a *attempt) bool {
 		if _, known := excluded[a.rule]; !known {

@@ -22,7 +22,6 @@ import (
 )
 
 const (
-	// shadowFlag is the command-line flag that runs this program as a shadowProcess.
 	shadowFlag = "--serve-shadow-policies"
 	// shadowTimeout limits the time for one request, so that a slow rule doesn't hold up the others.
 	shadowTimeout = 5 * time.Second
@@ -32,7 +31,8 @@ const (
 	shadowMemory = 512 << 20
 )
 
-// shadowJob asks a shadow process to load the policies at Path. If Path is empty, it asks for a comparison of Request.
+// shadowJob asks a shadow process to load the policies at Path. If Path is empty, the job instead asks the process to
+// decide Request, and to compare the result with the active policies' answer.
 type shadowJob struct {
 	Path, Package string
 	Teams         teams
@@ -43,7 +43,7 @@ type shadowJob struct {
 	Filter    decisionlog.Result
 	Revision  string
 	At        time.Time
-	// Fields lists the fields that a filtered list's objects are known to have.
+	// Fields names the fields that the objects in Request are known to include. It's used only if the request filters a list.
 	Fields []string
 }
 
@@ -196,7 +196,6 @@ func (s *shadowEvaluator) differences(ctx context.Context, job shadowJob) (found
 	return found
 }
 
-// objectFields returns the object fields that the shadow policies read for a request.
 func (s *shadowEvaluator) objectFields(ctx context.Context, r authorizer.Request) (fields []string) {
 	info, _ := action(r.Action) // valid, since the request was already decided
 	if rest := s.residualFor(ctx, r.Subject, info); rest != nil {

@@ -111,8 +111,8 @@ func (c Container) apart(f func() error) (err error) {
 	return f()
 }
 
-// openSecret opens a secret file that a runtime created for the given owner. Every other path yields the same error, so
-// the error reveals nothing about folders that the user can't read.
+// openSecret opens a secret file that a runtime created for the given owner. If path isn't such a file, the error is
+// always the same, so that it reveals nothing about folders that the user can't read.
 func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	top, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -15,7 +15,8 @@ type finding struct {
 	warning bool
 }
 
-// Report sets a topic's problem, or clears it if err is nil. Each change goes to all agents, so keep counters and times out of errors.
+// Report sets a topic's problem, or clears it if err is nil. Every change to the error's text is sent to all agents, so
+// the text shouldn't contain counters or timestamps.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
 // Warn is like Report, for a problem that doesn't stop the network from working.

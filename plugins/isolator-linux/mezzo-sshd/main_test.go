@@ -25,7 +25,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// listen serves the first connection to a new port.
+// listen listens on a free port and returns the address. It accepts only one connection, and passes it to handle.
 func listen(t *testing.T, handle func(net.Conn)) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

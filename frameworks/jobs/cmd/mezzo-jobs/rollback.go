@@ -42,7 +42,7 @@ func rollBackGroup(ctx context.Context, a *app, group string) error {
 	return err
 }
 
-// membersOf returns the jobs in a group that were deployed from files. It skips dispatches, one-off commands and backup jobs.
+// membersOf returns a group's jobs that were deployed from files. It skips dispatched jobs, one-off commands and backup jobs.
 func membersOf(ctx context.Context, a *app, group string) (members []member, _ error) {
 	all, err := a.jobsOf(ctx, group)
 	if err != nil {

@@ -88,7 +88,7 @@ func (rs *Runs) trigger(e *cache.Entry) {
 		rs.Start(e)
 	}
 	e.NextRun, _ = cron.Next(rs.Now) // can't fail: the schedule was validated
-	rs.Look(len(cron.Schedule))      // a schedule can be 64 KiB, and Next parses it every time
+	rs.Look(len(cron.Schedule))      // charge the work budget: Next parses the schedule every time, and it can be 64 KiB
 	e.Wake = step.Earlier(e.Wake, e.NextRun)
 }
 

@@ -247,7 +247,7 @@ func (ts *Transfers) checkVacant(id string) error {
 	return nil
 }
 
-// relocate points a volume's users to another machine, and adds a record for retiring the copy on the old machine.
+// relocate assigns the jobs that use a volume to another machine. It also adds a record so that the old machine's copy gets retired.
 func (ts *Transfers) relocate(r *job.LocalVolume, to job.Home) {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(to)); leftover != nil {
 		ts.records.Drop(leftover) // the target machine's old copy is retired when the new copy arrives
@@ -277,7 +277,7 @@ type Result struct {
 	// Err is nil if the operation succeeded. In that case, Note may have details for the user.
 	Err  error
 	Note string
-	// Taken is when the backup's data was captured, also for a restore. After a backup, Snapshots lists what's in the repository.
+	// Taken is when the data that was backed up or restored was captured. After a backup, Snapshots lists what's in the repository.
 	Taken     time.Time
 	Snapshots []job.Snapshot
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 )
 
-// Commands that were written for Mesos expect a file's name as the URI spells it.
+// Commands that were written for Mesos expect a downloaded file's name to keep the URI's percent-escapes.
 func TestEscapedNames(t *testing.T) {
 	t.Parallel()
 	base := server(t, func(w http.ResponseWriter, r *http.Request) {

@@ -17,8 +17,9 @@ func In(c admit.Class) func(*http.Request) admit.Class {
 	return func(*http.Request) admit.Class { return c }
 }
 
-// ByType is the Route.Class for calls whose class depends on their type. The handler must call Enter after decoding the call. Short
-// calls may be acknowledgements, so they start in the Agents class, where they don't wait behind the principal's Changes requests.
+// ByType is the Route.Class for calls whose admission class depends on their type. The handler must call Enter after
+// decoding the call. A short call may be an acknowledgement, which shouldn't wait behind the principal's other calls in
+// admit.Changes. So short calls start in admit.Agents.
 func ByType(r *http.Request) admit.Class {
 	if r.ContentLength <= shortBody && r.ContentLength >= 0 || isRecords(r) {
 		return admit.Agents

@@ -34,8 +34,8 @@ type Owner struct {
 	Until      time.Time // the last deadline of the victims
 }
 
-// findOwners returns the clients that may need resources back. They are sorted by their earliest deadline, so that the owner whose victims
-// end first gets the resources that become free first.
+// findOwners returns the clients that may need resources back. They are sorted by their earliest preemption deadline, so
+// that the first resources to become free go to the owner whose preempted tasks end first.
 func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owner) {
 	if !p.cluster.Quotas.Lends {
 		return nil
@@ -57,7 +57,7 @@ func (p *Preemptor) findOwners(now time.Time, previous []*Owner) (owners []*Owne
 		}
 		return true
 	})
-	if len(owners) > 0 { // owners come first, so release the resources set aside for requests
+	if len(owners) > 0 { // guarantees take priority, so release the resources set aside for requests
 		p.requests.ReleaseAll()
 		p.requests.Stale, p.requests.Due = true, now
 	}
