@@ -45,7 +45,7 @@ func TestAutoscale(t *testing.T) {
 		says(t, u.run(name, fmt.Sprintf("task {\n%s\n}\nautoscale {\nwarm_up = \"1s\"\n%s\n}\n%s", task, autoscale, quick)), 0)
 	}
 	const idle = `command = "exec sleep 1000"`
-	// The jobs mem and cpu use many times their targets, no matter how busy the machine is.
+	// The usage of the jobs "mem" and "cpu" is far above their autoscaling targets, no matter how busy the machine is.
 	run("mem", `command = "dd if=/dev/zero bs=64M count=1 | sleep 1000"`, "max = 2;  mem = 20")
 	run("cpu", `command = "while sleep 0.05; do :; done";  cpus = 0.02`, "max = 2;  cpu = 1")
 	run("blind", idle, `max = 2;  mem = 1`)

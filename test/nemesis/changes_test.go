@@ -47,7 +47,7 @@ type changes struct {
 	// flawed marks the registers for which a broken rule has already been reported.
 	flawed map[string]bool
 	values atomic.Int64
-	// revealed maps the value in a job to the secret that the job's task received.
+	// revealed holds the secret that each of readSecret's tasks received. The key is the unique value that identifies the task.
 	revealed sync.Map
 	// secretSet is true if the last change of the secret was acknowledged.
 	secretSet bool
@@ -74,7 +74,7 @@ func (c *changes) start() {
 	c.repeat("reads of frameworks", 2*time.Second, c.readFrameworks)
 	c.repeat("changes of a secret", 12*time.Second, c.changeSecret)
 	c.repeat("changes of users", 5*time.Second, c.swapUser)
-	c.repeat("changes of policies", 45*time.Second, c.swapPolicy) // every authorizer compiles them again
+	c.repeat("changes of policies", 45*time.Second, c.swapPolicy) // less often, because each change makes every authorizer recompile
 }
 
 func (c *changes) newValue() int64 { return leastValue + c.values.Add(1) }
@@ -89,7 +89,7 @@ func (c *changes) attempt(name string, a access, send func() error) error {
 	return err
 }
 
-// unanswered returns the period of a request that starts now and has no response yet.
+// unanswered returns a time span that starts now and never ends. It describes a request that has no response yet.
 func (c *changes) unanswered() period { return period{c.now(), forever} }
 
 // writeFramework sets a failover timeout, with SUBSCRIBE.
@@ -122,7 +122,7 @@ func (c *changes) subscribe(ctx context.Context, call []byte) error {
 	return nil
 }
 
-// readFrameworks reads both failover timeouts, from a backup.
+// readFrameworks takes a backup of the registry, and reads the two frameworks' failover timeouts from it.
 func (c *changes) readFrameworks(ctx context.Context) error {
 	from := c.now()
 	var backup hosttest.RegistrySnapshot
@@ -137,7 +137,7 @@ func (c *changes) readFrameworks(ctx context.Context) error {
 
 var markedValue = regexp.MustCompile(`value-(\d+)`)
 
-// valueIn returns the register's value in a job, a policy or a user's name, or 0 if the text has none.
+// valueIn finds "value-N" in a text, such as a job file, a policy or a user's name. It returns N, or 0 if there's no match.
 func valueIn(text string) (value int64) {
 	if found := markedValue.FindStringSubmatch(text); found != nil {
 		value, _ = strconv.ParseInt(found[1], 10, 64)
@@ -158,7 +158,8 @@ func (c *changes) swapJob(ctx context.Context) error {
 	})
 }
 
-// changeSecret has a task read the secret before it sets a new value. That way, a later write can't hide a lost one.
+// changeSecret first runs a task that reads the secret, and then sets a new value. Reading first keeps the new write
+// from hiding that an earlier write was lost.
 func (c *changes) changeSecret(ctx context.Context) error {
 	if c.secretSet {
 		if err := c.readSecret(ctx); err != nil {
@@ -209,7 +210,7 @@ func guest(value int64) (name, secret string) {
 	return fmt.Sprint("value-", value), fmt.Sprint("the-secret-of-the-guest-", value)
 }
 
-// swapUser removes the last guest, and adds another.
+// swapUser removes the temporary user that the previous call added, and adds a new one.
 func (c *changes) swapUser(ctx context.Context) error {
 	signedIn := false
 	removed, err := c.swapDocument(ctx, "users", replica.Logins, func(data []byte, value int64) (int64, []byte, error) {
@@ -268,7 +269,7 @@ func (c *changes) whole(ctx context.Context, since time.Duration) error {
 	return c.finish(ctx)
 }
 
-// finish returns an error if a master or a scheduler lets the last removed user in.
+// finish returns an error if any master or scheduler still accepts the most recently removed user.
 func (c *changes) finish(ctx context.Context) error {
 	if c.removed.Load() == 0 {
 		return errors.New("no user was removed")

@@ -32,7 +32,8 @@ func sparkGuide(t *testing.T, heading string, count int) (blocks []string) {
 	return blocks
 }
 
-// A new team runs Spark by the guide. Before the team may use the machines' network, the commands say that it's missing.
+// A new team runs Spark by following docs/spark.md. Until the team is allowed to use the host network, the commands
+// report that it lacks this permission.
 func TestSparkOnASharedCluster(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	spark := filepath.Join(cache, "mezzo-test/spark-3.5.10/pyspark")

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// upgrade is a cluster of the release, and what runs on it.
+// upgrade is a cluster that starts out on the old release, together with its workloads.
 type upgrade struct {
 	*site
 
@@ -25,11 +25,11 @@ type upgrade struct {
 	tasks *tasks
 	jobs  []*jobs
 	load  *load
-	// answers are what commands of the release printed before the upgrade.
+	// answers holds the output of the old release's commands from before the upgrade.
 	answers map[string]string
 }
 
-// TestUpgrade upgrades a busy cluster in the documented order. Until the last stage, today's daemons run the release's plugins.
+// TestUpgrade upgrades a busy cluster in the documented order. Until the last stage, the new daemons run the old plugins.
 func TestUpgrade(t *testing.T) {
 	u := &upgrade{image: serveImage(t)}
 	u.site = startSite(t)
@@ -58,7 +58,7 @@ func TestUpgrade(t *testing.T) {
 	t.Logf("the load has finished %d tasks; %d failed during restarts", u.load.finished.Load(), u.load.refused.Load())
 }
 
-// replace stops a daemon, calls between if it isn't nil, and starts today's.
+// replace stops a daemon, calls between if it isn't nil, and starts the daemon again with the new binary.
 func replace(d *cluster.Daemon, between func()) {
 	d.End(syscall.SIGTERM)
 	if between != nil {
@@ -80,7 +80,7 @@ func (u *upgrade) stage(what string, change func()) {
 	if now := u.ask(); !maps.Equal(now, u.answers) {
 		t.Errorf("the release's commands printed\n%q\nand now print\n%q", u.answers, now)
 	}
-	if u.leader().Bin != u.release { // today's command isn't promised to work with the release's masters
+	if u.leader().Bin != u.release { // we don't promise that the new CLI works with old masters
 		says(t, u.as(team, cluster.Suite.Bin).mezzo(teamRun("id -u")...), "65534\n")
 		says(t, u.as(team, cluster.Suite.Bin).mezzo(teamRun("echo done", "--image", u.image)...), "done\n")
 	}
@@ -89,7 +89,7 @@ func (u *upgrade) stage(what string, change func()) {
 	}
 }
 
-// ask returns the output of the release's `mezzo` for things that an upgrade must not change. It runs new tasks and a
+// ask uses the old release's `mezzo` command to collect output that an upgrade must not change. It runs new tasks and a
 // new job to get that output.
 func (u *upgrade) ask() map[string]string {
 	t, admin, member := u.T, u.as(operator, u.release), u.as(team, u.release)
@@ -159,11 +159,11 @@ func (u *upgrade) upgradeAgent(a *cluster.Agent) {
 	})
 }
 
-// replacePlugins installs today's plugins, and makes the running daemons reload them.
+// replacePlugins installs the new plugins, and makes the running daemons reload them.
 func (u *upgrade) replacePlugins() {
 	u.installPlugins(cluster.Suite.Bin)
 	sums := map[string]string{}
-	for _, name := range append([]string{"isolator-linux"}, plugins...) { // today's agents load isolator-linux by themselves
+	for _, name := range append([]string{"isolator-linux"}, plugins...) { // upgraded agents load isolator-linux automatically
 		sums[name] = cluster.Checksum(u.T, filepath.Join(cluster.Suite.Bin, name))
 	}
 	reload := func(d *cluster.Daemon, address string) {

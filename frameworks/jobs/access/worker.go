@@ -11,7 +11,7 @@ import (
 
 var opMarkIdle = operation{authorizer.DispatchJob, "idle", "MARK_IDLE", "mark idle dispatches of"}
 
-// Dispatches returns a job's dispatches, leaving out any that the caller may not view. The caller must be allowed to view the job.
+// Dispatches returns the runs of a parameterized job, except those that the caller may not view. The caller must be able to view the job.
 func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatus, error) {
 	source, state, err := t.Job(ctx, name)
 	if err != nil {
@@ -29,8 +29,8 @@ func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatu
 	return all, err
 }
 
-// MarkIdle marks which dispatches of a job are idle. A head job sends this request every few seconds, and the request
-// doesn't start or stop anything. So only denials go to the audit log.
+// MarkIdle marks which runs of a parameterized job are idle. The job that uses them as workers sends this request every
+// few seconds, and the request doesn't start or stop anything. So only denials go to the audit log.
 func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opMarkIdle, name, "")(state)); err != nil {

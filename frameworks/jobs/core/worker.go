@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// MarkIdle marks the dispatches with the given IDs as idle, and all other dispatches of the job as busy.
+// MarkIdle takes the IDs of a parameterized job's idle runs (dispatches). It marks those runs as idle, and the job's other runs as busy.
 func (c *Core) MarkIdle(name string, ids []string) error {
 	source, err := c.cache.Get(name)
 	if err != nil {
@@ -37,8 +37,9 @@ func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
 }
 
-// CheckHead returns an error unless the named head job is still active and still dispatches all the given worker jobs. A head
-// can send a request just before it ends. Without this check, that request would start a worker that nothing ever stops.
+// CheckHead returns an error unless the named head (a job that starts other jobs as its workers) is still active, and
+// still lists all the given workers. A head can send a request just before it ends. Without this check, that request
+// would start a worker that nothing ever stops.
 func (c *Core) CheckHead(name string, workers ...string) error {
 	e := c.cache.Jobs[name]
 	if e == nil || slices.ContainsFunc(workers, func(worker string) bool { return !slices.Contains(c.workerJobs(e), worker) }) {
@@ -47,7 +48,7 @@ func (c *Core) CheckHead(name string, workers ...string) error {
 	return nil
 }
 
-// workerJobs returns the jobs that a head dispatches. It returns nil if e isn't a head, or has ended.
+// workerJobs returns the names of the jobs that e may start as its workers. It returns nil if e starts no other jobs, or has ended.
 func (c *Core) workerJobs(e *cache.Entry) []string {
 	s := e.Spec()
 	switch {
@@ -61,8 +62,8 @@ func (c *Core) workerJobs(e *cache.Entry) []string {
 	return s.Task.Dispatches
 }
 
-// releaseWorkers stops the dispatches that the given head no longer needs, unless another head needs them. It returns
-// the stopped jobs. They're stored in the same change as Job.WorkerJobs, so a new leader never finds the work half done.
+// releaseWorkers stops the worker jobs that the given job no longer needs, unless another job needs them. It returns the stopped jobs.
+// They're stored in the same change as Job.WorkerJobs, so a new leader never finds the work half done.
 func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	before := head.WorkerJobs
 	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {

@@ -36,7 +36,7 @@ type Table struct {
 	certified  map[string]bool
 	// crowded is the set of wildcards that have too many exceptions. Their certificates aren't served.
 	crowded map[string]bool
-	// parts maps each part's path to its content. omitted has the jobs that didn't fit into the parts.
+	// parts holds the files that HAProxy's configuration is packed into, by path. omitted has the jobs that didn't fit.
 	parts   map[string]string
 	omitted map[jobID]bool
 }

@@ -48,7 +48,8 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	must(t, p.try(t.Context(), b))
 }
 
-// Marathon apps expect the PORT variables to hold the agent's port. So only a port's `listen` setting changes them, not `to`.
+// A port's `listen` setting changes the PORT variables. Its `to` setting doesn't, because Marathon apps expect these
+// variables to hold the agent's port.
 func TestListenSetsThePortsVariables(t *testing.T) {
 	t.Parallel()
 	env := task{

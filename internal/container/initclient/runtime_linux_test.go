@@ -39,7 +39,8 @@ func newRuntime(t *testing.T) *Runtime {
 	return r
 }
 
-// newStarved returns recovered containers whose processes call killed instead of ending, and a function that asks for their states.
+// newStarved returns n recovered containers, and a function that gets their states. Killing a container doesn't end its
+// process. It only calls the killed callback.
 func newStarved(t *testing.T, n int, killed func(*Container)) (all []*Container, states func() []isolator.State) {
 	t.Helper()
 	r := newRuntime(t)
@@ -62,8 +63,8 @@ func newStarved(t *testing.T, n int, killed func(*Container)) (all []*Container,
 	}
 }
 
-// A tenant can keep any number of containers stuck in setup. Together, they delay the next agent no longer than a single
-// container would.
+// A tenant can keep any number of containers stuck in setup. When the agent restarts, all of them together must not
+// delay its recovery longer than a single container would.
 func TestRecoverDoesntWaitForSlowSetups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +80,8 @@ func TestRecoverDoesntWaitForSlowSetups(t *testing.T) {
 	})
 }
 
-// A container that is released just before it's killed may have run its command, so it isn't reported as unstarted.
+// If a container gets permission to start its command just before it's killed, the command may have run. So the
+// container is reported as started.
 func TestRecoverNoticesALateRelease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -32,7 +32,7 @@ func (f findings) add(machine string, texts ...string) {
 	}
 }
 
-// lines returns a line for each message, up to maxLines. Messages from the most agents come first, so one agent can't crowd them out.
+// lines returns a line for each message, up to maxLines. The most widely reported messages come first, so one agent can't crowd them out.
 func (f findings) lines() (lines []string) {
 	texts := slices.SortedFunc(maps.Keys(f), func(a, b string) int {
 		return cmp.Or(len(f[b])-len(f[a]), strings.Compare(a, b))

@@ -58,7 +58,7 @@ type Record struct {
 	Zone      Zone   `json:"ticket"`
 	// Task is the task's ID. The records of 0.1.0 have none.
 	Task string `json:"task,omitempty"`
-	// JobsFirst gives a job priority over another host with the same name. It's set on the cluster network.
+	// JobsFirst makes a name resolve to a job, even if another host has the same name. It's set for containers on the cluster network.
 	JobsFirst bool `json:"jobs_first,omitempty"`
 	// Trusted lists the zone's servers that are queried from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`

@@ -34,7 +34,7 @@ const (
 	exposedSet  setName = "exposed"    // each exposed port, paired with a group that may reach it
 	publicSet   setName = "public"     // ports that are exposed to everybody
 	routedSet   setName = "routed"     // ports that front doors reach
-	doorPortSet setName = "door_ports" // the ports inside of front doors
+	doorPortSet setName = "door_ports" // the container ports that front doors listen on
 	portMap     setName = "ports"      // forwarded ports that other groups' tasks can't use
 	ownerSet    setName = "owners"     // each port in portMap, paired with the group that owns it
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use

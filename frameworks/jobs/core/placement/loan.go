@@ -17,7 +17,7 @@ type Loan struct {
 // Join adds the other site's loan to s, which must not have a loan yet.
 func (s *Site) Join(other *Site) {
 	s.LoanOffer, s.Loan = other.LoanOffer, other.Loan
-	if s.Room.Amounts[fleet.Ports] > 0 { // a room can't merge two sets of ports, so ignore the loan's ports
+	if s.Room.Amounts[fleet.Ports] > 0 { // a fleet.Room holds only one set of ports, so ignore the loan's ports
 		s.Loan.Room.Amounts[fleet.Ports] = 0
 	}
 }
@@ -77,8 +77,8 @@ func (u *GPUUsers) Add(i *job.Instance, t *job.Task) {
 	}
 }
 
-// mixes reports whether placing an instance would put borrowed and non-borrowed GPUs on one machine. That would keep
-// the lender from reclaiming the whole machine. If the candidate's loan is open, the instance is assumed to borrow.
+// mixes reports whether placing an instance would put borrowed and non-borrowed GPUs on one machine. That would keep the lender
+// from reclaiming the whole machine. If the candidate's Room currently includes a loan, the instance is assumed to borrow.
 func (p *Placer) mixes(at *Candidate) bool {
 	switch {
 	case at.Room.Cost(p.need)[fleet.GPUs] == 0:

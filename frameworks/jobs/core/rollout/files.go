@@ -27,19 +27,19 @@ func stale(i *job.Instance, r *job.Rendering, templates []job.File) bool {
 	return i.Templated.Undelivered
 }
 
-// inRound reports whether an instance has stale files and is due for replacement in the current round.
+// inRound reports whether an instance has outdated files, and the current round of replacements (see reviewRound) should replace it.
 func inRound(e *cache.Entry, i *job.Instance) bool {
 	r := e.Rendering(i.Revision)
 	return r != nil && i.Templated.Launched < r.Round && stale(i, r, e.TaskOf(i).Templates())
 }
 
-// reviewTemplates drops unused renderings, and starts a round of replacements if files have changed.
+// reviewTemplates drops rendered files that are no longer needed, and starts replacing instances whose files have changed.
 func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 	if len(e.Renderings) == 0 {
 		return
 	}
 	needed := e.Templating(e.Instances)
-	// Keep all renderings until the current version is rendered, because that version may need an earlier version's last good files.
+	// Drop nothing until the current version's templates are rendered, because it may need an earlier version's last good files.
 	if e.Stopped || e.Rendering(e.Current().Revision) != nil || len(e.Spec().Task.Templates()) == 0 {
 		e.Renderings = slices.DeleteFunc(slices.Clone(e.Renderings), func(r *job.Rendering) bool {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })
@@ -81,8 +81,8 @@ func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job
 	ro.cache.SetRendering(e, &r)
 }
 
-// loopThrough looks for a cycle of jobs that restart each other through templates that read another job's endpoints. If the
-// search leads back to job e, it returns the name of the job in the cycle that reads e's endpoints. Otherwise, it returns "".
+// loopThrough looks for jobs that restart each other in a cycle, because each one's templates read the next one's endpoints.
+// If the search leads back to job e, it returns the name of the job in the cycle that reads e's endpoints. Otherwise, it returns "".
 func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool) string {
 	if from == nil || seen[from] || from.Spec().Type == job.Batch {
 		return ""

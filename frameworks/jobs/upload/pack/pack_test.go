@@ -170,7 +170,7 @@ func TestBadSources(t *testing.T) {
 		{"doesn't exist", Options{Source: filepath.Join(dir, "nope")}},
 		{"neither a folder nor a file", Options{Source: filepath.Join(dir, "pipe")}},
 		{"main.py has shrunk", Options{Source: dir, Progress: func(int64, int64) { _ = os.Truncate(script, 0) }}},
-		{"read main.py: ", Options{Source: dir, Progress: func(int64, int64) { _ = os.Remove(script) }}}, // root could read it despite chmod
+		{"read main.py: ", Options{Source: dir, Progress: func(int64, int64) { _ = os.Remove(script) }}}, // remove it: chmod wouldn't stop root
 	} {
 		if _, err := Write(t.Context(), io.Discard, test.o); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %q", err, test.want)

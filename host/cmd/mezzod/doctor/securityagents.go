@@ -13,7 +13,7 @@ const (
 	lockAgent    = "mezzo plugin lock /etc/mezzo/agent.hcl && " + restartAgent
 )
 
-// protection is something that `mezzo cluster init` and `mezzo cluster join` turn on for an agent.
+// protection is a security setting or plugin that `mezzo cluster init` and `mezzo cluster join` turn on for an agent.
 type protection struct {
 	lacks func(Daemon) bool
 	// effect describes what tasks can do if the protection is off.

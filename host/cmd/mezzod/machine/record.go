@@ -44,11 +44,11 @@ const (
 	starting state = "starting"
 	// member means that all daemons have been ready at least once.
 	member state = "member"
-	// following means that the daemons are being stopped, and prepared for a cluster that has been restored.
+	// following means that the cluster was restored from a backup, and this machine is stopping its daemons and preparing to rejoin.
 	following state = "following"
 	// leaving means that the machine's tasks are ending, and that the cluster is removing it.
 	leaving state = "leaving"
-	// left means that only the machine's files remain to be set aside.
+	// left means that the machine is out of the cluster. The only remaining step is to move its files aside.
 	left state = "left"
 )
 

@@ -20,7 +20,6 @@ import (
 )
 
 const (
-	// minKey is the minimum length of a join key.
 	minKey = 32
 	// clockSkew is how far certificates are backdated, so that masters with slow clocks accept them.
 	clockSkew = time.Hour
@@ -32,7 +31,7 @@ type Config struct {
 	KeyFile string
 	// ClusterCAs are the CAs that agents use to verify masters.
 	ClusterCAs []*x509.Certificate
-	// ReadCAs optionally overrides ClusterCAs. A master that writes its own CA file sets it, because the file can change.
+	// ReadCAs optionally overrides ClusterCAs. Set ReadCAs if the master writes its own CA file, because that file can change.
 	ReadCAs func() []*x509.Certificate
 	// Lifetime is how long a certificate is valid.
 	Lifetime time.Duration

@@ -32,7 +32,7 @@ func (s Trusts) All(yield func(containerizer.Trust) bool) {
 	}
 }
 
-// Without returns the trust levels that remain when t is denied. Denying AsUser to a task that names a user also removes AsRoot.
+// Without returns the trust levels that remain when t is denied. If the task names a user, denying AsUser also removes AsRoot.
 func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	if t == containerizer.AsUser && Named(info) != "" {
 		s &^= 1 << containerizer.AsRoot

@@ -59,7 +59,7 @@ func (st *State) Answer(now time.Time, answer allocator.Answer) (freed bool, err
 	}
 	// The host is about to send an update that explains the refusal. Until then, a filter keeps the allocator from
 	// making the same proposal over and over.
-	if p.client.Subscribed { // an active filter's client must be in the tree, and drop may remove an unsubscribed client
+	if p.client.Subscribed { // a filter needs its client in the tree, and st.drop below may remove an unsubscribed client
 		st.FilterFor(now, p.agent, p.client, p.resources, 0)
 	}
 	// A tenant can cause refusals on purpose to make others wait for this agent. So count a refusal as an unused offer.
@@ -87,8 +87,8 @@ func (st *State) proposalsOn(ag *Agent) []uint64 {
 	return ids
 }
 
-// orphan marks the proposals on a removed agent as uncounted. Call it after the agent's uses have been freed. The
-// proposals are kept in st.Orphans, in case the agent comes back before the host answers them.
+// orphan marks the proposals on a removed agent as no longer allocated. Call it after freeing the resources in use on the
+// agent. The proposals are kept in st.Orphans, in case the agent comes back before the host answers them.
 func (st *State) orphan(ag *Agent) {
 	for _, id := range st.proposalsOn(ag) {
 		p := st.Proposed[id]
@@ -121,7 +121,7 @@ func (st *State) count(ag *Agent, id uint64, p proposal) error {
 	return nil
 }
 
-// yield makes room for resources that the host says are in use. It frees proposals, newest first, and marks them as uncounted.
+// yield makes room for resources that the host says are in use. It stops counting proposals as allocated, newest first, until r fits.
 func (st *State) yield(ag *Agent, r resource.Resources) error {
 	if len(st.Proposed) == 0 || ag.Available().Contains(r) {
 		return nil

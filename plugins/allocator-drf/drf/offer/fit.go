@@ -123,13 +123,13 @@ func withShared(c *cluster.Client, ag *cluster.Agent, r resource.Resources) reso
 	return all
 }
 
-// extraEffort returns the work that a result took beyond the base cost of asking a client. Ranges, such as ports, count only if they were
+// extraEffort returns the cost of computing v, beyond the base cost of asking a client. Ranges, such as ports, count only if they were
 // read. If they always counted, a tenant could use up other principals' effort budgets by splitting an agent's ports into many ranges.
 func (v *result) extraEffort(c *cluster.Client, ag *cluster.Agent) (work int) {
 	if v.capped && !v.reused {
 		work = cluster.CutEffort
 	}
-	if v.spared && v.Resources.IsEmpty() { // charge for spare ports only if there's no offer; making an offer costs far more
+	if v.spared && v.Resources.IsEmpty() { // count the work of removing spare ports only if no offer is made; an offer costs far more
 		work += cluster.CutEffort * (1 + ag.AvailableBytes()/cluster.FitBytes)
 	}
 	if v.readRanges {
