@@ -9,12 +9,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// reclaimTimeout is how long the owner may have to wait for its guarantee. That allows for a few rounds of notices,
-// for tasks that ignore signals, and for launches that fail.
+// reclaimTimeout is how long a role may have to wait for the resources that it lent. That allows for a few rounds of
+// preemption notices, for tasks that ignore signals, and for launches that fail.
 const reclaimTimeout = time.Minute
 
-// reclaim checks that lending is safe for the owner. It runs after the cluster has recovered. First the borrowers take
-// all the resources they can get. Then the owner asks for its guarantee, and must get it.
+// reclaim checks that a role can get back the resources that it lent. It runs after the cluster has recovered. First the
+// borrowers take all the resources they can get. Then the lending role (the owner) asks for its guarantee, and must get it.
 func (w *world) reclaim() {
 	w.plan.slowMessages = 0
 	w.resetRoles(w.lending.guarantee)
@@ -51,7 +51,7 @@ func (w *world) runFor(d time.Duration) {
 	}
 }
 
-// resetRoles gives all roles the same weight, and removes all quotas except the owner's guarantee. The owner lends the whole guarantee.
+// resetRoles gives all roles the same weight, and removes all quotas except ownerRole's guarantee. Other roles may borrow all of it.
 func (w *world) resetRoles(guarantee float64) {
 	set, weights := quota.Set{}, map[string]float64{}
 	for _, role := range quotaRoles {
@@ -77,8 +77,8 @@ func (w *world) orderRoles(ev master.ChangeRoles, err error) {
 	w.await(reclaimTimeout, "roles are unchanged", func() bool { return len(w.leader.check.replies) == 0 })
 }
 
-// reclaimable returns how many cpus of its unused guarantee the owner can expect to get, in whole pieces. Only free, offered
-// and borrowed cpus count. Other cpus may be held by tasks that started while the quota was lower or the cluster was larger.
+// reclaimable returns how many cpus of its unused guarantee ownerRole can expect to get, as a multiple of pieceCPUs. Only free, offered
+// and borrowed cpus count. The rest can't be reclaimed: their tasks may have started under a lower quota or in a larger cluster.
 func (w *world) reclaimable() resource.Scalar {
 	s := w.leader.state
 	borrowed, unused := w.borrowedResources(s), s.Roles().Quotas[ownerRole].Guarantees.Get("cpus")

@@ -163,7 +163,7 @@ func Use(name string) error {
 	return write(currentFile, []byte(name+"\n"))
 }
 
-// Remove deletes a login. Removing the current login leaves no login current, so that commands don't silently switch clusters.
+// Remove deletes a login. If it was the current login, no other takes its place, so that commands don't silently switch clusters.
 func Remove(name string) error {
 	if _, err := Load(name); errors.Is(err, ErrNotSaved) || CheckName(name) != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 
 func main() {
 	resolver.Main()
-	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
+	runtime.GOMAXPROCS(1) // handing work to another thread usually costs more than doing it; system calls still run in parallel
 	kernel.Reserve()
 	memsize.ReturnWhenIdle()
 	memsize.Pace(context.Background(), memsize.Bursty, func() int64 { return 0 })

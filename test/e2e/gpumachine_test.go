@@ -209,7 +209,7 @@ func copyOf(t *testing.T, path, name string) file {
 	return file{name: name, content: string(content), mode: 0o755}
 }
 
-// Programs find the driver, whatever search paths the image, the task or a script sets.
+// Programs find the driver even if the image, the task or a script changes PATH or LD_LIBRARY_PATH.
 func TestGPUSearchPaths(t *testing.T) {
 	t.Parallel()
 	s, d := withGPUs(t, twoGPUs[0])

@@ -93,7 +93,7 @@ func TestTemporaryFilesArePrivate(t *testing.T) {
 	awaitNoTemporaryFiles(t, a)
 }
 
-// The user nobody writes to the machine only through volumes. Other users keep their permissions.
+// Tasks that run as the "nobody" user can write to the machine only through volumes. Other users keep their permissions.
 func TestMachineIsReadOnlyForNobody(t *testing.T) {
 	t.Parallel()
 	c, f := startPrivate(t)
@@ -125,8 +125,8 @@ func TestMachineIsReadOnlyForNobody(t *testing.T) {
 	f.End("member", "STARTING RUNNING FINISHED")
 }
 
-// The machine's core dump collector would let every task that runs as nobody read the dumps. Only a core size limit of
-// 1 keeps the kernel from sending dumps to the collector.
+// If the machine's core dump collector got the dumps of the "nobody" user, all of that user's tasks could read them.
+// Only a core size limit of 1 keeps the kernel from sending dumps to the collector.
 func TestNobodyLeavesNoCoreDumps(t *testing.T) {
 	t.Parallel()
 	c, f := startPrivate(t)

@@ -71,8 +71,8 @@ func (g *game) strike(r round) {
 	}
 }
 
-// choose returns the machine that a blow targets. If that machine already has a fault, or the fault needs a master and
-// the machine has none, choose returns the next suitable machine.
+// choose returns the machine on which to cause b's fault. That's b's target, unless the target already has a fault, or
+// the fault needs a master and the target doesn't run one. In those cases, it's the next suitable machine.
 func (g *game) choose(b blow, struck []int) *machine {
 	n := b.target.find(g, b.dice)
 	for slices.Contains(struck, n) || b.fault.needsMaster && n > masters {
@@ -103,7 +103,7 @@ func endPeriods(all []sickness, at time.Duration) {
 	}
 }
 
-// awaitStrength waits until all workloads are at full strength at the same time. It reports whether the game can go on.
+// awaitStrength waits until all workloads are fully recovered at the same time. It reports whether the test can continue.
 func (g *game) awaitStrength(repaired time.Duration) bool {
 	return g.await("full strength", repaired, func(w workload) error { return w.whole(g.t.Context(), repaired) })
 }

@@ -62,8 +62,8 @@ func IndexesOf(instances []*Instance) map[int]bool {
 	return taken
 }
 
-// FreeIndexes returns the n lowest indexes that have no instance, starting at the given first index. If a Run.Attempts
-// slice is given, it also skips the indexes that are Done.
+// FreeIndexes returns the n lowest indexes that have no instance, starting at first. It also skips the indexes that
+// are marked Done in attempts, which is a Run.Attempts slice or nil.
 func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []int) {
 	if n <= 0 {
 		return nil

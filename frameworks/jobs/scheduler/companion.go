@@ -55,7 +55,7 @@ func setLabel(info *mesos.TaskInfo, key, value string) {
 	info.Labels = &mesos.Labels{Labels: labels}
 }
 
-// memberLaunch returns a copy of l that describes only the member m, as if m were the instance's only task.
+// memberLaunch returns a copy of l that describes only m, one of the instance's tasks, as if there were no others.
 func memberLaunch(l placement.Launch, m job.Container) placement.Launch {
 	v, whole := *l.Version, &l.Version.Spec.Task
 	v.Spec.Task = m.Task

@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 )
 
-// MarkIdle marks the dispatches with the given IDs as idle, and all other dispatches of the job as busy.
+// MarkIdle marks the given dispatches (runs of a parameterized job) as idle, and the job's other dispatches as busy.
 func MarkIdle(ctx context.Context, t *Team, name string, ids []string) error {
 	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.MarkIdle(name, ids) })
 	return err

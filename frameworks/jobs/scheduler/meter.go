@@ -36,7 +36,7 @@ func (s *session) meter(ctx context.Context) error {
 	}
 }
 
-// withTimes adds timestamps to a step's change. If an instance ended while the scheduler was disconnected, its end time
+// withTimes adds timestamps to a state change. If an instance ended while the scheduler was disconnected, its end time
 // is the time that the agent reported, so that nobody is charged for the outage.
 func (s *session) withTimes(c job.Change) job.Change {
 	if len(c.Instances) == 0 {

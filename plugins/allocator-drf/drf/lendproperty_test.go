@@ -19,7 +19,7 @@ type lendRun struct {
 	random    *rand.Rand
 	owners    []*lendTeam
 	borrowers []*lendTeam
-	noticed   map[*lendTask]time.Time // when each task was first covered by a notice
+	noticed   map[*lendTask]time.Time // when a preemption notice first applied to each task
 }
 
 func newLendRun(t *testing.T, seed uint64) *lendRun {

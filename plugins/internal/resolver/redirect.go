@@ -15,9 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install writes the book's routes to nftables, and deletes stale conntrack entries. The machine's firewall wouldn't
-// check a flow that the machine itself had redirected. So the routes go into the client's network namespace, and the
-// firewall sees an ordinary flow to the replacement instance.
+// install writes the redirect rules to nftables, and deletes stale conntrack entries. The rules go into the client's network
+// namespace, because the machine's firewall doesn't check flows that the machine itself redirects. This way, the firewall
+// sees an ordinary flow to the replacement instance.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {
@@ -43,8 +43,8 @@ func (b *addressBook) install() error {
 	})
 }
 
-// isMisled reports whether a flow's conntrack entry is stale. Stale entries must be deleted, because the kernel applies
-// routes only to a flow's first packet. A TCP connection isn't stale as long as its server exists.
+// isMisled reports whether a flow's conntrack entry is stale. Stale entries must be deleted, because the kernel applies redirect
+// rules only to a flow's first packet. A TCP connection isn't stale as long as the instance that it's connected to exists.
 func (b *addressBook) isMisled(f flow.Flow) bool {
 	g := b.given[f.Destination]
 	switch {

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// maxWatches is how many jobs a forwarder watches for one principal. Each takes a socket and a roster.
+	// maxWatches is how many jobs a DNS forwarder watches for one principal. Each watch needs a socket and a list of instances.
 	maxWatches = 512
-	// maxWatchedMembers limits the total number of members in a principal's rosters. Each member takes about 300 bytes,
-	// and a tenant could run a fake scheduler that reports any number of members.
+	// maxWatchedMembers limits the total number of instances in a principal's watched jobs. Each instance takes about
+	// 300 bytes, and a tenant could run a fake scheduler that reports any number of instances.
 	maxWatchedMembers = 16 * taskdns.MaxMembers
 	// A watch's queries are at least changePause apart if the roster has just changed, and at least idlePause apart otherwise.
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
@@ -39,13 +39,13 @@ type watchKey struct {
 	service taskdns.Service
 }
 
-// watch keeps the roster of a job up to date. While no scheduler answers, it keeps the last roster.
+// watch keeps a job's roster (its list of instances) up to date. While no scheduler answers, it keeps the last roster.
 type watch struct {
 	key       watchKey
 	principal string
 	all       *watches
 	members   int         // the number of members counted against maxWatchedMembers; guarded by all.mu
-	overLimit atomic.Bool // whether the last roster would have exceeded maxWatchedMembers
+	overLimit atomic.Bool // whether the last instance list was dropped for exceeding maxWatchedMembers
 	stop      context.CancelFunc
 	roster    atomic.Pointer[roster] // nil until the first reply
 
@@ -110,7 +110,7 @@ func (ws *watches) reserve(w *watch, members int) bool {
 	return true
 }
 
-// prefer makes the watch ask the given scheduler next. A roster matches a DNS answer best if both come from the same scheduler.
+// prefer makes the watch ask the given scheduler next. The instance list best matches a DNS answer if both come from one scheduler.
 func (w *watch) prefer(server netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,7 +144,7 @@ func (w *watch) run(ctx context.Context, servers []netip.AddrPort) {
 	}
 }
 
-// accept takes the roster from a reply, and wakes the books. A reply has no roster if nothing has changed.
+// accept stores the instance list from a reply, and wakes the subscribed address books. A reply has no list if nothing has changed.
 func (w *watch) accept(m *dns.Msg) {
 	if len(m.Answer) > 0 {
 		if r, ok := taskdns.RosterIn(m.Answer[0]); ok {
@@ -162,7 +162,7 @@ func (w *watch) accept(m *dns.Msg) {
 	}
 }
 
-// replace stores a new roster. If that would exceed maxWatchedMembers, it clears the roster, so the next query asks for a full one.
+// replace stores a new instance list. If that would exceed maxWatchedMembers, it clears the list, so the next query asks for it again.
 func (w *watch) replace(r taskdns.Roster) {
 	fits := w.all.reserve(w, len(r.Members))
 	w.overLimit.Store(!fits)

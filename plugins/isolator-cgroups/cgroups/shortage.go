@@ -90,8 +90,8 @@ type borrower struct {
 
 func (b borrower) excess() int64 { return b.used - b.request }
 
-// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. The last argument
-// is how many bytes earlier kills have yet to free. The result is how many bytes the newly killed containers were using.
+// freeMemory kills the containers that are furthest above their requests, until enough memory will be free. It returns how many
+// bytes those containers were using. The freeing argument is how many bytes are expected back from containers killed earlier.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
 	lacking := -i.spareMemory(parent) - freeing // measure again, because a container may have ended in the meantime
@@ -121,8 +121,8 @@ func (i *Isolator) borrowers(parent group) (all []borrower) {
 	return all
 }
 
-// requests returns the current memory request of each container in parent. It reads both i.members and i.accounts,
-// because a new container isn't a member yet, and a container from before a reload may have no account.
+// requests returns the current memory request of each container in parent. It reads two sources, because i.members
+// doesn't have new containers yet, and i.accounts may lack containers that started before a reload.
 func (i *Isolator) requests(parent group) map[group]int64 {
 	i.mu.Lock()
 	members := slices.Collect(maps.Keys(i.members[parent.parent()]))

@@ -25,9 +25,9 @@ var (
 )
 
 const (
-	// taskTTL is the initial IP TTL of tasks' packets to other agents. The receiver recognizes these packets by a TTL
-	// that's above usualTTL, but not above taggedTTL. Ordinary packets stay outside that range. They start either at
-	// usualTTL or less, or at 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the initial IP TTL of tasks' packets to other agents. The receiver assumes that a packet is from a task if
+	// usualTTL < TTL <= taggedTTL. Ordinary packets are never in that range, because they start either at usualTTL or
+	// less, or at 255. No path has enough hops to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
 	// Containers on a bridge whose name starts with bridgePrefix also count as tasks.
 	bridgePrefix = "mezzo"
@@ -94,8 +94,8 @@ func (l layout) arrive() []clause {
 	}
 }
 
-// redirectArriving returns the port forwarding rules for incoming connections. If a port isn't in openPortMap, only
-// containers in the port's own group and clients that aren't tasks can use it. To all other tasks, the port looks closed.
+// redirectArriving returns the port forwarding rules for incoming connections. A port that isn't in openPortMap looks
+// closed to tasks, except for containers in the port's own group. Clients that aren't tasks can still use it.
 func (l layout) redirectArriving() []clause {
 	return []clause{
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
@@ -150,10 +150,10 @@ func (l layout) admit() []clause {
 // output keeps the machine's own processes from reaching the cluster's range, and sets taskTTL on host-network tasks' packets.
 func (l layout) output() []clause {
 	return []clause{
-		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // on established flows too: the other agent may have forgotten them
+		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // on established flows too, in case the other agent stops tracking them
 		rule(isKnown, accept),
 		rule(isRedirected, accept),
-		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // lets awaitDoor connect; door ports are public anyway
+		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // for awaitDoor; front door ports are public anyway
 		rule(destination.within(l.addresses), goTo("refuse")),
 	}
 }
@@ -166,7 +166,7 @@ func (l layout) translate() []clause {
 	}, l.translateLeaving(rule(source.within(l.addresses), destination.outside(l.addresses)))...)
 }
 
-// leave keeps packets from or to the cluster's address range off the physical network, even if the route for that range is gone.
+// leave stops packets with a cluster source or destination address from reaching the physical network, even if the range's route is gone.
 func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{

@@ -32,8 +32,8 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	return nil
 }
 
-// seedVolume copies uploaded files from volume i-1, a sandbox folder or file with the same target, into volume i. If the upload is
-// a single file, it must be alone in its folder, and the container gets only the volume's copy of that file, not the whole volume.
+// seedVolume copies an upload into volume i. The upload is volume i-1: a sandbox folder or file with the same mount target. A single
+// file must be alone in its folder. For such a file, the container mounts only the copy in the volume, not the whole volume.
 func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	seed, v := plan.Volumes[i-1], plan.Volumes[i]
 	isFolder, err := volumes[i-1].isFolder()
@@ -56,7 +56,7 @@ func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
 	}
 	v.Source += seed.Source[slash:]
 	file, err := copyVolume(plan, v)
-	if errors.Is(err, unix.ENOENT) && !v.Fill { // another container fills the volume and hasn't yet, so mount the uploaded file
+	if errors.Is(err, unix.ENOENT) && !v.Fill { // another container has yet to fill the volume, so mount the upload instead
 		file, err = copyVolume(plan, seed)
 	}
 	volumes[i].close()

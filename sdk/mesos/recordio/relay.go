@@ -51,8 +51,8 @@ func send(to *Writer, from io.Reader) error {
 	return err
 }
 
-// receive copies incoming records to a connection. The peer may respond and disconnect without reading everything, and its
-// response must not be lost. So receive ignores write errors until send has finished, which closes the sent channel.
+// receive copies incoming records to a connection. The peer may respond and disconnect without reading everything, which makes
+// writes fail. To avoid losing that response, receive ignores write errors until send has finished and the sent channel is closed.
 func receive(to net.Conn, from *Reader, sent <-chan struct{}) error {
 	for {
 		record, err := from.Next()

@@ -30,7 +30,7 @@ type InitOptions struct {
 
 	// Name is the name of the caller's saved login. By default, it's the address.
 	Name string
-	// Seed creates a stopped master's registry, with the given documents in it.
+	// Seed creates the master's registry with the given documents in it. The master must not be running.
 	Seed func(conf *config.Master, log *slog.Logger, changes ...document.Change) error
 }
 

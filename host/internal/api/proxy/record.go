@@ -109,7 +109,7 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 		e.Denied = cmp.Or(e.Denied, "refused by the agent")
 	case resp.Header.Get(reportsHeader) != "":
 		changes = changes && resp.StatusCode < http.StatusBadRequest // an error here means the request failed before authorization
-	case !p.config.Control.Enabled(): // without an authorizer, the agent asks for no decisions, so any POST may be a change
+	case !p.config.Control.Enabled(): // without an authorizer, the master can't tell what a POST does, so treat it as a change
 		changes = pending.posted && resp.StatusCode < http.StatusBadRequest
 	}
 	if changes || e.Denied != "" {

@@ -187,7 +187,7 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	if err == nil {
 		cert, err = g.Authority.authentic(d.Certificate, csr)
 	}
-	if err == nil && !isEnrolled(cert) { // an agent that keeps its token could rejoin and fill the document with revoked names
+	if err == nil && !isEnrolled(cert) { // other agents keep their tokens, so they could rejoin and leave until RevokedKey is full
 		err = errors.New("only a machine that `mezzo cluster join` has added can revoke its own certificate")
 	}
 	if err != nil {

@@ -18,7 +18,7 @@ func (b *Binary) Keep(dir string) (_ *Kept, err error) {
 	return k, nil
 }
 
-// Open is like OpenBinary, but opens the kept copy. A process started from the copy still gets the original file's name.
+// Open is like OpenBinary, but opens the copy that Keep made. A process started from the copy still gets the original file's name.
 func (k *Kept) Open() (*Binary, error) {
 	b, err := OpenBinary(k.copy, k.SHA256)
 	if err == nil {

@@ -59,7 +59,7 @@ type About struct {
 	// API is the URL of its API.
 	API     string `json:"api,omitempty"`
 	Version string `json:"version,omitempty"`
-	// SharedTeams is set if the scheduler follows the shared teams. Teams is their revision, once the scheduler has received them.
+	// SharedTeams is set if the scheduler reads the team list that the masters store. Teams is that list's revision, once received.
 	SharedTeams bool   `json:"shared_teams,omitempty"`
 	Teams       string `json:"teams,omitempty"`
 	// TeamBlocks is a hash of the team blocks, admins and monitors in the scheduler's configuration. It's empty if there are none.
@@ -214,7 +214,7 @@ func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft s
 	})
 }
 
-// await polls until the group has a leader and check returns nil. check gets the member with the given Raft address, or nil.
+// await polls until the group has a leader and check succeeds. It calls check with the member at the Raft address, or nil if none.
 func (c Client) await(ctx context.Context, ask team.Schedulers, raft string, check func(*Member) error) error {
 	for last := error(nil); ; {
 		members, err := c.Members(ctx, apisOf(ask)...)

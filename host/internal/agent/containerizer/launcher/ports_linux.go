@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// holdPorts starts a process that keeps the agent's ports reserved until the given process ends. It's for runtimes without CanHold.
+// holdPorts starts a process that keeps the agent's ports reserved until the given process ends. It's for runtimes that can't do so.
 func (l *Launcher) holdPorts(pid int, start uint64) error {
 	if pid == 0 || l.config.Ports == nil {
 		return nil
@@ -34,8 +34,8 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	return nil
 }
 
-// offerPorts listens on the socket named in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports to each peer. A
-// peer never reads that message, so the kernel keeps the descriptor open and the ports reserved until the peer closes its connection.
+// offerPorts listens on the socket in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports to each peer. Peers never
+// read that message, so the kernel keeps the descriptor open. That keeps the agent's ports reserved until the peer disconnects.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// An agent of an earlier release writes to the status file that it's about to kill a container. If that agent dies before
-// the kill, the next agent kills the container.
+// Before killing a container, agents of earlier releases record their intent in the status file. If such an agent dies
+// before the kill, the next agent kills the container.
 func TestDestroyedBeforeRestart(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
