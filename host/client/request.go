@@ -18,7 +18,7 @@ const (
 	RequestEvery = 30 * time.Second
 )
 
-// Request returns the entry of a REQUEST call for the job. If agent is empty, any agent will do.
+// Request describes the job's resource needs, for use in a REQUEST call. If agent is empty, any agent will do.
 func (j Job) Request(agent string) *mesos.Request {
 	r := &mesos.Request{Resources: j.resources()}
 	if agent != "" {

@@ -38,7 +38,8 @@ func saveDebianImage(t *testing.T, dir, as string, config v1.Config, more ...str
 	check(t, tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
 }
 
-// withRestic returns a folder for lan.RunMachines with the image "restic". Like restic's own image, it has the program as its entry point.
+// withRestic saves an image named "restic" in a new folder, and returns the folder for use with lan.RunMachines. As in
+// restic's official image, the entry point is the restic program.
 func withRestic(t *testing.T) string {
 	t.Helper()
 	shared := t.TempDir()
@@ -46,7 +47,7 @@ func withRestic(t *testing.T) string {
 	return shared
 }
 
-// volumesPrelude serves restic's repositories from the folder repositories, and gives the team shop the secret "backups".
+// volumesPrelude is a script that serves the folder "repositories" to restic, and sets the secret "backups" for the team "shop".
 const volumesPrelude = `
 mkdir repositories
 rclone --config /dev/null serve restic --addr 10.7.0.254:8000 repositories >log-rclone 2>&1 &

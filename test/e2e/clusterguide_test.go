@@ -10,8 +10,8 @@ import (
 
 var printedToken = regexp.MustCompile(`mezzo-(agent|master)\.[0-9a-f]+\.[\w-]+`)
 
-// Installed machines become a cluster with three masters and leave it, as the guides say. The first machine has run the shipped
-// configuration before, and the second has an operator's file.
+// This test follows the guides to create a cluster, grow it to three masters, and remove machines from it. Beforehand, the first
+// machine runs the shipped configuration, and the second gets an agent.hcl that an operator has edited.
 func TestClusterGuide(t *testing.T) {
 	t.Parallel()
 	all := []string{"master1", "agent1", "master2", "master3"}

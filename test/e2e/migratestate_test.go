@@ -54,7 +54,7 @@ func TestMigrateState(t *testing.T) {
 	exits(to, 0, "maintenance", "own.example scheduled", "a.example scheduled")
 }
 
-// mesosMaster answers the operator calls for which it has a response in JSON, and only to the principal ops.
+// mesosMaster starts a fake Mesos master that answers operator calls with the given JSON responses. It serves only the principal "ops".
 func mesosMaster(t *testing.T, responses map[string]string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

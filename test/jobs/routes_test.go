@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 )
 
-// unguardedRoutes maps each route that doesn't check the policies to the reason.
+// unguardedRoutes lists the routes that don't check the policies. Each value explains why that's safe.
 var unguardedRoutes = map[string]string{
 	"GET /health":              "load balancers check it without credentials, and it says only whether the scheduler works",
 	"GET /{$}":                 "the page has no data",
@@ -26,7 +26,7 @@ var unguardedRoutes = map[string]string{
 	"/":                        "it only passes requests on to a team's routes, which are all checked",
 }
 
-// sample is a request that would succeed. Every name in the team shop has "private" in it.
+// sample is a request that would succeed. Every name that belongs to the team "shop" contains "private".
 type sample struct{ request, body string }
 
 const (
@@ -207,7 +207,7 @@ func TestEveryRouteAsksThePolicies(t *testing.T) {
 	}
 }
 
-// launched waits until a job of the team shop has an instance.
+// launched waits until the named job in the team "shop" has an instance.
 func (s governedSite) launched(name string) api.Status {
 	return s.userOf("alice").await(name, "an instance", func(s api.Status) bool { return len(s.Instances) > 0 })
 }

@@ -72,7 +72,7 @@ func (e *etcd) call(ctx context.Context, path string, keys etcdRange) (string, e
 }
 
 func (e *etcd) addKey(ctx context.Context) error {
-	e.sent++ // only this client uses it
+	e.sent++ // no lock is needed, because only this client uses the counter
 	key := fmt.Sprint("key-", e.sent)
 	if _, err := e.call(ctx, "/v3/kv/put", etcdRange{Key: []byte(key)}); err != nil {
 		return err

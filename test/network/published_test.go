@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// On machines from init and join, a Compose project's port keeps its address, and only its own team's containers reach it.
+// A Compose project's published port keeps its address after an update, and other teams' containers can't reach it. The
+// machines are set up with `mezzo cluster init` and `mezzo cluster join`.
 func TestPublishedPortsLast(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `

@@ -15,7 +15,8 @@ import (
 
 var records = flag.String("records", "", "makes TestFourSystems run all jobs, and keep its records in this folder")
 
-// Slurm, Ray, Spark and MPI run the same jobs with a static quarter of the cluster each, and with lent guarantees.
+// Slurm, Ray, Spark and MPI share a cluster, and run the same jobs in two modes. In "static" mode, each system has a fixed quarter of
+// the cluster. In "lent" mode, a system can also borrow the guaranteed resources that the others aren't using.
 // This is a benchmark; see docs/benchmarks.md. Without -records, each system gets only two short jobs.
 func TestFourSystems(t *testing.T) {
 	cache, err := os.UserCacheDir()
@@ -29,7 +30,7 @@ func TestFourSystems(t *testing.T) {
 	} else if !filepath.IsAbs(folder) {
 		folder = filepath.Join(cluster.Suite.Root, folder)
 	}
-	const resources = "--resources cpus:8.8" // two workers, and both heads
+	const resources = "--resources cpus:8.8" // enough for two workers, plus the head tasks of both Slurm and Ray
 	t.Setenv("JOIN_FLAGS", resources)
 	for _, mode := range []string{"static", "lent"} {
 		t.Run(mode, func(t *testing.T) {

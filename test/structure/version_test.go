@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
-// The Python packages, the plugins and the changelog all use the version number in package version.
+// The Python packages, the plugins and the changelog must all use the version that version.Number returns.
 func TestOneVersion(t *testing.T) {
 	t.Parallel()
 	number := regexp.QuoteMeta(version.Number())

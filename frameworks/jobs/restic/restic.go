@@ -47,7 +47,7 @@ func Job(team string, run transfer.Run, repository job.Repository, taken time.Ti
 			"MEZZO_SNAPSHOT": cmp.Or(run.Request.Snapshot, "latest"), "MEZZO_TAKEN": taken.UTC().Format(time.DateTime), "TZ": "UTC",
 		},
 	}}
-	s.Person = series.Owner.Person     // the task can read the volume, so a personal job's backup must be personal too
+	s.Person = series.Owner.Person     // this job can read the volume, so restrict it to the same person as the job that owns the volume
 	if c.Volume.Backups.Series == "" { // first backup: any existing snapshots are from an earlier volume, as in a new cluster
 		s.Task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
 	}

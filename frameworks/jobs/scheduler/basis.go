@@ -42,8 +42,8 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 
 type headKey struct{}
 
-// FromHead marks ctx as a request from the named head job. A Team call with this context fails and changes nothing if
-// the head has since ended, or no longer dispatches all the given worker jobs.
+// FromHead marks ctx as a request from the named head, which is a job that starts worker jobs. A Team call with this context
+// fails and changes nothing if the head has since ended, or may no longer start all the given worker jobs.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

@@ -13,7 +13,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withHeadToken gives a head the token, CA and variables that it needs to call the API. Variables that the job sets take precedence.
+// withHeadToken gives a job that starts workers (a head) the token, CA and variables for calling the API. The job's own variables win.
 func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := &l.Version.Spec
 	if !spec.IsHead() {
@@ -53,7 +53,7 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 	return info
 }
 
-// checkReach returns an error if s is a head job whose network can't reach the scheduler's API at the given URL.
+// checkReach returns an error if the job starts worker jobs, but its network can't reach the scheduler's API at the given URL.
 func checkReach(s *job.Spec, api string) error {
 	u, err := url.Parse(api)
 	_, ownWay := s.Task.Env["MEZZO_SCHEDULER"]

@@ -55,7 +55,7 @@ func replaced(s *api.Status, i *job.Instance) bool {
 	return job.OutOfTouch(i) && slices.ContainsFunc(s.Instances, func(o *job.Instance) bool { return o.Index == i.Index && !job.OutOfTouch(o) })
 }
 
-// next returns the instances to report now. Without All, a replacement is reported only after its predecessor has ended.
+// next returns the instances to report now. Unless l.All is set, a new instance is reported only after the previous one has ended.
 func (l *lister) next(s *api.Status) []*job.Instance {
 	unseen, _ := job.Split(l.known(s), func(i *job.Instance) bool { return !l.seen[i.ID] })
 	switch {

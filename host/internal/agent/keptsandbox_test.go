@@ -42,7 +42,7 @@ func TestKeptSandboxHasItsLabels(t *testing.T) {
 	}
 }
 
-// Readers get an executor's own runs, newest first, even if another executor has the same hash.
+// KeptExecutors returns only the given executor's runs, newest first, even if another executor's ID has the same hash.
 func TestKeptSandboxesWithTheSameHash(t *testing.T) {
 	t.Parallel()
 	const ours, theirs = "plumless", "buckeroo"

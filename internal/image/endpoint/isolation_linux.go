@@ -8,7 +8,7 @@ import (
 )
 
 func markAsTask(family string, socket syscall.RawConn) error {
-	if family != "tcp4" { // only IPv4 TCP ports are forwarded
+	if family != "tcp4" { // agents forward only IPv4 TCP ports, so other connections need no mark
 		return nil
 	}
 	var failed error

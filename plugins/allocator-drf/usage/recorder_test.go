@@ -62,7 +62,7 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	c := busyCluster(t)
 	c.subscribe("brief", "ci", "ci")
 	for range 2 * maxGaps {
-		c.run("b", "brief", 1) // each failover leaves a gap open for this task; those gaps must not push out agent a's gap
+		c.run("b", "brief", 1) // each failover leaves a gap in this task's recorded usage; those gaps must not evict agent a's gap
 		c.pass(2, time.Second)
 		c.leader = nil
 		c.wait(10 * time.Second)
@@ -79,7 +79,8 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	c.check(0)
 }
 
-// Each failover leaves a gap open for a small task that has ended. The late agent's large task must not fill those gaps.
+// A small task ends during each failover, which leaves a gap in the recorded usage that is never filled. When the late
+// agent finally returns, its large task must fill only its own gap, and not those of the small tasks.
 func TestLateAgentFillsItsOwnGap(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "late", "prompt")
@@ -259,7 +260,8 @@ func TestOldUsageIsCoarser(t *testing.T) {
 	}
 }
 
-// The tenant has the roles eng/a and x. Its neighbor eng/b must keep its own row, and the tenant's hours must stay within its roles.
+// A tenant uses thousands of framework and role names under eng/a and x, so its usage rows have to be merged. Its neighbor
+// in eng/b must keep a separate row, and the tenant's usage must still be charged to the tenant's own roles.
 func TestEndlessNames(t *testing.T) {
 	t.Parallel()
 	for name, roleOf := range map[string]func(n int) string{

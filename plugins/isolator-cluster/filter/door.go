@@ -61,7 +61,7 @@ func commonPort(some, others []clusternet.Forward) (port uint16, found bool) {
 	return 0, false
 }
 
-// awaitDoor gives a front door its ports once it's listening. Doing so earlier would refuse clients while a door is being replaced.
+// awaitDoor waits until a new front door is listening, and then gives it its ports. Until then, clients still reach any older door.
 func (f *Filter) awaitDoor(door *member) {
 	for !listens(door.Container) {
 		select {
@@ -83,8 +83,8 @@ func (f *Filter) awaitDoor(door *member) {
 	})
 }
 
-// listens reports whether a door is ready for all of its clients. The first two ports are for HTTP and HTTPS, and only one has to be
-// open. The rest are for TCP routes. A separate process opens the TCP routes' ports in order, so it's enough to check the last port.
+// listens reports whether a front door (ingress proxy) accepts connections. Its first two ports are for HTTP and HTTPS, and only one
+// has to be open. The rest are for TCP routes. A separate process opens those ports in order, so it's enough to check the last one.
 func listens(door Container) bool {
 	accepts := func(f clusternet.Forward) bool {
 		conn, err := net.DialTimeout("tcp4", netip.AddrPortFrom(door.Address, f.ContainerPort).String(), time.Second) //nolint:noctx // it's short

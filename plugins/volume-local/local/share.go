@@ -125,7 +125,7 @@ func (v *Volumes) keepRationing(ctx context.Context) {
 	}
 }
 
-// ration divides the free disk space among the payers, and each payer's part among its mounted volumes.
+// ration divides the free disk space among the users and principals that pay for volumes, and then among each one's mounted volumes.
 func (v *Volumes) ration() error {
 	if v.config.TeamShare == 0 || len(v.mountPoints()) == 0 {
 		return nil

@@ -21,7 +21,7 @@ const (
 	startTime = 10 * time.Second
 	// maxBooked limits how many instances a booking covers, unless the job is a gang.
 	maxBooked = 1000
-	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for backfilling.
+	// maxTried limits how many waiting jobs are considered for the booking, and how many gangs are considered for backfilling.
 	maxTried = 100
 	// starvationTime is how long a job without a priority must be stuck at the front of the queue before it gets a
 	// booking. A queue that keeps moving needs no booking, and a booking leaves resources idle and takes time to plan.
@@ -31,7 +31,7 @@ const (
 // booking describes the resources that are set aside for the head of the queue.
 type booking struct {
 	head *cache.Entry
-	// start is the latest time by which the resources will be free. It's zero if the head waits for an instance that has no timeout.
+	// start is the latest time by which the resources will be free. It's zero if an instance that must end first has no timeout.
 	start time.Time
 	// spare is what will be left for other jobs once the head has started.
 	spare *placement.Allowance
@@ -52,7 +52,7 @@ func (b *booking) explain(now time.Time) string {
 	return why
 }
 
-// allowanceOf returns what a job may take without delaying the head.
+// allowanceOf returns the resources that a job may take without delaying the job that has the booking. Nil means no limit.
 func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	b := q.booking
 	switch {
@@ -68,9 +68,9 @@ func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
 	return b.spare
 }
 
-// NoteLaunch records a launch. A job that isn't behind the head may have taken booked resources, so its launch invalidates
-// the booking. There's one exception: if the head got its booking just by starving, other jobs' launches leave the
-// booking valid. Replanning after each of those launches would slow down older array jobs.
+// NoteLaunch records a launch. Unless the launched job is queued behind the job that has the booking, it may have taken booked
+// resources, so the booking becomes invalid. The exception is a booking that a job got only because it was starving. Other jobs'
+// launches leave such a booking valid, because replanning after each launch would slow down older array jobs.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
 	q.request.noteLaunch(e, q.Now)
 	q.presentSites, e.FirstSince = nil, time.Time{}
@@ -92,8 +92,8 @@ func starves(e *cache.Entry, now time.Time) bool {
 	return !e.FirstSince.IsZero() && now.Sub(e.FirstSince) >= starvationTime
 }
 
-// noteFirst sets FirstSince for the first waiting job that would fit once the team's batch instances have ended. An older
-// array job briefly moves ahead whenever one of its instances ends, so a job keeps its FirstSince when it's overtaken.
+// noteFirst starts the starvation timer (FirstSince) of the first waiting job that would fit once the team's batch instances have ended.
+// The timer keeps running if the job is overtaken, because an older array job briefly moves ahead whenever one of its instances ends.
 func (q *Queue) noteFirst() {
 	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool { return !e.Spec().CanQueue() })
 	if len(waiting) == 0 {
@@ -118,9 +118,9 @@ func (q *Queue) noteFirst() {
 	}
 }
 
-// endsByItself reports whether the queue's head can expect a job's instances to end. A job that dispatches workers may keep running
-// while it waits for more workers. If the new workers are queued behind the head, the job and the head block each other. So the head
-// counts on such a job or its workers only if they have a timeout. A head that got its booking just by starving never counts on them.
+// endsByItself reports whether a booking can count on a job's instances to end. A job that starts worker jobs may keep running while
+// it waits for more workers. If those workers are queued behind the booked job, the two jobs deadlock. So a booking counts on such a
+// job or its workers only if they have a timeout. It never counts on them if it was made only because the booked job is starving.
 func endsByItself(s *job.Spec, workerJobs map[string]bool, starving bool) bool {
 	switch {
 	case s.Type != job.Batch, s.IsWorkspace():
@@ -146,7 +146,7 @@ func (q *Queue) keepsRoomFor(e *cache.Entry, at time.Time) bool {
 	return e.Spec().Queues() || (q.ranked || starves(e, at)) && e.Spec().CanQueue()
 }
 
-// planQueue books resources for the head, preempts other jobs if needed, and chooses the gang that may hold offers.
+// planQueue books resources for the first eligible waiting job, preempts other jobs if needed, and chooses the gang that may hold offers.
 func (q *Queue) planQueue() {
 	before, was := q.booking, q.validity
 	q.validity, q.planned, q.booking, q.admission.next = fresh, q.Now, nil, nil
@@ -167,7 +167,7 @@ func (q *Queue) planQueue() {
 	switch b := q.booking; {
 	case b == nil && before == nil:
 	case b == nil || before == nil || b.head != before.head:
-		q.Out.Revive = true // offers that were declined to save room for the old head may be usable now
+		q.Out.Revive = true // offers that were declined because of the previous booking may be usable now
 		q.cache.TouchAll((*cache.Entry).Wanting)
 	case was != overtaken && before.start.After(q.Now): // keep the earlier start, or slow launches could delay the head forever
 		b.start = step.Earlier(b.start, before.start)
@@ -207,7 +207,7 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 				continue
 			case u.ending:
 				u.ends, u.victim = o.Since.Add(o.spec.Task.KillTimeout.Value()), false
-			case u.victim: // only a batch job can be preemptible
+			case u.victim: // preemption can end it now; it's a batch job, because no other type can be preemptible
 			case !endsByItself(s, workerJobs, starving):
 				staying = append(staying, o)
 				continue
@@ -286,7 +286,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	return b
 }
 
-// leaves reports whether the booking leaves enough room for a unit to keep running. If so, it deducts the unit's resources from b.spare.
+// leaves reports whether u's instances fit into b.spare, and so needn't be preempted. If so, it deducts their resources from b.spare.
 func (b *booking) leaves(u unit) bool {
 	left := b.spare.Clone()
 	for _, o := range u.occupants {

@@ -183,7 +183,7 @@ func Equip(masterFile string, backup registry.Snapshot) error {
 	if dir != installedConfig {
 		m.config, m.data = dir, dir
 	}
-	r, _ := m.load() // `mezzo cluster` reports a damaged record
+	r, _ := m.load() // if machine.json is damaged, the `mezzo cluster` commands report that
 	ca, err := caIn(backup)
 	if r == nil || r.Kind != MasterKind || err != nil || bootstrap.HasCertificate(m.dataDir(agent)) {
 		return nil //nolint:nilerr // without a CA, there is nothing to sign with

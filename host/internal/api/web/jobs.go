@@ -33,7 +33,7 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	if err != nil {
 		return err
 	}
-	admit.From(r.Context()).Pause() // give up the seat while waiting: the scheduler calls back to this master to check the viewer
+	admit.From(r.Context()).Pause() // free the concurrency slot, because the scheduler calls back to this master to check the viewer
 	ctx, cancel := context.WithTimeout(r.Context(), schedulerTime)
 	defer cancel()
 	turn := u.scheduler.Load()

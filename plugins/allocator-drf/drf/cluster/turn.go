@@ -7,17 +7,17 @@ import "time"
 // their weights. So the order restarts whenever a task starts or ends on the agent. But a busy agent could restart so
 // often that it never reaches the last frameworks, so after too many restarts it must "go around" to all of them.
 
-// restartsEach limits how often an agent's order may restart. The limit is this number multiplied by the number of frameworks.
+// restartsEach, times the number of frameworks, limits how often an agent's offers may start over from the smallest share.
 const restartsEach = 16
 
-// slots assigns small numbers to the clients that have passed, so that an agent needs only one bit per client. That
-// matters because a principal can make thousands of clients pass on every agent.
+// slots assigns small numbers to the clients that Pass was called for, so that each agent's Passed set needs only one
+// bit per client. That matters because a principal can make thousands of clients decline every agent.
 type slots struct {
 	Clients []*Client // slot n belongs to Clients[n-1]
 	free    []int
 }
 
-// Pass moves a client behind all other clients in the order for the agent.
+// Pass records that a client has had its chance at an agent, usually by declining it. The other clients are offered that agent first.
 func (s *slots) Pass(ag *Agent, c *Client) {
 	if c.Slot == 0 {
 		if len(s.free) == 0 {
@@ -54,7 +54,7 @@ func (s *slots) release(agents []*Agent, clients []*Client) {
 // mustGoAround reports whether the agent must be offered to every client before any client gets it again.
 func (st *State) mustGoAround(ag *Agent) bool { return ag.Restarts > restartsEach*len(st.Frameworks) }
 
-// startOver restarts the agent's order, so that the smallest share is asked first again. It does nothing if the agent must go around.
+// startOver clears ag.Passed, so that the client with the smallest share is asked first again. It does nothing if mustGoAround is true.
 func (st *State) startOver(now time.Time, ag *Agent) {
 	if !st.mustGoAround(ag) {
 		ag.Restarts++
@@ -68,7 +68,7 @@ func (st *State) startOver(now time.Time, ag *Agent) {
 // last on the agent. Frameworks that answer promptly never reach the limit, so only their shares decide their order.
 
 const (
-	// TurnCost is the extra time charged for each unused offer, because the agent's next offer may have to wait for the interval.
+	// TurnCost is the extra time charged for each unused offer, because the agent may not be offered again until the next allocation.
 	TurnCost = time.Second
 	// MaxRound is how long a principal's offers may hold an agent. After that, all other principals are asked first.
 	MaxRound = 16 * TurnCost
@@ -80,8 +80,8 @@ const (
 // waste tracks how long a principal has held offers on an agent without using them.
 type waste struct {
 	round time.Duration // time wasted since all other principals were last asked, or since a task started or ended
-	// until is when the principal's wasted time drops back to zero. Each second without offers cancels one second of
-	// holding them. Unlike round, this field isn't reset when a task starts.
+	// until is when the principal's wasted time drops back to zero. That time shrinks by one second for each second
+	// in which the principal holds no offers. Unlike the round field, it isn't reset when a task starts.
 	until time.Time
 	last  bool // the principal has exceeded grace, so it's asked last until its wasted time drops to zero
 }

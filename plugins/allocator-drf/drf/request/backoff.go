@@ -9,18 +9,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf/vector"
 )
 
-// Room that is kept for a request sits idle, so a tenant that doesn't use its room has to back off. During a back-off, the
-// tenant still gets ordinary offers, but no room is kept for it. The back-off lasts twice as long as the room was idle. If a
+// Resources that are set aside for a request sit idle, so a tenant that doesn't use them has to back off. During a back-off, the
+// tenant still gets ordinary offers, but nothing is set aside for it. The back-off lasts twice as long as the resources were idle. If a
 // request failed only because it exceeded the fair share, the back-off applies only to requests that exceed the fair share.
 
 const (
-	// useWithin is how long a framework has to launch tasks on the room that it was offered.
+	// useWithin is how long a framework has to launch tasks once it's offered the resources that it requested.
 	useWithin = 10 * time.Second
 	// leastAtShare is how long a request may stay stuck at its fair share before its tenant backs off. A request that
 	// took longer than this to reach its share may stay stuck for as long as it took.
 	leastAtShare = time.Minute
-	// maxPause is the longest back-off.
-	maxPause = 10 * time.Minute
+	maxPause     = 10 * time.Minute
 )
 
 type pauseScope int
@@ -45,7 +44,7 @@ func (q *Queue) pauseOf(r *Request) (time.Time, pauseScope) {
 	return all, allRequests
 }
 
-// attempt is the progress of a request since it got in line.
+// attempt tracks a request's progress since it joined the queue.
 type attempt struct {
 	began        time.Time
 	launched     vector.Vector // Client.Launched when the attempt began
@@ -63,7 +62,7 @@ func (t *attempt) keptFor(now time.Time) time.Duration {
 	return now.Sub(t.firstKept)
 }
 
-// launchCheck checks whether a framework launches tasks on the room that was kept for it.
+// launchCheck checks whether a framework launches tasks on the resources that were set aside for its request (the room field).
 type launchCheck struct {
 	client    *cluster.Client
 	tenant    cluster.Tenant
@@ -72,18 +71,18 @@ type launchCheck struct {
 	launched  vector.Vector // Client.Launched when the check began
 	deadline  time.Time
 	keptFor   time.Duration
-	offered   []*Assignment // nil if the request was withdrawn before it was offered its room
+	offered   []*Assignment // nil if the request was withdrawn before its resources were offered
 	preempted bool          // the request belonged to a preemption.Owner, so tasks may have been preempted for it
 	finished  bool          // the check has passed, or the deadline is over
 }
 
-// passed reports whether the framework has launched tasks on at least half of the room. The tasks and the room are each
+// passed reports whether the framework has launched tasks on at least half of the resources set aside for it. Both amounts are
 // measured by their dominant share of the cluster, so that using a little memory doesn't make up for leaving CPUs idle.
 func (check *launchCheck) passed(total vector.Vector) bool {
 	return check.client.Launched.Beyond(check.launched).AtMost(check.room).FractionOf(total) >= check.room.FractionOf(total)/2
 }
 
-// wasted returns how long the room of a failed check has been idle, first while it was kept and then while it was offered.
+// wasted returns how long the resources have been idle, first set aside and then on offer. Call it only for a check that has failed.
 func (check *launchCheck) wasted(now time.Time) time.Duration {
 	if check.offered == nil {
 		return check.keptFor
@@ -91,7 +90,8 @@ func (check *launchCheck) wasted(now time.Time) time.Duration {
 	return check.keptFor + useWithin + now.Sub(check.deadline)
 }
 
-// trackAttempt records how much is kept for a request. If the request has been stuck at its fair share for too long, its tenant backs off.
+// trackAttempt records how much has been set aside for a request. If that amount has been stuck at the fair share for too
+// long, the request's tenant backs off.
 func (q *Queue) trackAttempt(now time.Time, r *Request, kept vector.Vector) {
 	t := &r.attempt
 	if more := kept.Beyond(t.mostKept); !more.IsZero() {
@@ -111,15 +111,15 @@ func (q *Queue) trackAttempt(now time.Time, r *Request, kept vector.Vector) {
 	}
 }
 
-// awaitLaunch starts the launch check of a request that has been offered its room.
+// awaitLaunch starts a launchCheck after a framework has been offered the resources that it requested.
 func (q *Queue) awaitLaunch(now time.Time, r *Request) {
 	check := q.startCheck(now, r, r.Sum, slices.Clone(r.Client.Launched))
 	check.offered, check.preempted = r.assignments, r.pinned
 	q.dequeue(r, offered)
 }
 
-// abandon releases the room kept for a request when the framework stops waiting for it. The tenant then backs off,
-// unless the framework launches its tasks anyway, for example on ordinary offers.
+// abandon releases the resources set aside for a request when the framework stops waiting for them. If they were idle for at least
+// an allocation interval, the tenant backs off, unless the framework launches its tasks anyway, for example on ordinary offers.
 func (q *Queue) abandon(now time.Time, r *Request) {
 	if r.attempt.keptFor(now) >= q.cluster.Interval {
 		if check := q.startCheck(now, r, r.attempt.mostKept, r.attempt.launched); !r.attempt.fitted {
@@ -159,11 +159,11 @@ func (q *Queue) runChecks(now time.Time) {
 	})
 }
 
-// finishCheck lets the checked request get in line again. If the request may have caused preemptions, it calls updatePreemptionPause.
+// finishCheck lets the framework's request rejoin the queue. If tasks may have been preempted for it, the preemptionPause is updated.
 func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	check.finished = true
 	if r := q.byClient[check.client]; r != nil && r.State == offered {
-		if r.State = pending; !r.retryAt.IsZero() { // the request is unchanged; wait in case the framework is about to withdraw it
+		if r.State = pending; !r.retryAt.IsZero() { // the framework hasn't changed the request, but may soon withdraw it, so delay the retry
 			r.retryAt = now.Add(q.cluster.Interval)
 		}
 	}
@@ -172,7 +172,7 @@ func (q *Queue) finishCheck(now time.Time, check *launchCheck, passed bool) {
 	}
 }
 
-// pause makes a tenant back off for twice as long as its room was wasted. A back-off for all requests is extended by any
+// pause makes a tenant back off for twice as long as its resources were idle. A back-off for all requests is extended by any
 // time left on the back-off for large requests. That way, a tenant gains nothing by alternating between the two scopes.
 func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	pauses, length := q.pauses, 2*keptFor
@@ -184,7 +184,7 @@ func (q *Queue) pause(now time.Time, key pauseKey, keptFor time.Duration) {
 	}
 }
 
-// backsOff reports whether a back-off applies to the request. If so, it takes the request out of the line.
+// backsOff reports whether a back-off applies to the request. If so, it removes the request from the queue.
 func (q *Queue) backsOff(now time.Time, r *Request) bool {
 	until, scope := q.pauseOf(r)
 	if !now.Before(until) {
@@ -200,13 +200,13 @@ func (q *Queue) backsOff(now time.Time, r *Request) bool {
 // leastPreemptionPause is the length of a tenant's first preemptionPause. Each repeat doubles the length, up to maxPause.
 const leastPreemptionPause = time.Minute
 
-// preemptionPause is a period in which nothing is preempted for a tenant, because the tenant left its room unused.
+// preemptionPause is a period in which nothing is preempted for a tenant, because it didn't use the resources freed for it earlier.
 type preemptionPause struct {
 	until  time.Time
 	length time.Duration
 }
 
-// updatePreemptionPause clears a tenant's preemptionPause if the tenant used its room. Otherwise, it starts a longer pause.
+// updatePreemptionPause clears a tenant's preemptionPause if the tenant used the resources freed for it. Otherwise, it starts a longer one.
 func (q *Queue) updatePreemptionPause(now time.Time, t cluster.Tenant, used bool) {
 	if used {
 		delete(q.preemptionPauses, t)
