@@ -39,7 +39,8 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 		p.Mount, err = mount(r.Container, r.Destination, i, copyLayers)
 		return err
 	})
-	// The image was copied because the kernel can't use an overlay in a user namespace. Count the copy as the container's disk use.
+	// The image was copied because the kernel doesn't support overlays on ID-mapped mounts. The operator didn't choose
+	// copying, so the copy counts as the container's disk use.
 	if err == nil && r.UserNamespace && s.mapped.missing() {
 		p.Copies = []string{p.Mount.Source}
 	}

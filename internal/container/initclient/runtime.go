@@ -285,7 +285,8 @@ func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	return c.removeFiles()
 }
 
-// removeOrphan ends a container that has a status file but no handle. A session ends by itself, so only its files are removed.
+// removeOrphan ends a container that has a status file but no handle. A session ends by itself when its
+// runtime exits, so only its files are removed; see Runtime.visit.
 func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) error {
 	c := r.newContainer(known.Instance, known.ID)
 	if _, exists := ReadStatus(c.Status); !exists {

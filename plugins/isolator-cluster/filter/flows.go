@@ -68,7 +68,8 @@ type sweeper struct {
 	waiting []selector
 }
 
-// sweep deletes the selected flows. Concurrent callers may share one conntrack scan. If it fails, only the one that ran it gets the error.
+// sweep deletes the selected flows, and returns once they're gone. Concurrent callers may share one conntrack scan. If
+// that scan fails, only the caller that ran it gets the error.
 func (s *sweeper) sweep(own selector) error {
 	s.mu.Lock()
 	s.waiting = append(s.waiting, own)

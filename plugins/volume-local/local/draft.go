@@ -94,7 +94,8 @@ func seal(draft string) (id string, _ error) {
 	return idOf(draft, info), file.Sync()
 }
 
-// publish syncs a new volume to disk, and renames it from its temporary path (draft) to name. It fails if name has been taken meanwhile.
+// publish gives a new volume its ID, syncs it to disk, and renames it from its temporary path (draft) to name. It fails
+// if another volume has taken that name in the meantime.
 func (v *Volumes) publish(ctx context.Context, draft, name string) (id string, _ error) {
 	id, err := seal(draft)
 	if err != nil {

@@ -62,7 +62,7 @@ type State struct {
 	BorrowingTasks int              // number of tasks that use borrowed resources; offers don't count
 	borrowed       vector.Vector    // what the borrowing tasks use in total
 	constrained    map[*Client]bool // the clients that have cached which agents satisfy their constraints
-	DiskOnly       map[*Client]bool // the clients whose minimum offer size can be met by disk alone
+	DiskOnly       map[*Client]bool // the clients whose own minimum offer size can be met by disk alone
 	Slots          slots
 	numbers        uint64
 	Scratch        vector.Vector
