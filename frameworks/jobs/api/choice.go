@@ -108,7 +108,7 @@ func (s *Server) notAMember(who access.Caller, name string) string {
 }
 
 // payer returns the name that admission control charges for a request. A caller with no Membership in the team is
-// charged separately, as a guest, so that outsiders can't use up the team's share.
+// charged separately, as a guest, so that viewers, deployers and outsiders can't use up the team's share.
 func payer(who access.Caller, s access.Standing, t *Team) string {
 	if s.Membership != "" {
 		return t.Name

@@ -117,7 +117,7 @@ func (d *TaskDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	_ = w.WriteMsg(d.reply(query, w.TsigStatus() == nil, false))
 }
 
-// reply returns the answer to a query, set up to be signed when it's sent. valid says whether package dns verified the query's signature.
+// reply returns the answer to a query, which is signed when it's sent. valid says whether package dns verified the query's first signature.
 func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	signature := taskdns.Signature(query)
 	if signature == nil || !valid {

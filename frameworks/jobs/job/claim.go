@@ -12,7 +12,7 @@ import (
 // DoorClaim is the claim of a front door. It can't collide with a route's claim, because host names have no underscores.
 const DoorClaim = "front_door"
 
-// Claims tracks a job's disallowed claims: the routes or front door status that its team has no permission for. It's never modified.
+// Claims tracks a job's disallowed claims: the hosts, ports or front door that its team has no permission for. It's never modified.
 type Claims struct {
 	// Exempt lists the claims that the job keeps anyway, because an administrator or another user with extra rights made them.
 	Exempt []string `json:"exempt,omitempty"`

@@ -3,7 +3,7 @@ package job
 const (
 	// RecentEnded is how many ended instances every job keeps. The job keeps the most recent ones.
 	RecentEnded = 10
-	// MaxKeptIndexes is a limit on a batch job's count. Up to this count, the job also keeps the last instance of every index.
+	// MaxKeptIndexes is the largest count at which a batch job also keeps the last instance of every index.
 	MaxKeptIndexes = 1000
 )
 

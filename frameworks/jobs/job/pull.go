@@ -33,7 +33,7 @@ func (t *Task) WithImages() (tasks []*Task) {
 	return tasks
 }
 
-// PullDisk is the disk space, in MB, that a Pull requests as its only resource if the agent has no free CPUs or memory.
+// PullDisk is the disk space, in MB, that a Pull requests as its only resource if the offer has neither CPUs nor memory.
 const PullDisk = 1
 
 // PullerOf returns a version with no resources that only pulls the image of t, one of v's tasks. It keeps t's user, labels and networks,

@@ -22,8 +22,8 @@ func (p *prober) noteAgents(agents []*fleet.Agent) {
 	}
 }
 
-// addMachineProbe checks whether an instance is reachable by probing its agent's own port. It's the fallback for an instance on
-// the "cluster" network that has no forwarded port to probe. The known argument is the instance's existing probe, or nil.
+// addMachineProbe checks whether an instance is reachable by probing its agent's own port. It's the fallback for a non-batch instance on
+// the "cluster" network, which may have clients there but has no forwarded port to probe. known is the instance's existing probe, or nil.
 func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
 	switch {

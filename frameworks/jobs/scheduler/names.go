@@ -40,7 +40,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	if dropResolverVariable(info) {
 		return info
 	}
-	// If the agent offers port 53, a host-network task gets no resolver. A resolver would stop other tasks from listening on 0.0.0.0:53.
+	// If the agent offers port 53, a host-network task gets no resolver. A resolver would stop tasks from listening on 0.0.0.0:53.
 	if !t.ResolvesNames(task) || len(task.Networks) == 0 && l.HasPort53 {
 		return info
 	}

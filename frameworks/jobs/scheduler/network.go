@@ -38,6 +38,7 @@ func (t *Team) noteNetwork(agents []*fleet.Agent) {
 	}
 }
 
+// networkNotes returns warnings about the jobs' networks, by job name.
 func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
 	notes, inside := map[string][]string{}, namesOnCluster(t.State(), specs)
 	for n := range specs {

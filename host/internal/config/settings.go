@@ -165,8 +165,8 @@ type Master struct {
 	MaxCompletedTasksPerFramework int
 	// MaxUnreachableTasksPerFramework is how many of a framework's tasks on unreachable agents to remember.
 	MaxUnreachableTasksPerFramework int
-	// MaxAgentsPerCertificate is how many agents can share a certificate. Without TLS, it's how many can connect from one host. A value above
-	// 20 also lets these agents use more of the master's memory. Otherwise, one principal can run about 7,000 tasks across these agents.
+	// MaxAgentsPerCertificate is how many agents can share a certificate. Without TLS, it's how many can connect from one host. A higher
+	// number also lets these agents use more of the master's memory. At 20 or less, one principal can have about 7,000 tasks on them.
 	MaxAgentsPerCertificate int
 	// MaxHTTPConnections is the limit on open connections to the API, and can be up to 3/4 of `ulimit -n`. By default,
 	// it's 3/8 of `ulimit -n`, and at most 10,000. Of the remaining open files, the master reserves 512 for itself, and

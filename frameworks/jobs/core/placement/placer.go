@@ -40,7 +40,7 @@ type Placer struct {
 	listed bool
 	// gang and batch describe the job. For a gang, the placer fills equal-cost candidates in order.
 	gang, batch bool
-	// size and workload are the inputs for GPU packing. awaited, if set, is the best-known agent; offers from worse agents are skipped.
+	// size and workload are the inputs for GPU packing. awaited, if set, is the best known agent; offers from worse agents are skipped.
 	size     packing.Size
 	workload packing.Workload
 	awaited  *Awaited

@@ -46,7 +46,7 @@ func (b *booking) outranks(e *cache.Entry) bool {
 	return b.outranked[e.Owner()] && job.Compete(&e.Job, &b.head.Job)
 }
 
-// outrank records the users who have clearly more resources than the owner of the job at the head of the queue. Their jobs stay
+// outrank records the users who use clearly more resources than the owner of the job at the head of the queue. Their jobs stay
 // behind that job until it starts an instance. Otherwise, these users would jump ahead whenever their own instances
 // ended, and a large job would never start. The before argument is the previous booking, or nil.
 func (b *booking) outrank(fair *job.FairQueue, before *booking) {

@@ -248,7 +248,7 @@ func withNewImages(old, next *job.Task) []*job.Task {
 // nextAgent picks the agent for an instance's replacement. It prefers the instance's own agent, where room is about to become free.
 func (ro *Rollouts) nextAgent(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) string {
 	s := &g.version.Spec
-	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // also try agents that are pulling the image
+	known := append([]string{i.Agent}, slices.Sorted(maps.Keys(ro.queue.Pulls.Agents(e)))...) // prefer agents that needn't pull again
 	for _, agent := range known {
 		if s.Type == job.System || ro.fleet.Usable(agent) && fleet.Mismatch(ro.fleet.RulesOf(s), ro.fleet.Agents[agent]) == "" {
 			return agent

@@ -146,7 +146,7 @@ func (c *loginCommand) signIn(ctx context.Context, l *savedlogin.Login) error {
 	}
 	given := c.options.Login
 	switch name := cmp.Or(given.Principal, l.Principal); {
-	case !ways.Required || given.TokenFile+given.CertFile != "": // other programs renew tokens and certificates, so don't save them
+	case !ways.Required || given.TokenFile+given.CertFile != "": // other programs renew these files, so don't save them
 		l.Principal = ""
 		return nil
 	case c.provider != "" || name+given.SecretFile == "" && len(ways.providers()) > 0:

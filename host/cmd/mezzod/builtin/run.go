@@ -23,7 +23,7 @@ import (
 const (
 	// address is the default for the master's listen setting, and for the commands' --master.
 	address     = "127.0.0.1:5050"
-	stopTimeout = 10 * time.Second
+	stopTimeout = 10 * time.Second // how long the job scheduler gets to stop
 	poll        = 200 * time.Millisecond
 )
 

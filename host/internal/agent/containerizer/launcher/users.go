@@ -150,7 +150,8 @@ func (a attachment) checkClosed() error {
 }
 
 // lowPorts reports whether to open ports below 1024 to all users in the container's own network. With ReserveLowPorts, only a
-// task with NET_BIND_SERVICE may use them. That capability has no effect in a user namespace, so lowPorts opens the ports instead.
+// task with NET_BIND_SERVICE may use them. That capability has no effect in a user namespace, so there lowPorts opens the ports
+// if the task has it, unless the task is InNamespace.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
