@@ -54,17 +54,17 @@ const runExample = `  mezzo run -- 'echo hello from $(hostname)'
   mezzo run --upload . --image python:3.15 --mem 512 -- python train.py
   mezzo run --image debian:stable -- cat /etc/os-release
   mezzo run --image redis --args -- --appendonly yes           # arguments for the entrypoint
-  mezzo run --image nginx --network bridge --port 80           # prints where to reach it
+  mezzo run --image nginx --network cluster --port 80          # prints where to reach it
   mezzo run --port 0 -- 'python3 -m http.server $PORT'         # any free port of the agent
   mezzo run -it --image alpine -- sh                           # a shell in a terminal
   mezzo run --volume /srv/data:data:ro -- ls data              # a folder of the agent's machine
   mezzo run --volume data:data -- 'date >>data/runs'           # a volume that stays on the agent
   mezzo run --volume rclone/reports:out -- 'date >out/today'   # a volume of the driver rclone
   mezzo run --image-volume models=ghcr.io/team/models:2 -- ls models
-  mezzo run --network bridge -- 'ip addr; cat /etc/resolv.conf'
+  mezzo run --network cluster -- 'ip addr; cat /etc/resolv.conf'
   mezzo run --os windows --mem 128 -- 'echo %COMPUTERNAME%'    # cmd.exe runs it
   mezzo run --gpus 1 --mem 4096 -- nvidia-smi -L
-  mezzo run --image debian:stable --network bridge --volume data:/data --gpus 1 -- ls /data
+  mezzo run --image debian:stable --network cluster --volume data:/data --gpus 1 -- ls /data
   mezzo run --secret PASSWORD=/root/password -- ./backup       # the API never shows the secret
   mezzo run --health-http 8080/ready -- ./server               # kill it when it stops answering
   mezzo run --constraint rack=r7 --label team=web --timeout 1h -- ./report

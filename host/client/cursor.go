@@ -126,7 +126,8 @@ func (c *cursor) findOldest(ctx context.Context) error {
 	return err
 }
 
-// oldest returns the highest number of a rotated file, or 0. It looks past one missing number, because a rotation leaves a brief gap.
+// oldest returns the number of the oldest rotated file, which is the highest number, or 0 if there are no rotated files.
+// One number can be missing briefly during a rotation, so the search doesn't stop until two numbers in a row are missing.
 func (c *cursor) oldest(ctx context.Context) (oldest int, _ error) {
 	const beyondEnd = 1 << 40
 	for age := 1; age <= min(oldest+2, oldestRotated); age++ {

@@ -18,7 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
-// versionsOfMine scaffolds an isolator and builds it as bin/VERSION. Each version tells tasks its number. 1.2.0 starts, and then crashes.
+// versionsOfMine is a script that creates the isolator "mine" and builds four versions of it, each as bin/VERSION.
+// The isolator sets $MINE to its version in each task's environment. Version 1.2.0 crashes one second after it starts.
 const versionsOfMine = `mezzo plugin new isolator mine --dir . --sdk %s/sdk
 mv main.go template
 for v in 1.0.0 1.1.0 1.2.0 1.3.0; do

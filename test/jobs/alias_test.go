@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The deployer ci may run site and app/*. It must not be able to use an alias to receive requests for other names.
+// The deployer "ci" may run only the jobs named "site" and "app/*". It must not be able to receive requests meant for other jobs
+// by giving its own jobs an alias.
 func TestAliasesAreDecidedLikeNames(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)

@@ -96,8 +96,8 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that the caller belongs to or may view. If the caller may view only some of a team's jobs,
-// that team is listed only if the request names it or it's the only team in the roster.
+// usable returns the teams in which the caller is a member or may view every job. It also returns a team in which the caller may
+// view only some jobs, but only if that team is named by chosen or is the only team in the roster.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)

@@ -14,7 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// resolverOf queries a TaskDNS with the key of the team "team". A second team, "other", has the same jobs but isn't public.
+// resolverOf is a test client for a TaskDNS that serves two teams, named "team" and "other". Both teams have the same jobs.
+// Signed queries use the key of "team". The team "other" isn't public.
 type resolverOf struct {
 	*testing.T
 

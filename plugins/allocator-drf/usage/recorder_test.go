@@ -260,8 +260,8 @@ func TestOldUsageIsCoarser(t *testing.T) {
 	}
 }
 
-// A tenant uses thousands of framework and role names under eng/a and x, so its usage rows have to be merged. Its neighbor
-// in eng/b must keep a separate row, and the tenant's usage must still be charged to the tenant's own roles.
+// A tenant uses thousands of framework and role names under the roles eng/a and x, which forces the recorder to merge usage rows.
+// The merged usage must still count toward the tenant's roles, and must not be mixed with the usage of the neighbor in eng/b.
 func TestEndlessNames(t *testing.T) {
 	t.Parallel()
 	for name, roleOf := range map[string]func(n int) string{

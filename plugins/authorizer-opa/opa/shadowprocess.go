@@ -43,7 +43,7 @@ type shadowJob struct {
 	Filter    decisionlog.Result
 	Revision  string
 	At        time.Time
-	// Fields names the fields that the objects in Request are known to include. It's used only if the request filters a list.
+	// When Request filters a list, its objects may be incomplete. Fields names the fields that are known not to have been left out.
 	Fields []string
 }
 

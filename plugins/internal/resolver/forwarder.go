@@ -152,7 +152,8 @@ func (c *container) open() (err error) {
 	}
 	c.network, err = openNetwork(c.Network)
 	var notFound error
-	// Look for the process after openNetwork. The network's path may contain the pid, and this proves that the pid wasn't reused.
+	// The network's path may contain the pid, and pids can be reused. So call openNetwork first: if the original process is still
+	// running afterward, the path didn't lead to another process's network.
 	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil {
 		return notFound
 	}

@@ -105,7 +105,7 @@ func (u URL) Connect(ctx context.Context, sessionTimeout time.Duration) (*zk.Con
 	return conn, nil
 }
 
-// Master is a master's node.
+// Master describes a Mesos master, as announced in its ZooKeeper node.
 type Master struct {
 	// Node is the node's path.
 	Node    string `json:"-"`

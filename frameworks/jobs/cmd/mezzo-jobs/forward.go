@@ -52,7 +52,8 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 		return "", err
 	}
 	args := []string{"forward", "--until-input-ends", "--output=json", "--by-id", "--framework=" + task.Framework}
-	child := exec.CommandContext(ctx, mezzoPath(), slices.Concat(args, f.login, []string{"--", task.ID, "0:" + port})...) //nolint:gosec // ours
+	//nolint:gosec // this runs our own mezzo binary, without a shell
+	child := exec.CommandContext(ctx, mezzoPath(), slices.Concat(args, f.login, []string{"--", task.ID, "0:" + port})...)
 	var complaint bytes.Buffer
 	child.Stderr = &complaint
 	_, inErr := child.StdinPipe() // the child exits when its stdin closes, even if we're killed

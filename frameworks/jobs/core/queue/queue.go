@@ -34,7 +34,8 @@ type Queue struct {
 
 	offers  []*placement.Site
 	answers []placement.Answer
-	// turns has the jobs that have yet to choose from the offers. Between rounds of offers, it only tracks each person's usage.
+	// turns holds the jobs that are waiting for their turn in this round of offers. Between rounds it holds no jobs, but it
+	// still tracks each person's usage.
 	turns *job.FairQueue
 	// launched is the byte size of the launches made in this round of offers. unsent is that of earlier launches not yet sent.
 	launched, unsent int

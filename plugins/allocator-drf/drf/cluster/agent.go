@@ -23,7 +23,7 @@ type Agent struct {
 	expired uint64             // the value of State.Expires when Expire last cleaned up Filters
 	refused *Refusal           // the resources of the latest filter
 	charges []*charge          // each principal's memory charge for a.refused
-	Loans   []*Loan            // the parts of the uses that are borrowed
+	Loans   []*Loan            // the borrowed resources on this agent; Uses includes them too
 	Spare   vector.Vector      // the free, unreserved amounts; only tracked if there are guarantees
 	// Passed has a bit for each client that has declined this agent in the current round. A round ends when all clients have been asked.
 	Passed   bits

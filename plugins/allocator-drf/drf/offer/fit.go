@@ -123,8 +123,9 @@ func withShared(c *cluster.Client, ag *cluster.Agent, r resource.Resources) reso
 	return all
 }
 
-// extraEffort returns the cost of computing v, beyond the base cost of asking a client. Ranges, such as ports, count only if they were
-// read. If they always counted, a tenant could use up other principals' effort budgets by splitting an agent's ports into many ranges.
+// extraEffort returns the cost of computing v, beyond the base cost of asking a client. A tenant can split an agent's ports into many
+// ranges, which are costly to read. To keep that from using up other principals' effort budgets, extraEffort charges for ranges only
+// if computing v had to read them.
 func (v *result) extraEffort(c *cluster.Client, ag *cluster.Agent) (work int) {
 	if v.capped && !v.reused {
 		work = cluster.CutEffort

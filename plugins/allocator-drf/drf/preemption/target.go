@@ -36,8 +36,8 @@ func (cand *candidate) lacking() vector.Vector {
 	return cand.Need.Beyond(cand.Room)
 }
 
-// findTargets chooses the tasks and offers to preempt for o (its victims), and counts what o needs as allocated in the
-// simulation. If no choice of victims frees enough, findTargets changes nothing and returns false.
+// findTargets chooses o's victims: the tasks and offers to preempt to make room for o. It then updates the simulation as if o had
+// received the resources it needs. If it can't free enough resources, it leaves the simulation unchanged and returns false.
 func (sim *simulation) findTargets(o *Owner) bool {
 	if !sim.chooseVictims(o) {
 		o.candidates = nil

@@ -64,8 +64,8 @@ func (q *Queue) collect(now time.Time, r *Request, ahead map[*cluster.Agent]vect
 	return nil
 }
 
-// keepOrOffer withholds the resources that were set aside on an agent. But if the request is within its role's guarantee and one of
-// its pieces fits completely, keepOrOffer tries to offer the resources instead, because a role may use its guarantee as it likes.
+// keepOrOffer either keeps or offers the resources that were set aside for r on an agent. A role may use its guarantee as it likes,
+// so keepOrOffer tries to offer them if r is within the guarantee and they're enough for one of r's pieces. Otherwise it keeps them.
 func (q *Queue) keepOrOffer(now time.Time, r *Request, pr *allocationProgress, guaranteed bool) error {
 	if guaranteed && pr.holdsPiece(r) {
 		if offered, err := q.offerTaken(now, r, pr); offered || err != nil {

@@ -50,7 +50,7 @@ type Request struct {
 	retryAt     time.Time     // when to make a new plan
 	attempt     attempt
 	offeredPlan []*Assignment // the plan that was offered; nil once offerAgain can no longer repeat the offer
-	joinUntil   time.Time     // how long a repeated offer may wait for other declined offers to merge with (see awaitRest), or zero
+	joinUntil   time.Time     // when awaitRest stops waiting for the framework to return its other offers; zero if not waiting
 }
 
 // Piece is an allocator.Piece with its amounts converted to a vector.
