@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,14 +59,10 @@ func newAgents(r *report, bin *string) *cobra.Command {
 // reservedFiles is how many open files are kept for things other than agents.
 const reservedFiles = 1000
 
-// mostConnected returns how many agents a master accepts from this machine's address.
-func mostConnected() int { return listener.PerAddress(filesForAgents()) }
-
-// filesForAgents returns how many agents the limit on open files has room for, here and in a master.
-func filesForAgents() int {
-	var files syscall.Rlimit
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files)
-	return max(1, int(min(files.Cur, 1<<20))-reservedFiles) //nolint:gosec // it is small
+// mostConnected returns how many agents a master accepts from this machine's address. The master also reserves files for raft_listen.
+func mostConnected() int {
+	files := listener.OpenFiles()
+	return max(1, listener.PerAddress(files-reservedFiles-listener.RaftConnections(files)))
 }
 
 // registerAndLeave registers the first n agents, and disconnects them. The master keeps them and their tasks for ten minutes.

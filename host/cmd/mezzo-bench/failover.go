@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
-	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -38,12 +37,6 @@ const quietTime = 7 * time.Second
 // their half of the handshake.
 const mostDialing = 4000
 
-// mostWithRaft is like mostConnected, for a master that also keeps files for raft_listen.
-func mostWithRaft() int {
-	files := filesForAgents() + reservedFiles
-	return max(1, listener.PerAddress(filesForAgents()-listener.RaftConnections(files)))
-}
-
 func newFailover(r *report, bin *string) *cobra.Command {
 	f := &failover{masters: masters{followers: 2, opa: true}}
 	cmd := f.command(r, bin, "failover", "Kill the leader of three masters, and time the first offer and the agents' return", f.run)
@@ -55,8 +48,8 @@ func newFailover(r *report, bin *string) *cobra.Command {
 }
 
 func (f *failover) run(ctx context.Context) (figures []figure, err error) {
-	if f.agents > 2*mostWithRaft() {
-		return nil, errTooManyAgents(2 * mostWithRaft())
+	if f.agents > 2*mostConnected() {
+		return nil, errTooManyAgents(2 * mostConnected())
 	}
 	var bare time.Duration
 	if f.secured {
@@ -71,7 +64,7 @@ func (f *failover) run(ctx context.Context) (figures []figure, err error) {
 		offers[i], returns[i], err = f.round(ctx)
 	}
 	figures = []figure{
-		{"connected_agents", "", min(f.agents, mostWithRaft()), ""},
+		{"connected_agents", "", min(f.agents, mostConnected()), ""},
 		{"first_offer", "ms", quantilesOf(offers), "p50 < 1500"},
 		{"all_agents_registered", "ms", quantilesOf(returns), "10000 for 20,000 agents without TLS"},
 		{"masters_cpu", "s", f.mastersCPU, ""},
@@ -108,7 +101,7 @@ func (f *failover) startSearching(ctx context.Context) error {
 			return finder.Dial(ctx, master)
 		}))
 	}
-	extra := max(0, f.agents-mostWithRaft())
+	extra := max(0, f.agents-mostConnected())
 	f.overflow.reserve()()
 	for n := 0; n < extra && err == nil; n++ {
 		err = add(&f.overflow.crowd, n, f.overflow.inTurn)
