@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
 )
+
+const imageSyncTimeout = 10 * time.Second
 
 var errPulled = errors.New("its task only pulls the image")
 
@@ -18,7 +21,19 @@ func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) err
 	if err := l.prepareImage(ctx, c, plan); err != nil {
 		return err
 	}
+	l.awaitImagesOnDisk(ctx)
 	return errPulled
+}
+
+// awaitImagesOnDisk waits for the kernel to write out the images. Until then, every fsync on that disk is slow. If the framework
+// replaced an instance during that time, its service would be down for longer. An error or a timeout only causes that same delay.
+func (l *Launcher) awaitImagesOnDisk(ctx context.Context) {
+	if l.images == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, imageSyncTimeout)
+	defer cancel()
+	_ = l.blocked.Await(ctx, "sync images", 1, func() error { return syncFileSystem(l.config.Images.Folder) })
 }
 
 // markPullFailure adds the prefix pullonly.Failed to any launch error of a pull-only task. That includes a missing registry secret.
