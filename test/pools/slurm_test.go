@@ -135,7 +135,7 @@ func TestSlurmTorchrun(t *testing.T) {
 		own_user red
 		install_slurm --set shared=/mnt/tmp/work --set mem=2048
 		cp shared/train.py work
-		red exec -i $head -- env PATH=/srv/training/venv/bin:/usr/bin:/bin sbatch --wait <shared/train.sh || { explain; false; }
+		red exec -i $head -- env PATH=/srv/training/venv/bin:/usr/bin:/bin sbatch --wait <shared/train.sh
 		cat work/home/rank{0,1}
 		echo nodes: $(grep -oh 'node[0-9]*' work/home/rank{0,1} | sort)`,
 		`^rank 0 of 2 on node\d: sum 3$`, `^rank 1 of 2 on node\d: sum 3$`, `^nodes: node1 node2$`)

@@ -33,7 +33,7 @@ func (l *Launcher) awaitImagesOnDisk(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageSyncTimeout)
 	defer cancel()
-	_ = l.blocked.Await(ctx, "sync images", 1, func() error { return syncFileSystem(l.config.Images.Folder) })
+	_ = l.syncs.Await(ctx, "", 1, func() error { return syncFileSystem(l.config.Images.Folder) })
 }
 
 // markPullFailure adds the prefix pullonly.Failed to any launch error of a pull-only task. That includes a missing registry secret.

@@ -15,6 +15,8 @@ type queues struct {
 	// blocked limits how many threads a principal can block in file system calls (see queues.look). Unlike the other
 	// queues, it isn't there for fairness. It's needed because Go kills a program that has too many threads.
 	blocked turn.Lines
+	// syncs lets only one thread at a time wait for images to reach the disk, for the same reason.
+	syncs turn.Lines
 }
 
 const (
