@@ -58,14 +58,7 @@ func mountOverlay(dir string) error {
 }
 
 // syncDisk returns when everything that was written to a folder's file system has reached the disk.
-func syncDisk(folder string) error {
-	f, err := os.Open(folder)
-	if err != nil {
-		return err
-	}
-	defer f.Close() //nolint:errcheck // nothing is written through it
-	return unix.Syncfs(int(f.Fd()))
-}
+func syncDisk(folder string) error { return kernel.SyncFileSystem(folder) }
 
 // freeShare returns which share of a folder's file system is free.
 func freeShare(folder string) (float64, error) {

@@ -18,7 +18,7 @@ type needs struct {
 	clock   bool
 	outside string
 	// conflicts is set if a rule might produce two values for one object. Rego reports that as an error, but the
-	// predicate that we derive from partial evaluation would not.
+	// predicate that we derive from partial evaluation would miss the error.
 	conflicts bool
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 const imageSyncTimeout = 10 * time.Second
@@ -33,7 +34,7 @@ func (l *Launcher) awaitImagesOnDisk(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, imageSyncTimeout)
 	defer cancel()
-	_ = l.syncs.Await(ctx, "", 1, func() error { return syncFileSystem(l.config.Images.Folder) })
+	_ = l.syncs.Await(ctx, "", 1, func() error { return kernel.SyncFileSystem(l.config.Images.Folder) })
 }
 
 // markPullFailure adds the prefix pullonly.Failed to any launch error of a pull-only task. That includes a missing registry secret.

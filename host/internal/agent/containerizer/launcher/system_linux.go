@@ -39,13 +39,3 @@ func identify(path string) (id folderID) {
 	}
 	return id
 }
-
-// syncFileSystem returns when everything that was written to a folder's file system has reached the disk.
-func syncFileSystem(folder string) error {
-	f, err := os.Open(folder)
-	if err != nil {
-		return err
-	}
-	defer f.Close() //nolint:errcheck // nothing is written through it
-	return unix.Syncfs(int(f.Fd()))
-}

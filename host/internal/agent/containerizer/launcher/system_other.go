@@ -47,5 +47,3 @@ func identify(string) folderID { return folderID{} }
 func (*Launcher) offerPorts() error { return nil }
 
 func (*Launcher) holdPorts(int, uint64) error { return nil }
-
-func syncFileSystem(string) error { return errors.ErrUnsupported }
