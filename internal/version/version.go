@@ -13,7 +13,7 @@ const Mesos = "1.12.0"
 
 // Source is the version of this source code and of its SDK: the latest release, or the release being prepared. The
 // Makefile reads this line.
-const Source = "v0.3.0"
+const Source = "v0.4.0"
 
 const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
 
