@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Backup copies a local volume to a restic repository. Changing this block restarts nothing. See docs/job-volumes.md#back-up-a-volume.
+// Backup copies a local volume to a restic repository. Changing this block restarts nothing. See docs/volume-backups.md.
 type Backup struct {
 	// Schedule says when to make backups, in the same syntax as `cron`. Without it, only `mezzo job volume backup` makes backups.
 	Schedule string `json:"schedule,omitempty" hcl:"schedule,optional"`
@@ -141,7 +141,7 @@ var (
 // RepositoryIn parses the repository settings in the team's secret with the given name.
 func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	if secrets[name] == nil {
-		return nil, fmt.Errorf("its backups need the secret %.100q; see docs/job-volumes.md#back-up-a-volume", name)
+		return nil, fmt.Errorf("its backups need the secret %.100q; see docs/volume-backups.md", name)
 	}
 	r, err := ParseRepository(secrets[name])
 	if err != nil {

@@ -118,7 +118,7 @@ func FuzzRead(f *testing.F) {
 func TestExamplesInTheDocs(t *testing.T) {
 	t.Parallel()
 	var text []byte
-	for _, name := range []string{"jobs", "job-updates", "job-volumes", "batch-jobs", "gangs", "service-discovery"} {
+	for _, name := range []string{"jobs", "job-updates", "job-volumes", "volume-backups", "batch-jobs", "gangs", "service-discovery"} {
 		page, err := os.ReadFile("../../../docs/" + name + ".md")
 		if err != nil {
 			t.Fatal(err)

@@ -114,7 +114,7 @@ func (ts *Transfers) begin(r *job.LocalVolume, request job.VolumeRequest) (*Run,
 	}
 	if run.Kind == job.BackUpVolume || run.Kind == job.RestoreVolume {
 		if run.Series = ts.seriesOf(r); run.Series == nil {
-			return nil, fmt.Errorf("no job has a backup block for the volume %s; see docs/job-volumes.md#back-up-a-volume", r.Name)
+			return nil, fmt.Errorf("no job has a backup block for the volume %s; see docs/volume-backups.md", r.Name)
 		}
 	}
 	at, err := ts.target(group, request)
