@@ -94,6 +94,38 @@ func (c copyServer) ImportVolume(stream volumev1.CopyService_ImportVolumeServer)
 	return stream.SendAndClose(&volumev1.ImportVolumeResponse{Imported: volumeconv.ImportedToProto(made)})
 }
 
+// DigestVolume implements volumev1.CopyServiceServer.
+func (c copyServer) DigestVolume(r *volumev1.DigestVolumeRequest, stream volumev1.CopyService_DigestVolumeServer) error {
+	digester, ok := c.s.copier.(volume.Digester)
+	if !ok {
+		return sdk.Errorf(sdk.Unimplemented, "this plugin has no digests of volumes")
+	}
+	if err := checkVolumeName(r.GetVolume()); err != nil {
+		return err
+	}
+	digest, err := digester.DigestVolume(stream.Context(), volumeconv.DigestVolumeRequestFromProto(r))
+	if err != nil {
+		return err
+	}
+	return stream.Send(&volumev1.DigestVolumeResponse{Digest: digest})
+}
+
+// RepackVolume implements volumev1.CopyServiceServer.
+func (c copyServer) RepackVolume(r *volumev1.RepackVolumeRequest, stream volumev1.CopyService_RepackVolumeServer) error {
+	repacker, ok := c.s.copier.(volume.Repacker)
+	if !ok {
+		return sdk.Errorf(sdk.Unimplemented, "this plugin can't repack volumes")
+	}
+	if err := checkVolumeName(r.GetTarget().GetVolume()); err != nil {
+		return err
+	}
+	id, err := repacker.RepackVolume(stream.Context(), volumeconv.RepackVolumeRequestFromProto(r))
+	if err != nil {
+		return err
+	}
+	return stream.Send(&volumev1.RepackVolumeResponse{Id: id})
+}
+
 type importReader struct {
 	stream volumev1.CopyService_ImportVolumeServer
 	unread []byte

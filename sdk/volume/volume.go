@@ -74,6 +74,20 @@ type Copier interface {
 	ImportVolume(ctx context.Context, t Target, archive io.Reader) (Imported, error)
 }
 
+// Digester is a Copier that can describe a volume's files, so that a copy can be compared with its source.
+type Digester interface {
+	// DigestVolume returns a text that is equal for two volumes only if their files are, with owners, modes, times, links and
+	// attributes. It has the form FORMAT;ASPECT=VALUE;ASPECT=VALUE... Users store it, so a format's definition must never change.
+	DigestVolume(ctx context.Context, r DigestVolumeRequest) (string, error)
+}
+
+// Repacker is a Copier that can make a volume smaller.
+type Repacker interface {
+	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and returns the copy's ID. If it fails, the
+	// volume stays as it was.
+	RepackVolume(ctx context.Context, r RepackVolumeRequest) (id string, err error)
+}
+
 // Validate returns an error if an agent wouldn't offer the disk.
 func (d Disk) Validate() error {
 	const maxMetadata = 4096 // as in CSI

@@ -214,3 +214,19 @@ type Imported struct {
 	// The SHA-256 hash, in hexadecimal, of an export of the new volume.
 	Sha256 string
 }
+
+// DigestVolumeRequest names a volume to read.
+type DigestVolumeRequest struct {
+	Instance string
+	Volume   string
+	// The ID that the volume must have; empty for any.
+	ID string
+}
+
+// RepackVolumeRequest names a volume and its new size.
+type RepackVolumeRequest struct {
+	// The volume, and its new size.
+	Target Target
+	// The ID that the volume must have; empty for any.
+	ID string
+}

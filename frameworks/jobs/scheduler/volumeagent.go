@@ -185,6 +185,13 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 	return c, decode(response, &c)
 }
 
+// repack replaces a volume by a copy of the given size, and returns the copy's ID. It waits for the volume to be unmounted.
+func (a volumeAgent) repack(ctx context.Context, name, id, size string) (string, error) {
+	var made copied
+	err := a.call(ctx, http.MethodPost, a.path("repack", name, "id", id, "size", cmp.Or(size, "0")), &made)
+	return made.ID, err
+}
+
 // tail returns the end of a file in a task's sandbox, or "" if it can't be read.
 func (a volumeAgent) tail(ctx context.Context, framework, task, file string) string {
 	const most = 60 << 10

@@ -58,6 +58,18 @@ func readAttributes(path string, buffer []byte) (map[string]string, error) {
 	return records, nil
 }
 
+// attributesIn returns the extended attributes in PAX records that are part of a volume's data, by name.
+func attributesIn(records map[string]string) map[string]string {
+	attributes := map[string]string{}
+	for key, value := range records {
+		name, found := strings.CutPrefix(key, attributeRecord)
+		if name = unescapeKey.Replace(name); found && isKept(name) {
+			attributes[name] = value
+		}
+	}
+	return attributes
+}
+
 // writeAttributes sets a file's extended attributes from PAX records.
 func writeAttributes(path string, records map[string]string) error {
 	for key, value := range records {

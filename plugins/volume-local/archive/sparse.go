@@ -3,14 +3,10 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"os"
 )
-
-// block is the unit in which file systems allocate space.
-const block = 4096
 
 // Room is a callback that checks whether there's space for a write of the given size. An error cancels the write.
 type Room func(bytes int64) error
@@ -46,8 +42,4 @@ func writeSparse(to *os.File, offset int64, data []byte, room Room) error {
 		start = end
 	}
 	return nil
-}
-
-func isZeros(data []byte) bool {
-	return len(data) == 0 || data[0] == 0 && bytes.Equal(data[1:], data[:len(data)-1])
 }

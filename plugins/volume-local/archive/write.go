@@ -1,164 +1,138 @@
 //go:build linux
 
-// Package archive turns the files of a volume into a tar archive, and back. It runs as root, and trusts neither the
-// archive nor the tasks that may be changing the files. So it follows no symbolic links, and never leaves the top folder.
-//
-// It imports only the standard library and golang.org/x/sys.
 package archive
 
 import (
 	"archive/tar"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strconv"
-	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// maxPath limits the paths in an archive to the length that tar can unpack on Linux. That also limits the depth of folders.
-const maxPath = 4096
+const (
+	// tarBlock is the unit to which tar pads headers and contents.
+	tarBlock = 512
+	// leastHoles is how many bytes of zeros a file needs to be stored as a sparse file, which not every tar can unpack.
+	leastHoles = 64 << 10
+	// sparseRecord is the key prefix of the PAX records that describe a sparse file. Package tar drops such records, so
+	// they get the prefix disguisedRecord until the header is encoded.
+	sparseRecord, disguisedRecord = "GNU.sparse.", "GNU_sparse."
+)
 
-// openBelow opens a path below a folder. It refuses symbolic links and mount points on the way.
-func openBelow(folder *os.File, path string, flags uint64) (*os.File, error) {
-	how := unix.OpenHow{
-		Flags:   flags | unix.O_NOFOLLOW | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV,
-	}
-	fd, err := unix.Openat2(descriptor(folder), path, &how)
-	if err != nil {
-		return nil, err
-	}
-	return os.NewFile(uintptr(fd), path), nil //nolint:gosec // a descriptor
-}
+var (
+	errShortened = errors.New("a task has shortened the file meanwhile; export a snapshot instead")
+	zeros        [2 * tarBlock]byte
+)
 
-func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // a file descriptor fits in an int
-
-// pathOf returns a path to an open file that works even if the file is renamed or deleted.
-func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descriptor(f)) }
-
-// Write archives a folder's contents, except for sockets and device nodes. The same files always produce the same archive.
+// Write archives a folder's contents, except for sockets and device nodes. The same files always produce the same archive,
+// wherever their holes are: any block of zeros counts as a hole. Sparse files have GNU tar's format 1.0.
 func Write(ctx context.Context, to io.Writer, top *os.File) error {
-	w := writer{tar: tar.NewWriter(to), linked: map[uint64]string{}, buffer: make([]byte, 256<<10)}
-	if err := w.add(ctx, top, ".", "."); err != nil {
+	w := writer{to: to, buffer: make([]byte, bufferSize)}
+	if err := walk(ctx, top, func(e entry) error { return w.add(ctx, e) }); err != nil {
 		return err
 	}
-	return w.tar.Close()
+	_, err := to.Write(zeros[:])
+	return err
 }
 
 type writer struct {
-	tar    *tar.Writer
-	linked map[uint64]string // the first path of each inode with several hard links
+	to     io.Writer
 	buffer []byte
+	sparse int // how many sparse files there were so far
 }
 
-// add writes the named file or subfolder to the archive. For a subfolder, it also writes everything inside.
-func (w *writer) add(ctx context.Context, folder *os.File, name, path string) error {
-	if len(path) > maxPath {
-		return fmt.Errorf("read %.200q: its path has more than %d bytes", path, maxPath)
-	}
-	// With O_PATH, opening a FIFO doesn't block. All further steps use this file descriptor, so a task can't swap the file.
-	entry, err := openBelow(folder, name, unix.O_PATH)
-	if errors.Is(err, unix.ENOENT) {
-		return nil // a task has just deleted it
-	} else if err != nil {
-		return fmt.Errorf("open %.200q: %w", path, err)
-	}
-	defer entry.Close()
-	children, err := w.addOne(ctx, entry, path)
+func (w *writer) add(ctx context.Context, e entry) error {
+	extents, err := w.chooseExtents(ctx, e)
 	if err != nil {
-		return fmt.Errorf("read %.200q: %w", path, err)
+		return err
 	}
-	for _, child := range children {
-		if err := w.add(ctx, entry, child, path+"/"+child); err != nil {
-			return err
-		}
+	var sparseMap []byte
+	if lengthOf(extents) < e.Size {
+		sparseMap = encodeSparseMap(extents, e.Size)
+		w.markSparse(e.Header, int64(len(sparseMap))+lengthOf(extents))
 	}
-	return ctx.Err()
-}
-
-// addOne writes one entry. If the entry is a folder, addOne returns the sorted names of its children.
-func (w *writer) addOne(ctx context.Context, entry *os.File, path string) (children []string, _ error) {
-	header, err := w.describe(entry, path)
-	if header == nil || err != nil {
-		return nil, err
-	}
-	if err := w.tar.WriteHeader(header); err != nil {
-		return nil, err
-	}
-	if header.Typeflag != tar.TypeDir && header.Size == 0 {
-		return nil, nil
-	}
-	file, err := os.OpenFile(pathOf(entry), os.O_RDONLY|unix.O_NOATIME, 0)
+	header, err := encodeHeader(e.Header)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer file.Close()
-	if header.Typeflag == tar.TypeReg {
-		return nil, w.copyContent(ctx, file, header.Size)
+	if _, err := w.to.Write(append(header, sparseMap...)); err != nil {
+		return err
 	}
-	children, err = file.Readdirnames(0)
-	if errors.Is(err, unix.ENOENT) {
-		return nil, nil // a task has just deleted the folder
-	}
-	slices.Sort(children)
-	return children, err
-}
-
-// describe returns an entry's header, or nil if archives leave the entry out.
-func (w *writer) describe(entry *os.File, path string) (*tar.Header, error) {
-	var s unix.Stat_t
-	if err := unix.Fstat(descriptor(entry), &s); err != nil {
-		return nil, err
-	}
-	h := &tar.Header{
-		Format: tar.FormatPAX, Name: path,
-		Mode: int64(s.Mode & 0o7777), Uid: int(s.Uid), Gid: int(s.Gid), ModTime: time.Unix(s.Mtim.Unix()),
-	}
-	if first, seen := w.linked[s.Ino]; seen && s.Nlink > 1 {
-		h.Typeflag, h.Linkname = tar.TypeLink, first
-		return h, nil
-	}
-	switch s.Mode & unix.S_IFMT {
-	case unix.S_IFDIR:
-		h.Typeflag, h.Name = tar.TypeDir, path+"/"
-	case unix.S_IFREG:
-		h.Typeflag, h.Size = tar.TypeReg, s.Size
-	case unix.S_IFIFO:
-		h.Typeflag = tar.TypeFifo
-	case unix.S_IFLNK:
-		n, err := unix.Readlinkat(descriptor(entry), "", w.buffer)
-		if err != nil {
-			return nil, err
-		}
-		h.Typeflag, h.Linkname = tar.TypeSymlink, string(w.buffer[:n])
-	default:
-		return nil, nil //nolint:nilnil // a nil header means that the entry is left out
-	}
-	if h.Typeflag != tar.TypeDir && s.Nlink > 1 {
-		w.linked[s.Ino] = path
-	}
-	var err error
-	h.PAXRecords, err = readAttributes(pathOf(entry), w.buffer)
-	return h, err
-}
-
-func (w *writer) copyContent(ctx context.Context, file *os.File, size int64) error {
-	for size > 0 && ctx.Err() == nil {
-		n, err := file.Read(w.buffer[:min(size, int64(len(w.buffer)))])
-		if errors.Is(err, io.EOF) {
-			return errors.New("a task has shortened the file meanwhile; export a snapshot instead")
-		} else if err != nil {
+	for _, x := range extents {
+		if err := w.copyExtent(ctx, e.file, x); err != nil {
 			return err
 		}
-		if _, err := w.tar.Write(w.buffer[:n]); err != nil {
-			return err
-		}
-		size -= int64(n)
 	}
-	return ctx.Err()
+	_, err = w.to.Write(zeros[:padding(e.Size)])
+	return err
+}
+
+// chooseExtents returns the parts of a file that go into the archive.
+func (w *writer) chooseExtents(ctx context.Context, e entry) ([]extent, error) {
+	whole := []extent{{0, e.Size}}
+	if e.Size < leastHoles {
+		return whole, nil
+	}
+	extents, err := findExtents(ctx, e.file, e.Size, w.buffer)
+	if e.Size-lengthOf(extents) < leastHoles {
+		return whole, err
+	}
+	return extents, err
+}
+
+// markSparse turns a file's header into that of a sparse file that takes the given number of bytes in the archive.
+func (w *writer) markSparse(h *tar.Header, stored int64) {
+	for key, value := range map[string]string{"major": "1", "minor": "0", "name": h.Name, "realsize": strconv.FormatInt(h.Size, 10)} {
+		h.PAXRecords[disguisedRecord+key] = value
+	}
+	w.sparse++
+	h.Name, h.Size = fmt.Sprintf("./GNUSparseFile.%d", w.sparse), stored // the name shows only in a tar that lacks the format
+}
+
+func encodeHeader(h *tar.Header) ([]byte, error) {
+	var header bytes.Buffer
+	if err := tar.NewWriter(&header).WriteHeader(h); err != nil {
+		return nil, err
+	}
+	if h.PAXRecords[disguisedRecord+"major"] != "" {
+		replaceInRecords(header.Bytes()[tarBlock:], disguisedRecord, sparseRecord)
+	}
+	return header.Bytes(), nil
+}
+
+// replaceInRecords changes the PAX records that begin with old, in place. The replacement must have the same length.
+func replaceInRecords(records []byte, old, replacement string) {
+	for {
+		digits, record, _ := bytes.Cut(records, []byte(" "))
+		length, err := strconv.Atoi(string(digits))
+		if err != nil || length <= len(digits) || length > len(records) {
+			return
+		}
+		if bytes.HasPrefix(record, []byte(old)) {
+			copy(record, replacement)
+		}
+		records = records[length:]
+	}
+}
+
+func encodeSparseMap(extents []extent, size int64) []byte {
+	text := fmt.Appendf(nil, "%d\n", len(extents)+1)
+	for _, x := range extents {
+		text = fmt.Appendf(text, "%d\n%d\n", x.offset, x.length)
+	}
+	text = fmt.Appendf(text, "%d\n0\n", size) // GNU tar takes the file's length from the last extent
+	return append(text, zeros[:padding(int64(len(text)))]...)
+}
+
+func padding(size int64) int64 { return -size & (tarBlock - 1) }
+
+func (w *writer) copyExtent(ctx context.Context, file *os.File, x extent) error {
+	return readExtent(ctx, file, x, w.buffer, func(_ int64, data []byte) error {
+		_, err := w.to.Write(data)
+		return err
+	})
 }

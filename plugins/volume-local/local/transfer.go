@@ -31,6 +31,18 @@ func (v *Volumes) ExportVolume(ctx context.Context, r volume.ExportVolumeRequest
 	return refusal(archive.Write(ctx, to, top))
 }
 
+// DigestVolume returns the digest of a volume's files.
+func (v *Volumes) DigestVolume(ctx context.Context, r volume.DigestVolumeRequest) (string, error) {
+	top, end, err := v.beginExport(ctx, volume.ExportVolumeRequest{Instance: r.Instance, Volume: r.Volume, ID: r.ID})
+	if err != nil {
+		return "", refusal(err)
+	}
+	defer end()
+	defer top.Close()
+	digest, err := archive.Digest(ctx, top)
+	return digest, refusal(err)
+}
+
 // beginExport opens a volume, and marks it as being exported. Call the returned function when the export ends.
 func (v *Volumes) beginExport(ctx context.Context, r volume.ExportVolumeRequest) (top *os.File, end func(), _ error) {
 	unlock, err := v.lock(ctx, r.Volume)

@@ -21,6 +21,8 @@ type ManagedVolumes interface {
 	RenameVolume(ctx context.Context, v VolumeRef, to string) error
 	ExportVolume(ctx context.Context, v VolumeRef, idle bool, archive io.Writer) error
 	ImportVolume(ctx context.Context, v VolumeRef, size uint64, archive io.Reader) (volume.Imported, error)
+	DigestVolume(ctx context.Context, v VolumeRef) (string, error)
+	RepackVolume(ctx context.Context, v VolumeRef, size uint64) (id string, err error)
 }
 
 // ManagedVolume describes a volume in the agent's API. Sizes are 0 if there is no limit, or if they aren't known.
@@ -53,4 +55,6 @@ type VolumeCopier interface {
 	Rename(ctx context.Context, r volume.RenameVolumeRequest) error
 	Export(ctx context.Context, r volume.ExportVolumeRequest, archive io.Writer) error
 	Import(ctx context.Context, t volume.Target, archive io.Reader) (volume.Imported, error)
+	Digest(ctx context.Context, r volume.DigestVolumeRequest) (string, error)
+	Repack(ctx context.Context, r volume.RepackVolumeRequest) (id string, err error)
 }

@@ -69,6 +69,8 @@ var described = map[string]string{
 	"/version":               "Returns the version.",
 	"/volumes":               "Lists the local volumes.",
 	"/volumes/delete":        "Deletes a local volume and its data. Parameters in the query: driver, name, id.",
+	"/volumes/digest":        "Returns a digest of a local volume's files. Parameters in the query: driver, name, id.",
+	"/volumes/repack":        "Replaces a local volume by a copy of another size. Parameters in the query: driver, name, id, size.",
 	"/volumes/export":        "Returns a local volume's files as a tar archive. Parameters in the query: driver, name, id, idle.",
 	"/volumes/import":        "Makes a local volume from a tar archive. Parameters in the query: driver, name, size.",
 	"/volumes/rename":        "Renames a local volume. Parameters in the query: driver, name, id, to.",

@@ -84,6 +84,28 @@ func (e *Endpoints) importVolume(w http.ResponseWriter, r *http.Request, who aut
 	return answerVolume(w, r, map[string]any{"id": made.ID, "sha256": made.Sha256}, err)
 }
 
+func (e *Endpoints) digestVolume(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	v, err := e.permitVolume(r, who, authorizer.ReadLocalVolume, "name")
+	if err != nil {
+		return err
+	}
+	digest, err := v.all.DigestVolume(r.Context(), v.ref)
+	return answerVolume(w, r, map[string]any{"digest": digest}, err)
+}
+
+func (e *Endpoints) repackVolume(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	size, err := sdk.ParseBytes(r.URL.Query().Get("size"))
+	if err != nil {
+		return endpoint.BadRequest("Invalid 'size': %.200v", err)
+	}
+	v, err := e.permitVolume(r, who, authorizer.WriteLocalVolume, "name")
+	if err != nil {
+		return err
+	}
+	id, err := v.all.RepackVolume(r.Context(), v.ref, uint64(size)) //nolint:gosec // never negative
+	return answerVolume(w, r, map[string]any{"id": id}, err)
+}
+
 func answerVolume(w http.ResponseWriter, r *http.Request, answer map[string]any, err error) error {
 	if err != nil {
 		return volumeError(err)

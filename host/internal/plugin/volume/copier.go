@@ -92,3 +92,31 @@ func (d *Driver) Import(ctx context.Context, t contract.Target, archive io.Reade
 	response, err := stream.CloseAndRecv()
 	return volumeconv.ImportedFromProto(response.GetImported()), d.plugin.Wrap(err)
 }
+
+// Digest returns the digest of a volume's files.
+func (d *Driver) Digest(ctx context.Context, r contract.DigestVolumeRequest) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client, instance := d.copier()
+	r.Instance = instance
+	stream, err := client.DigestVolume(ctx, volumeconv.DigestVolumeRequestToProto(r))
+	if err != nil {
+		return "", d.plugin.Wrap(err)
+	}
+	response, err := stream.Recv()
+	return response.GetDigest(), d.plugin.Wrap(err)
+}
+
+// Repack replaces a volume by a copy of another size, and returns the copy's ID.
+func (d *Driver) Repack(ctx context.Context, r contract.RepackVolumeRequest) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client, instance := d.copier()
+	r.Target.Instance = instance
+	stream, err := client.RepackVolume(ctx, volumeconv.RepackVolumeRequestToProto(r))
+	if err != nil {
+		return "", d.plugin.Wrap(err)
+	}
+	response, err := stream.Recv()
+	return response.GetId(), d.plugin.Wrap(err)
+}

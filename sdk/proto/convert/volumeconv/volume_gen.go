@@ -428,3 +428,37 @@ func ImportedFromProto(p *v1.Imported) volume.Imported {
 		Sha256: p.GetSha256(),
 	}
 }
+
+// DigestVolumeRequestToProto encodes a value of the type DigestVolumeRequest.
+func DigestVolumeRequestToProto(x volume.DigestVolumeRequest) *v1.DigestVolumeRequest {
+	return &v1.DigestVolumeRequest{
+		Instance: x.Instance,
+		Volume:   x.Volume,
+		Id:       x.ID,
+	}
+}
+
+// DigestVolumeRequestFromProto decodes a message. nil is an empty one.
+func DigestVolumeRequestFromProto(p *v1.DigestVolumeRequest) volume.DigestVolumeRequest {
+	return volume.DigestVolumeRequest{
+		Instance: p.GetInstance(),
+		Volume:   p.GetVolume(),
+		ID:       p.GetId(),
+	}
+}
+
+// RepackVolumeRequestToProto encodes a value of the type RepackVolumeRequest.
+func RepackVolumeRequestToProto(x volume.RepackVolumeRequest) *v1.RepackVolumeRequest {
+	return &v1.RepackVolumeRequest{
+		Target: TargetToProto(x.Target),
+		Id:     x.ID,
+	}
+}
+
+// RepackVolumeRequestFromProto decodes a message. nil is an empty one.
+func RepackVolumeRequestFromProto(p *v1.RepackVolumeRequest) volume.RepackVolumeRequest {
+	return volume.RepackVolumeRequest{
+		Target: TargetFromProto(p.GetTarget()),
+		ID:     p.GetId(),
+	}
+}

@@ -85,6 +85,25 @@ func (l *Launcher) ImportVolume(ctx context.Context, ref containerizer.VolumeRef
 	return c.Import(ctx, volume.Target{Volume: id.key(), SizeBytes: size, Principal: ref.Principal}, archive)
 }
 
+// DigestVolume implements containerizer.ManagedVolumes.
+func (l *Launcher) DigestVolume(ctx context.Context, ref containerizer.VolumeRef) (string, error) {
+	c, id, err := l.findCopier(ctx, ref)
+	if err != nil {
+		return "", err
+	}
+	return c.Digest(ctx, volume.DigestVolumeRequest{Volume: id.key(), ID: ref.ID})
+}
+
+// RepackVolume implements containerizer.ManagedVolumes.
+func (l *Launcher) RepackVolume(ctx context.Context, ref containerizer.VolumeRef, size uint64) (string, error) {
+	c, id, err := l.findCopier(ctx, ref)
+	if err != nil {
+		return "", err
+	}
+	target := volume.Target{Volume: id.key(), SizeBytes: size, Principal: ref.Principal}
+	return c.Repack(ctx, volume.RepackVolumeRequest{Target: target, ID: ref.ID})
+}
+
 func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -2081,6 +2081,216 @@ func (x *Imported) GetSha256() string {
 	return ""
 }
 
+// DigestVolumeRequest names a volume to read.
+type DigestVolumeRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Instance string                 `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	Volume   string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The ID that the volume must have; empty for any.
+	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DigestVolumeRequest) Reset() {
+	*x = DigestVolumeRequest{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DigestVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DigestVolumeRequest) ProtoMessage() {}
+
+func (x *DigestVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DigestVolumeRequest.ProtoReflect.Descriptor instead.
+func (*DigestVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *DigestVolumeRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *DigestVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *DigestVolumeRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// DigestVolumeResponse describes a volume's files.
+type DigestVolumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Equal for two volumes only if their files are, with owners, modes, times, links and attributes. It has the form
+	// FORMAT;ASPECT=VALUE;ASPECT=VALUE... Users store it, so a format's definition must never change.
+	Digest        string `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DigestVolumeResponse) Reset() {
+	*x = DigestVolumeResponse{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DigestVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DigestVolumeResponse) ProtoMessage() {}
+
+func (x *DigestVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DigestVolumeResponse.ProtoReflect.Descriptor instead.
+func (*DigestVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *DigestVolumeResponse) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+// RepackVolumeRequest names a volume and its new size.
+type RepackVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume, and its new size.
+	Target *Target `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	// The ID that the volume must have; empty for any.
+	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepackVolumeRequest) Reset() {
+	*x = RepackVolumeRequest{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepackVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepackVolumeRequest) ProtoMessage() {}
+
+func (x *RepackVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepackVolumeRequest.ProtoReflect.Descriptor instead.
+func (*RepackVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *RepackVolumeRequest) GetTarget() *Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *RepackVolumeRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// RepackVolumeResponse says that the copy has taken the volume's place.
+type RepackVolumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The copy's ID.
+	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepackVolumeResponse) Reset() {
+	*x = RepackVolumeResponse{}
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepackVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepackVolumeResponse) ProtoMessage() {}
+
+func (x *RepackVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_volume_v1_volume_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepackVolumeResponse.ProtoReflect.Descriptor instead.
+func (*RepackVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_volume_v1_volume_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *RepackVolumeResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 var File_mezzo_volume_v1_volume_proto protoreflect.FileDescriptor
 
 const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
@@ -2236,7 +2446,18 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\bimported\x18\x01 \x01(\v2\x19.mezzo.volume.v1.ImportedR\bimported\"2\n" +
 	"\bImported\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\tR\x06sha2562\xfb\x03\n" +
+	"\x06sha256\x18\x02 \x01(\tR\x06sha256\"Y\n" +
+	"\x13DigestVolumeRequest\x12\x1a\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance\x12\x16\n" +
+	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\".\n" +
+	"\x14DigestVolumeResponse\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\"V\n" +
+	"\x13RepackVolumeRequest\x12/\n" +
+	"\x06target\x18\x01 \x01(\v2\x17.mezzo.volume.v1.TargetR\x06target\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"&\n" +
+	"\x14RepackVolumeResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id2\xfb\x03\n" +
 	"\rVolumeService\x12L\n" +
 	"\aRecover\x12\x1f.mezzo.volume.v1.RecoverRequest\x1a .mezzo.volume.v1.RecoverResponse\x12F\n" +
 	"\x05Mount\x12\x1d.mezzo.volume.v1.MountRequest\x1a\x1e.mezzo.volume.v1.MountResponse\x12L\n" +
@@ -2250,12 +2471,14 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\vListVolumes\x12#.mezzo.volume.v1.ListVolumesRequest\x1a$.mezzo.volume.v1.ListVolumesResponse\x12U\n" +
 	"\n" +
 	"GrowVolume\x12\".mezzo.volume.v1.GrowVolumeRequest\x1a#.mezzo.volume.v1.GrowVolumeResponse\x12[\n" +
-	"\fDeleteVolume\x12$.mezzo.volume.v1.DeleteVolumeRequest\x1a%.mezzo.volume.v1.DeleteVolumeResponse2\x8d\x03\n" +
+	"\fDeleteVolume\x12$.mezzo.volume.v1.DeleteVolumeRequest\x1a%.mezzo.volume.v1.DeleteVolumeResponse2\xcb\x04\n" +
 	"\vCopyService\x12c\n" +
 	"\x0eSnapshotVolume\x12&.mezzo.volume.v1.SnapshotVolumeRequest\x1a'.mezzo.volume.v1.SnapshotVolumeResponse0\x01\x12[\n" +
 	"\fRenameVolume\x12$.mezzo.volume.v1.RenameVolumeRequest\x1a%.mezzo.volume.v1.RenameVolumeResponse\x12]\n" +
 	"\fExportVolume\x12$.mezzo.volume.v1.ExportVolumeRequest\x1a%.mezzo.volume.v1.ExportVolumeResponse0\x01\x12]\n" +
-	"\fImportVolume\x12$.mezzo.volume.v1.ImportVolumeRequest\x1a%.mezzo.volume.v1.ImportVolumeResponse(\x01BCZAgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1;volumev1b\x06proto3"
+	"\fImportVolume\x12$.mezzo.volume.v1.ImportVolumeRequest\x1a%.mezzo.volume.v1.ImportVolumeResponse(\x01\x12]\n" +
+	"\fDigestVolume\x12$.mezzo.volume.v1.DigestVolumeRequest\x1a%.mezzo.volume.v1.DigestVolumeResponse0\x01\x12]\n" +
+	"\fRepackVolume\x12$.mezzo.volume.v1.RepackVolumeRequest\x1a%.mezzo.volume.v1.RepackVolumeResponse0\x01BCZAgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1;volumev1b\x06proto3"
 
 var (
 	file_mezzo_volume_v1_volume_proto_rawDescOnce sync.Once
@@ -2269,7 +2492,7 @@ func file_mezzo_volume_v1_volume_proto_rawDescGZIP() []byte {
 	return file_mezzo_volume_v1_volume_proto_rawDescData
 }
 
-var file_mezzo_volume_v1_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_mezzo_volume_v1_volume_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_mezzo_volume_v1_volume_proto_goTypes = []any{
 	(*RecoverRequest)(nil),         // 0: mezzo.volume.v1.RecoverRequest
 	(*RecoverResponse)(nil),        // 1: mezzo.volume.v1.RecoverResponse
@@ -2306,61 +2529,70 @@ var file_mezzo_volume_v1_volume_proto_goTypes = []any{
 	(*Target)(nil),                 // 32: mezzo.volume.v1.Target
 	(*ImportVolumeResponse)(nil),   // 33: mezzo.volume.v1.ImportVolumeResponse
 	(*Imported)(nil),               // 34: mezzo.volume.v1.Imported
-	nil,                            // 35: mezzo.volume.v1.MountRequest.OptionsEntry
-	nil,                            // 36: mezzo.volume.v1.MountRequest.StageSecretsEntry
-	nil,                            // 37: mezzo.volume.v1.MountRequest.PublishSecretsEntry
-	nil,                            // 38: mezzo.volume.v1.Disk.MetadataEntry
-	(*durationpb.Duration)(nil),    // 39: google.protobuf.Duration
+	(*DigestVolumeRequest)(nil),    // 35: mezzo.volume.v1.DigestVolumeRequest
+	(*DigestVolumeResponse)(nil),   // 36: mezzo.volume.v1.DigestVolumeResponse
+	(*RepackVolumeRequest)(nil),    // 37: mezzo.volume.v1.RepackVolumeRequest
+	(*RepackVolumeResponse)(nil),   // 38: mezzo.volume.v1.RepackVolumeResponse
+	nil,                            // 39: mezzo.volume.v1.MountRequest.OptionsEntry
+	nil,                            // 40: mezzo.volume.v1.MountRequest.StageSecretsEntry
+	nil,                            // 41: mezzo.volume.v1.MountRequest.PublishSecretsEntry
+	nil,                            // 42: mezzo.volume.v1.Disk.MetadataEntry
+	(*durationpb.Duration)(nil),    // 43: google.protobuf.Duration
 }
 var file_mezzo_volume_v1_volume_proto_depIdxs = []int32{
-	35, // 0: mezzo.volume.v1.MountRequest.options:type_name -> mezzo.volume.v1.MountRequest.OptionsEntry
+	39, // 0: mezzo.volume.v1.MountRequest.options:type_name -> mezzo.volume.v1.MountRequest.OptionsEntry
 	3,  // 1: mezzo.volume.v1.MountRequest.capability:type_name -> mezzo.volume.v1.Capability
-	36, // 2: mezzo.volume.v1.MountRequest.stage_secrets:type_name -> mezzo.volume.v1.MountRequest.StageSecretsEntry
-	37, // 3: mezzo.volume.v1.MountRequest.publish_secrets:type_name -> mezzo.volume.v1.MountRequest.PublishSecretsEntry
+	40, // 2: mezzo.volume.v1.MountRequest.stage_secrets:type_name -> mezzo.volume.v1.MountRequest.StageSecretsEntry
+	41, // 3: mezzo.volume.v1.MountRequest.publish_secrets:type_name -> mezzo.volume.v1.MountRequest.PublishSecretsEntry
 	5,  // 4: mezzo.volume.v1.MountResponse.mounted:type_name -> mezzo.volume.v1.Mounted
 	10, // 5: mezzo.volume.v1.ListStorageResponse.storage:type_name -> mezzo.volume.v1.Storage
 	11, // 6: mezzo.volume.v1.Storage.pools:type_name -> mezzo.volume.v1.Pool
 	12, // 7: mezzo.volume.v1.Storage.disks:type_name -> mezzo.volume.v1.Disk
-	38, // 8: mezzo.volume.v1.Disk.metadata:type_name -> mezzo.volume.v1.Disk.MetadataEntry
+	42, // 8: mezzo.volume.v1.Disk.metadata:type_name -> mezzo.volume.v1.Disk.MetadataEntry
 	3,  // 9: mezzo.volume.v1.Disk.capability:type_name -> mezzo.volume.v1.Capability
 	12, // 10: mezzo.volume.v1.CreateDiskRequest.disk:type_name -> mezzo.volume.v1.Disk
 	12, // 11: mezzo.volume.v1.CreateDiskResponse.disk:type_name -> mezzo.volume.v1.Disk
 	19, // 12: mezzo.volume.v1.ListVolumesResponse.volumes:type_name -> mezzo.volume.v1.Info
 	26, // 13: mezzo.volume.v1.SnapshotVolumeResponse.snapshot:type_name -> mezzo.volume.v1.Snapshot
-	39, // 14: mezzo.volume.v1.Snapshot.paused:type_name -> google.protobuf.Duration
+	43, // 14: mezzo.volume.v1.Snapshot.paused:type_name -> google.protobuf.Duration
 	32, // 15: mezzo.volume.v1.ImportVolumeRequest.target:type_name -> mezzo.volume.v1.Target
 	34, // 16: mezzo.volume.v1.ImportVolumeResponse.imported:type_name -> mezzo.volume.v1.Imported
-	0,  // 17: mezzo.volume.v1.VolumeService.Recover:input_type -> mezzo.volume.v1.RecoverRequest
-	2,  // 18: mezzo.volume.v1.VolumeService.Mount:input_type -> mezzo.volume.v1.MountRequest
-	6,  // 19: mezzo.volume.v1.VolumeService.Unmount:input_type -> mezzo.volume.v1.UnmountRequest
-	8,  // 20: mezzo.volume.v1.VolumeService.ListStorage:input_type -> mezzo.volume.v1.ListStorageRequest
-	13, // 21: mezzo.volume.v1.VolumeService.CreateDisk:input_type -> mezzo.volume.v1.CreateDiskRequest
-	15, // 22: mezzo.volume.v1.VolumeService.DeleteDisk:input_type -> mezzo.volume.v1.DeleteDiskRequest
-	17, // 23: mezzo.volume.v1.ManagerService.ListVolumes:input_type -> mezzo.volume.v1.ListVolumesRequest
-	20, // 24: mezzo.volume.v1.ManagerService.GrowVolume:input_type -> mezzo.volume.v1.GrowVolumeRequest
-	22, // 25: mezzo.volume.v1.ManagerService.DeleteVolume:input_type -> mezzo.volume.v1.DeleteVolumeRequest
-	24, // 26: mezzo.volume.v1.CopyService.SnapshotVolume:input_type -> mezzo.volume.v1.SnapshotVolumeRequest
-	27, // 27: mezzo.volume.v1.CopyService.RenameVolume:input_type -> mezzo.volume.v1.RenameVolumeRequest
-	29, // 28: mezzo.volume.v1.CopyService.ExportVolume:input_type -> mezzo.volume.v1.ExportVolumeRequest
-	31, // 29: mezzo.volume.v1.CopyService.ImportVolume:input_type -> mezzo.volume.v1.ImportVolumeRequest
-	1,  // 30: mezzo.volume.v1.VolumeService.Recover:output_type -> mezzo.volume.v1.RecoverResponse
-	4,  // 31: mezzo.volume.v1.VolumeService.Mount:output_type -> mezzo.volume.v1.MountResponse
-	7,  // 32: mezzo.volume.v1.VolumeService.Unmount:output_type -> mezzo.volume.v1.UnmountResponse
-	9,  // 33: mezzo.volume.v1.VolumeService.ListStorage:output_type -> mezzo.volume.v1.ListStorageResponse
-	14, // 34: mezzo.volume.v1.VolumeService.CreateDisk:output_type -> mezzo.volume.v1.CreateDiskResponse
-	16, // 35: mezzo.volume.v1.VolumeService.DeleteDisk:output_type -> mezzo.volume.v1.DeleteDiskResponse
-	18, // 36: mezzo.volume.v1.ManagerService.ListVolumes:output_type -> mezzo.volume.v1.ListVolumesResponse
-	21, // 37: mezzo.volume.v1.ManagerService.GrowVolume:output_type -> mezzo.volume.v1.GrowVolumeResponse
-	23, // 38: mezzo.volume.v1.ManagerService.DeleteVolume:output_type -> mezzo.volume.v1.DeleteVolumeResponse
-	25, // 39: mezzo.volume.v1.CopyService.SnapshotVolume:output_type -> mezzo.volume.v1.SnapshotVolumeResponse
-	28, // 40: mezzo.volume.v1.CopyService.RenameVolume:output_type -> mezzo.volume.v1.RenameVolumeResponse
-	30, // 41: mezzo.volume.v1.CopyService.ExportVolume:output_type -> mezzo.volume.v1.ExportVolumeResponse
-	33, // 42: mezzo.volume.v1.CopyService.ImportVolume:output_type -> mezzo.volume.v1.ImportVolumeResponse
-	30, // [30:43] is the sub-list for method output_type
-	17, // [17:30] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	32, // 17: mezzo.volume.v1.RepackVolumeRequest.target:type_name -> mezzo.volume.v1.Target
+	0,  // 18: mezzo.volume.v1.VolumeService.Recover:input_type -> mezzo.volume.v1.RecoverRequest
+	2,  // 19: mezzo.volume.v1.VolumeService.Mount:input_type -> mezzo.volume.v1.MountRequest
+	6,  // 20: mezzo.volume.v1.VolumeService.Unmount:input_type -> mezzo.volume.v1.UnmountRequest
+	8,  // 21: mezzo.volume.v1.VolumeService.ListStorage:input_type -> mezzo.volume.v1.ListStorageRequest
+	13, // 22: mezzo.volume.v1.VolumeService.CreateDisk:input_type -> mezzo.volume.v1.CreateDiskRequest
+	15, // 23: mezzo.volume.v1.VolumeService.DeleteDisk:input_type -> mezzo.volume.v1.DeleteDiskRequest
+	17, // 24: mezzo.volume.v1.ManagerService.ListVolumes:input_type -> mezzo.volume.v1.ListVolumesRequest
+	20, // 25: mezzo.volume.v1.ManagerService.GrowVolume:input_type -> mezzo.volume.v1.GrowVolumeRequest
+	22, // 26: mezzo.volume.v1.ManagerService.DeleteVolume:input_type -> mezzo.volume.v1.DeleteVolumeRequest
+	24, // 27: mezzo.volume.v1.CopyService.SnapshotVolume:input_type -> mezzo.volume.v1.SnapshotVolumeRequest
+	27, // 28: mezzo.volume.v1.CopyService.RenameVolume:input_type -> mezzo.volume.v1.RenameVolumeRequest
+	29, // 29: mezzo.volume.v1.CopyService.ExportVolume:input_type -> mezzo.volume.v1.ExportVolumeRequest
+	31, // 30: mezzo.volume.v1.CopyService.ImportVolume:input_type -> mezzo.volume.v1.ImportVolumeRequest
+	35, // 31: mezzo.volume.v1.CopyService.DigestVolume:input_type -> mezzo.volume.v1.DigestVolumeRequest
+	37, // 32: mezzo.volume.v1.CopyService.RepackVolume:input_type -> mezzo.volume.v1.RepackVolumeRequest
+	1,  // 33: mezzo.volume.v1.VolumeService.Recover:output_type -> mezzo.volume.v1.RecoverResponse
+	4,  // 34: mezzo.volume.v1.VolumeService.Mount:output_type -> mezzo.volume.v1.MountResponse
+	7,  // 35: mezzo.volume.v1.VolumeService.Unmount:output_type -> mezzo.volume.v1.UnmountResponse
+	9,  // 36: mezzo.volume.v1.VolumeService.ListStorage:output_type -> mezzo.volume.v1.ListStorageResponse
+	14, // 37: mezzo.volume.v1.VolumeService.CreateDisk:output_type -> mezzo.volume.v1.CreateDiskResponse
+	16, // 38: mezzo.volume.v1.VolumeService.DeleteDisk:output_type -> mezzo.volume.v1.DeleteDiskResponse
+	18, // 39: mezzo.volume.v1.ManagerService.ListVolumes:output_type -> mezzo.volume.v1.ListVolumesResponse
+	21, // 40: mezzo.volume.v1.ManagerService.GrowVolume:output_type -> mezzo.volume.v1.GrowVolumeResponse
+	23, // 41: mezzo.volume.v1.ManagerService.DeleteVolume:output_type -> mezzo.volume.v1.DeleteVolumeResponse
+	25, // 42: mezzo.volume.v1.CopyService.SnapshotVolume:output_type -> mezzo.volume.v1.SnapshotVolumeResponse
+	28, // 43: mezzo.volume.v1.CopyService.RenameVolume:output_type -> mezzo.volume.v1.RenameVolumeResponse
+	30, // 44: mezzo.volume.v1.CopyService.ExportVolume:output_type -> mezzo.volume.v1.ExportVolumeResponse
+	33, // 45: mezzo.volume.v1.CopyService.ImportVolume:output_type -> mezzo.volume.v1.ImportVolumeResponse
+	36, // 46: mezzo.volume.v1.CopyService.DigestVolume:output_type -> mezzo.volume.v1.DigestVolumeResponse
+	38, // 47: mezzo.volume.v1.CopyService.RepackVolume:output_type -> mezzo.volume.v1.RepackVolumeResponse
+	33, // [33:48] is the sub-list for method output_type
+	18, // [18:33] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_volume_v1_volume_proto_init() }
@@ -2374,7 +2606,7 @@ func file_mezzo_volume_v1_volume_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_volume_v1_volume_proto_rawDesc), len(file_mezzo_volume_v1_volume_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

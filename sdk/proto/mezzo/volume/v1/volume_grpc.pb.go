@@ -542,6 +542,8 @@ const (
 	CopyService_RenameVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/RenameVolume"
 	CopyService_ExportVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/ExportVolume"
 	CopyService_ImportVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/ImportVolume"
+	CopyService_DigestVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/DigestVolume"
+	CopyService_RepackVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/RepackVolume"
 )
 
 // CopyServiceClient is the client API for CopyService service.
@@ -564,6 +566,11 @@ type CopyServiceClient interface {
 	ExportVolume(ctx context.Context, in *ExportVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportVolumeResponse], error)
 	// ImportVolume makes a new volume from a tar archive, which may be compressed with gzip. Any tenant can have written it.
 	ImportVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportVolumeRequest, ImportVolumeResponse], error)
+	// DigestVolume reads a volume's files, and then sends one response with their digest.
+	DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error)
+	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
+	// has a new ID. If the call fails, the volume stays as it was.
+	RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error)
 }
 
 type copyServiceClient struct {
@@ -635,6 +642,44 @@ func (c *copyServiceClient) ImportVolume(ctx context.Context, opts ...grpc.CallO
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CopyService_ImportVolumeClient = grpc.ClientStreamingClient[ImportVolumeRequest, ImportVolumeResponse]
 
+func (c *copyServiceClient) DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &CopyService_ServiceDesc.Streams[3], CopyService_DigestVolume_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DigestVolumeRequest, DigestVolumeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CopyService_DigestVolumeClient = grpc.ServerStreamingClient[DigestVolumeResponse]
+
+func (c *copyServiceClient) RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &CopyService_ServiceDesc.Streams[4], CopyService_RepackVolume_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RepackVolumeRequest, RepackVolumeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CopyService_RepackVolumeClient = grpc.ServerStreamingClient[RepackVolumeResponse]
+
 // CopyServiceServer is the server API for CopyService service.
 // All implementations must embed UnimplementedCopyServiceServer
 // for forward compatibility.
@@ -655,6 +700,11 @@ type CopyServiceServer interface {
 	ExportVolume(*ExportVolumeRequest, grpc.ServerStreamingServer[ExportVolumeResponse]) error
 	// ImportVolume makes a new volume from a tar archive, which may be compressed with gzip. Any tenant can have written it.
 	ImportVolume(grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]) error
+	// DigestVolume reads a volume's files, and then sends one response with their digest.
+	DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error
+	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
+	// has a new ID. If the call fails, the volume stays as it was.
+	RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error
 	mustEmbedUnimplementedCopyServiceServer()
 }
 
@@ -676,6 +726,12 @@ func (UnimplementedCopyServiceServer) ExportVolume(*ExportVolumeRequest, grpc.Se
 }
 func (UnimplementedCopyServiceServer) ImportVolume(grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]) error {
 	return status.Error(codes.Unimplemented, "method ImportVolume not implemented")
+}
+func (UnimplementedCopyServiceServer) DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error {
+	return status.Error(codes.Unimplemented, "method DigestVolume not implemented")
+}
+func (UnimplementedCopyServiceServer) RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error {
+	return status.Error(codes.Unimplemented, "method RepackVolume not implemented")
 }
 func (UnimplementedCopyServiceServer) mustEmbedUnimplementedCopyServiceServer() {}
 func (UnimplementedCopyServiceServer) testEmbeddedByValue()                     {}
@@ -745,6 +801,28 @@ func _CopyService_ImportVolume_Handler(srv interface{}, stream grpc.ServerStream
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CopyService_ImportVolumeServer = grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]
 
+func _CopyService_DigestVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DigestVolumeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(CopyServiceServer).DigestVolume(m, &grpc.GenericServerStream[DigestVolumeRequest, DigestVolumeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CopyService_DigestVolumeServer = grpc.ServerStreamingServer[DigestVolumeResponse]
+
+func _CopyService_RepackVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(RepackVolumeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(CopyServiceServer).RepackVolume(m, &grpc.GenericServerStream[RepackVolumeRequest, RepackVolumeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type CopyService_RepackVolumeServer = grpc.ServerStreamingServer[RepackVolumeResponse]
+
 // CopyService_ServiceDesc is the grpc.ServiceDesc for CopyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -772,6 +850,16 @@ var CopyService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "ImportVolume",
 			Handler:       _CopyService_ImportVolume_Handler,
 			ClientStreams: true,
+		},
+		{
+			StreamName:    "DigestVolume",
+			Handler:       _CopyService_DigestVolume_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "RepackVolume",
+			Handler:       _CopyService_RepackVolume_Handler,
+			ServerStreams: true,
 		},
 	},
 	Metadata: "mezzo/volume/v1/volume.proto",

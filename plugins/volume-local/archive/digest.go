@@ -1,0 +1,101 @@
+//go:build linux
+
+package archive
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// aspects names the parts of a digest, in their order.
+var aspects = [...]string{"names", "contents", "links", "owners", "modes", "times", "attributes"}
+
+// Digest describes a tree in a short text: v1;files=COUNT;bytes=COUNT;names=HASH;contents=HASH, and so on for each aspect.
+// Backups store it, so this definition of v1 must never change:
+//
+// The entries come in the order of walk, with the paths "./", "./folder/" and "./folder/file". "files" counts them, and "bytes"
+// adds up the lengths of the regular files, each inode once. A HASH is the first half of a SHA-256 hash, in hexadecimal, of the
+// fields that the function facets lists for each entry. The first field of "names" is the path. A field is encoded as a
+// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. An inode's further names have only two aspects.
+func Digest(ctx context.Context, top *os.File) (string, error) {
+	var hashes [len(aspects)]hash.Hash
+	for n := range hashes {
+		hashes[n] = sha256.New()
+	}
+	var files, bytes uint64
+	buffer := make([]byte, bufferSize)
+	err := walk(ctx, top, func(e entry) error {
+		files++
+		bytes += uint64(e.Size) //nolint:gosec // never negative
+		contents, err := hashContents(ctx, e, buffer)
+		writeFields(hashes[0], e.Name)
+		for n, fields := range facets(e.Header, contents) {
+			writeFields(hashes[n], fields...)
+		}
+		return err
+	})
+	parts := []string{fmt.Sprintf("v1;files=%d;bytes=%d", files, bytes)}
+	for n, h := range hashes {
+		parts = append(parts, fmt.Sprintf("%s=%x", aspects[n], h.Sum(nil)[:sha256.Size/2]))
+	}
+	return strings.Join(parts, ";"), err
+}
+
+// facets returns an entry's fields for each of the aspects.
+func facets(h *tar.Header, contents []byte) [len(aspects)][]any {
+	kind := string(h.Typeflag) // as in tar: 0 for a file, 1 for a further name, 2 for a symbolic link, 5 for a folder, 6 for a FIFO
+	if h.Typeflag == tar.TypeLink {
+		return [len(aspects)][]any{0: {kind}, 2: {h.Linkname}}
+	}
+	attributes := attributesIn(h.PAXRecords)
+	attributeFields := []any{len(attributes)}
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		attributeFields = append(attributeFields, name, attributes[name])
+	}
+	return [...][]any{
+		{kind},
+		{h.Size, string(contents)},
+		{h.Linkname},
+		{h.Uid, h.Gid},
+		{h.Mode},
+		{h.ModTime.Unix(), h.ModTime.Nanosecond()},
+		attributeFields,
+	}
+}
+
+func writeFields(to hash.Hash, fields ...any) {
+	for _, field := range fields {
+		text := fmt.Sprint(field)
+		_, _ = fmt.Fprintf(to, "%d:%s,", len(text), text) // a hash never fails
+	}
+}
+
+// hashContents returns the SHA-256 hash of an entry's blocks that aren't all zeros. Each block follows its offset, which has
+// eight bytes with the highest first. The last block ends with the file. Only regular files have blocks.
+func hashContents(ctx context.Context, e entry, buffer []byte) ([]byte, error) {
+	h := sha256.New()
+	err := readData(ctx, e.file, e.Size, buffer, hashBlocks(h))
+	return h.Sum(nil), err
+}
+
+// hashBlocks returns a dataFunc for data that begins at the start of a block.
+func hashBlocks(h hash.Hash) dataFunc {
+	return func(offset int64, data []byte) error {
+		for part := range slices.Chunk(data, block) {
+			if !isZeros(part) {
+				h.Write(binary.BigEndian.AppendUint64(nil, uint64(offset))) //nolint:gosec // never negative
+				h.Write(part)
+			}
+			offset += block
+		}
+		return nil
+	}
+}
