@@ -10,12 +10,13 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	"github.com/mezzo-cluster/mezzo/internal/sys/diskguard"
 )
 
 const (
 	defaultMaxUploadMiB = 100
 	// defaultUploadsPerTeam is how many maximum-size uploads fit in a team's default quota. It's more than the number of
-	// versions that a job keeps, so that one job can't use up the quota.
+	// versions that a job keeps, so that one job can roll back to all of them.
 	defaultUploadsPerTeam = 40
 	defaultTeamImagesMiB  = 20 << 10
 )
@@ -44,6 +45,7 @@ func (c *Config) openUploads(s *store.Store, trust *tls.Config, log *slog.Logger
 		ImageQuota: cmp.Or(c.TeamImagesMiB, defaultTeamImagesMiB) << 20,
 		Used:       upload.UsedIn(s),
 		History:    upload.HistoryIn(s),
+		Disk:       func() (free, margin int64) { return diskguard.Space(c.DataDir) },
 	}
 	if err := folder.Recover(); err != nil {
 		log.Warn("cannot check all uploads", "error", err)

@@ -112,16 +112,6 @@ func (s *State) neededVersions(j *Job) []*Version {
 	})
 }
 
-// ImageHistory returns the manifest digests of all stored versions, oldest version first. It may contain duplicates.
-func (s *State) ImageHistory() []string {
-	var versions []*Version
-	for _, j := range s.Jobs() {
-		versions = append(versions, j.Versions...)
-	}
-	slices.SortStableFunc(versions, func(a, b *Version) int { return a.Time.Compare(b.Time) })
-	return imageDigests(versions)
-}
-
 func imageDigests(versions []*Version) (digests []string) {
 	for _, v := range versions {
 		for _, name := range v.Spec.Task.ClusterImages() {

@@ -107,10 +107,8 @@ func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 func (s *State) UsedUploads() map[string]bool {
 	used := map[string]bool{}
 	for _, j := range s.Jobs() {
-		for _, v := range j.Versions {
-			for _, u := range v.Spec.Task.AllUploads() {
-				used[u.Digest] = true
-			}
+		for _, digest := range uploadDigests(j.Versions) {
+			used[digest] = true
 		}
 	}
 	return used

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -64,14 +65,15 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	return nil
 }
 
-// checkRollbackImages refuses a rollback to a version whose image has been deleted, before the rollback can stop any instances.
+// checkRollbackImages refuses a rollback to a version whose image or upload has been dropped, before it can stop any instances.
 func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
 	j := t.State().Job(name)
 	if j == nil || r.Target(j) == nil {
 		return nil // the core reports the missing version
 	}
 	earlier := r.Target(j)
-	if err := checkImages(ctx, t, []job.Spec{earlier.Spec}); err != nil {
+	jobs := []job.Spec{earlier.Spec}
+	if err := cmp.Or(checkImages(ctx, t, jobs), t.checkUploads(ctx, jobs)); err != nil {
 		return fmt.Errorf("roll back to version %d: %w", earlier.Number, err)
 	}
 	return nil
@@ -95,5 +97,8 @@ func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) {
 		return c.Submit(job.Submission{Notes: map[string]string{image.TagNote(): image.Digest}})
 	})
+	if err == nil && image.Digest == "" {
+		t.Uploads.Release(t.Name, state.Notes[image.TagNote()])
+	}
 	return err
 }

@@ -25,13 +25,13 @@ func (t *Team) makeUploadKey(commit store.Commit) {
 	}
 }
 
-// checkUploads makes sure that a majority of the schedulers has the jobs' uploads. It skips uploads that stored versions already use.
+// checkUploads makes sure that a majority of the schedulers has the jobs' uploads. It skips uploads that are already in use.
 func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 	var checked map[string]bool
 	for n := range jobs {
 		for _, u := range jobs[n].Task.AllUploads() {
 			if checked == nil {
-				checked = t.State().UsedUploads()
+				checked = t.State().NeededUploads()
 			}
 			if checked[u.Digest] {
 				continue
@@ -42,8 +42,8 @@ func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 				err = t.Uploads.Spread(ctx, t.Name, u.Digest)
 			}
 			if errors.Is(err, uploaduri.ErrMissing) {
-				return fmt.Errorf("%w %.130q: the scheduler doesn't have upload %.200q; leave out its digest, and send it with `mezzo job run FILE`",
-					job.ErrInvalid, jobs[n].Name, u.Source)
+				return fmt.Errorf("%w %.130q: the scheduler doesn't have upload %.200q (old versions lose their uploads when the team "+
+					"needs the room); leave out its digest, and send it with `mezzo job run FILE`", job.ErrInvalid, jobs[n].Name, u.Source)
 			} else if err != nil {
 				return err
 			}

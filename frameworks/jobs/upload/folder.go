@@ -18,7 +18,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,7 +29,7 @@ import (
 )
 
 const (
-	// grace is how long an unused upload is kept after it was last sent or requested. A team that is out of quota gets only shortGrace.
+	// grace is how long an unused upload is kept after it was last sent or requested. A team that is out of room gets only shortGrace.
 	grace      = time.Hour
 	shortGrace = time.Minute
 	// minCharge is the least quota that an upload uses, however small it is. That way, the quota also limits the number of files.
@@ -48,11 +47,13 @@ type Folder struct {
 	MaxSize, Quota int64
 	// ImageQuota limits the total size of a team's images.
 	ImageQuota int64
-	// Used returns the digests of the uploads that a team's stored jobs use. When it's called with ImagesOf(team),
+	// Used returns the digests of the uploads that a team must keep. When it's called with ImagesOf(team),
 	// it returns the digests of the image manifests to keep instead.
 	Used func(team string) map[string]bool
-	// History returns the digests of a team's old image manifests, oldest first. Those images are kept while the quota allows.
-	History func(team string) []string
+	// History returns the uploads or manifests of a team's stored versions, oldest first. They're kept while there is room.
+	History func(team string) []job.Former
+	// Disk returns how many bytes are free on Dir's disk, and how many other programs need. If it's nil, only the quotas apply.
+	Disk func() (free, margin int64)
 
 	accounts sync.Map // *account, by the team's name
 	// manifests caches the manifests read since the last sweep, by path.
@@ -164,7 +165,7 @@ func (f *Folder) Put(team, digest string, size int64, content io.Reader) error {
 		return err
 	}
 	defer release()
-	temp, err := f.writeTemp(team, digest, size, content)
+	temp, err := f.writeTemp(team, digest, size, &diskReader{Reader: content, folder: f, team: team, size: size, remaining: size})
 	if err != nil {
 		return err
 	}
@@ -223,20 +224,21 @@ func (f *Folder) Check(team, digest string, size int64) error {
 			".gitignore, or ask an operator to raise the scheduler's max_upload_mib", MiB(size), MiB(f.MaxSize)))
 	}
 	release, err := f.reserve(team, digest, size)
-	if err == nil {
-		release()
+	if err != nil {
+		return err
 	}
-	return err
+	release()
+	return f.ensureDisk(team, size, size)
 }
 
-// reserve sets aside quota for an upload. An upload that a stored job uses may exceed the quota, because peers already accepted it.
+// reserve sets aside quota for an upload. An upload that the team must keep may exceed the quota, because peers already accepted it.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()
-	used, err := f.withBlobs(team, f.Used(team))
-	taken := f.deleteUnused(team, used, time.Time{})
-	if taken+a.arriving+charge > quota && err == nil {
-		taken = f.makeRoom(team, used, quota-a.arriving-charge)
+	used, _ := f.withBlobs(team, f.Used(team)) // if it's incomplete, the quota applies to more
+	taken := f.taken(team)
+	if over := taken + a.arriving + charge - quota; over > 0 {
+		taken -= drop(f.spareFiles(team), over, minCharge)
 	}
 	if taken+a.arriving+charge > quota && (!used[digest] || a.arriving > quota) {
 		return nil, noRoom(team, taken+a.arriving, quota, size)
@@ -248,24 +250,6 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 	}, nil
 }
 
-// makeRoom deletes a team's unused uploads. If more than target bytes remain, it also deletes old images, oldest first,
-// until the target is met. It returns the number of bytes that remain.
-func (f *Folder) makeRoom(team string, used map[string]bool, target int64) (taken int64) {
-	before := time.Now().Add(-shortGrace)
-	kept, spare, _ := f.withHistory(team, used) // an old image whose manifest can't be read counts as unused
-	taken = f.deleteUnused(team, kept, before)
-	for _, digest := range slices.Backward(spare) {
-		if taken <= target {
-			break
-		}
-		path := f.path(team, digest)
-		if info, err := os.Stat(path); err == nil && info.ModTime().Before(before) && os.Remove(path) == nil {
-			taken -= max(info.Size(), minCharge)
-		}
-	}
-	return taken
-}
-
 func (f *Folder) quota(team string) int64 {
 	if isImages(team) {
 		return f.ImageQuota
@@ -275,19 +259,19 @@ func (f *Folder) quota(team string) int64 {
 
 func noRoom(name string, taken, quota, size int64) error {
 	team, isImages := strings.CutSuffix(name, imagesSuffix)
-	kind, remove := "uploads", "old jobs with `mezzo job stop --purge`"
+	kind, remove := "uploads", "old jobs with `mezzo job stop --purge` and wait a minute,"
 	if isImages {
-		kind, remove = "images", remove+" or tags with `mezzo image remove`,"
+		kind, remove = "images", "tags with `mezzo image remove`, or "+remove
 	}
 	return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the %s of team %s take %s of %s, so %s more don't fit; "+
-		"remove %s and wait a minute, or ask an operator to raise the scheduler's team_%[1]s_mib",
+		"remove %s or ask an operator to raise the scheduler's team_%[1]s_mib",
 		kind, team, MiB(taken), MiB(quota), MiB(size), remove))
 }
 
 // Limits returns a team's upload limits and current usage.
 func (f *Folder) Limits(team string) job.UploadLimits {
 	defer f.lock(team).Unlock()
-	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.quota(team), Used: f.deleteUnused(team, nil, time.Time{})}
+	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.quota(team), Used: f.taken(team)}
 }
 
 // Sweep deletes the uploads that no stored job version uses, once their grace period is over.

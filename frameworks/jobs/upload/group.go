@@ -58,10 +58,16 @@ type Group struct {
 // Run keeps track of the other schedulers' addresses, and deletes unused uploads, until ctx ends.
 func (g *Group) Run(ctx context.Context) error {
 	var swept time.Time
+	var tags map[string]map[string]string
 	for {
 		g.survey(ctx)
 		// Sweep only when caught up with a leader, because a stale state could make a used upload look unused.
-		if leader, _ := g.Store.Leader(); leader != "" && g.Store.CaughtUp() && time.Since(swept) >= sweepInterval {
+		leader, _ := g.Store.Leader()
+		current := leader != "" && g.Store.CaughtUp()
+		if current {
+			tags = g.releaseUntagged(tags)
+		}
+		if current && time.Since(swept) >= sweepInterval {
 			swept = time.Now()
 			g.Sweep(swept)
 			g.verified.Clear()

@@ -40,15 +40,19 @@ func UsedIn(s *store.Store) func(string) map[string]bool {
 		if isImages {
 			return state.UsedImages()
 		}
-		return state.UsedUploads()
+		return state.NeededUploads()
 	}
 }
 
 // HistoryIn returns a function for Folder.History that reads from s.
-func HistoryIn(s *store.Store) func(string) []string {
-	return func(name string) []string {
-		state, _ := s.State(strings.TrimSuffix(name, imagesSuffix))
-		return state.ImageHistory()
+func HistoryIn(s *store.Store) func(string) []job.Former {
+	return func(name string) []job.Former {
+		team, isImages := strings.CutSuffix(name, imagesSuffix)
+		state, _ := s.State(team)
+		if isImages {
+			return state.FormerImages()
+		}
+		return state.FormerUploads()
 	}
 }
 
@@ -135,19 +139,19 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
-// withHistory takes a set of digests from withBlobs, and adds the digests of the team's older images. It returns the
-// new set, and a list of the added digests, newest image first.
-func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
-	if !isImages(team) || f.History == nil {
+// withHistory takes a set of digests from withBlobs, and adds the digests of the team's older versions. It returns the
+// new set, and a list of what it has added, newest version first.
+func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []job.Former, errs error) {
+	if f.History == nil {
 		return used, nil, nil
 	}
 	kept = maps.Clone(used)
-	for _, digest := range slices.Backward(f.History(team)) {
-		parts, err := f.withBlobs(team, map[string]bool{digest: true})
+	for _, former := range slices.Backward(f.History(team)) {
+		parts, err := f.withBlobs(team, map[string]bool{former.Digest: true})
 		errs = errors.Join(errs, err)
 		for _, part := range slices.Sorted(maps.Keys(parts)) {
 			if !kept[part] {
-				kept[part], spare = true, append(spare, part)
+				kept[part], spare = true, append(spare, job.Former{Digest: part, Replaced: former.Replaced})
 			}
 		}
 	}

@@ -330,7 +330,7 @@ func TestImagesHaveTheirOwnQuota(t *testing.T) {
 		must(t, err)
 	}
 	digest, err := put(f, ImagesOf("ml"), "d")
-	fails(t, err, "the images of team ml take 1.2 MiB of 1.2 MiB, so 0.4 MiB more don't fit; remove old jobs")
+	fails(t, err, "the images of team ml take 1.2 MiB of 1.2 MiB, so 0.4 MiB more don't fit; remove tags")
 	fails(t, f.Check(ImagesOf("shop"), digest, 1<<63-1), "team_images_mib")
 	must(t, f.Check(ImagesOf("shop"), digest, 2*sampleSize)) // a layer may be larger than the limit for uploads
 	must(t, f.Check("ml", digest, sampleSize))

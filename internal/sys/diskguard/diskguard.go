@@ -19,6 +19,19 @@ var errFull = errors.New("the machine's disk is nearly full, and this download h
 
 type amount struct{ bytes, files uint64 }
 
+func marginOf(all amount) uint64 { return min(all.bytes/100*9, enough) }
+
+// Space returns how many bytes are free on a folder's disk, and how many should stay free. Both are zero if they're unknown.
+func Space(path string) (free, margin int64) {
+	folder, err := os.Open(path)
+	if err != nil {
+		return 0, 0
+	}
+	defer folder.Close()
+	all, left := measure(folder)
+	return int64(left.bytes), int64(marginOf(all)) //nolint:gosec // no disk has that much
+}
+
 // Guard counts what one download writes. It's safe for concurrent use, and a nil Guard allows everything.
 type Guard struct {
 	folder *os.File
@@ -44,7 +57,7 @@ func (g *Guard) Take(bytes, files int) error {
 		return nil
 	}
 	all, free := measure(g.folder)
-	if free.bytes < min(all.bytes/100*9, enough, g.taken.bytes) || free.files < min(all.files*7/100, g.taken.files) {
+	if free.bytes < min(marginOf(all), g.taken.bytes) || free.files < min(all.files*7/100, g.taken.files) {
 		return errFull
 	}
 	g.looked = g.taken
