@@ -14,7 +14,7 @@ const sharedLocalVolume = `volume "d" { name = "d"; shared = true }`
 func TestAnchoredInstanceMakesRoom(t *testing.T) {
 	for name, c := range map[string]struct{ task, more string }{
 		"port":    {sharedLocalVolume + `port "a" { static = 80 } health {}`, ""},
-		"memory":  {`volume "d" { name = "d"; read_only = true } mem = 60000;`, ""},
+		"memory":  {`volume "d" { name = "d"; read_only = true } mem = 60000;`, `constraint "rack" { group_by = 3 }`},
 		"max_per": {sharedLocalVolume, `constraint "hostname" { max_per = 1 }`},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -24,7 +24,7 @@ type LocalVolume struct {
 	Listed bool `json:"listed,omitempty"`
 	// Written is set if one of the team's jobs has written to the volume. Otherwise, the data belongs to someone else.
 	Written bool `json:"written,omitempty"`
-	// Drained is set on an anonymous volume if its agent was last seen drained or deactivated, and so is expected to return.
+	// Drained was set by release 0.3.0 on an anonymous volume whose agent was drained. Nothing reads it.
 	Drained bool `json:"drained,omitempty"`
 	// Unexpected is set if the scheduler found this copy while the jobs were using a volume of the same name on another
 	// machine. That can happen after the scheduler's store is restored. A user must decide which copy is the right one.
@@ -190,6 +190,7 @@ func (s *State) VolumeNotes(j *Job, now time.Time) (notes []string) {
 		}
 		slices.Sort(notes)
 	}
+	notes = append(notes, s.namesakeNotes(j.Spec())...)
 	if j.Emptied != "" {
 		notes = append(notes, j.Emptied)
 	}

@@ -18,6 +18,10 @@ type Claim struct {
 	job string
 	// alone is set if only one new instance at a time may write to the volume. If reserve is set too, each index needs its own copy.
 	alone, reserve bool
+	// single is set if all of the job's instances must use the same local volume. split, if not empty, says why the job
+	// can't tell which volume that is.
+	single bool
+	split  string
 	// blockers maps each machine to an instance that writes to the volume there. The zero machine stands for all machines.
 	blockers map[fleet.Machine]*job.Instance
 	// holders maps each machine to another service that holds the volume there. The zero machine stands for all machines.
@@ -32,7 +36,7 @@ type Claim struct {
 	// homes maps each index to its machine. owners is the reverse map.
 	homes  map[int]fleet.Machine
 	owners map[fleet.Machine]int
-	// Found maps a machine to another job that has a local volume with this name there. New indexes go to these machines.
+	// Found maps a machine to a job that has a local volume with this name there. New indexes go to these machines.
 	Found map[fleet.Machine]string
 	// Planned is set if the volume doesn't exist yet. Found then holds the machines that a plan has chosen for it.
 	Planned bool
@@ -67,6 +71,7 @@ func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool)
 		cl.reserve, all = cl.alone && s.Type == job.Service, append(all, cl)
 		if volume.Local() && s.Type != job.System {
 			vs.findHomes(cl, s)
+			vs.keepSingle(cl, s)
 		}
 		if volume.Local() {
 			vs.findHindrances(cl, vacated)
@@ -131,8 +136,11 @@ func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 
 // Remedies returns advice on how a job can continue after losing its volume on a machine.
 func Remedies(volume, name, host string) string {
-	return fmt.Sprintf("to get its backup, run: mezzo job volume restore %.100s; to give up the data and start with an EMPTY volume, run: mezzo job abandon %s %.200s",
-		volume, name, host)
+	abandon := fmt.Sprintf("to give up the data and start with an EMPTY volume, run: mezzo job abandon %s %.200s", name, host)
+	if _, index := job.SplitVolumeName(volume); index >= 0 { // an anonymous volume has no backups
+		return abandon
+	}
+	return fmt.Sprintf("to get its backup, run: mezzo job volume restore %.100s; %s", volume, abandon)
 }
 
 // Trust drops the checks that make a launch wait for the agents' volume lists.
@@ -155,7 +163,7 @@ func (cl *Claim) placeOf(index int, m fleet.Machine) place {
 // Blocks reports whether an index must wait before it can use the volume on a machine.
 func (cl *Claim) Blocks(index int, m fleet.Machine) bool {
 	at := cl.placeOf(index, m)
-	return cl.Blocker(m) != nil || cl.busy[index] != nil || cl.holder(m) != "" || cl.hindrances[at] != "" || cl.unchecked[at] != "" || cl.survey != ""
+	return cl.Blocker(m) != nil || cl.busy[index] != nil || cmp.Or(cl.holder(m), cl.hindrances[at], cl.unchecked[at], cl.survey, cl.split) != ""
 }
 
 // Explain says why Blocks is true.
@@ -169,7 +177,7 @@ func (cl *Claim) Explain(index int, m fleet.Machine) string {
 	case writer != nil && (cl.hindrances[at] == "" || job.OutOfTouch(writer)):
 		return cl.InUse(writer)
 	}
-	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at])
+	return cmp.Or(cl.hindrances[at], cl.survey, cl.unchecked[at], cl.split)
 }
 
 // isPredecessor reports whether writer is this job's live instance with the given index. It's false unless each index has its own machine.
@@ -269,6 +277,9 @@ func (cl *Claim) Take(i *job.Instance, m fleet.Machine) {
 	}
 	if cl.reserve {
 		delete(cl.Found, m)
+	}
+	if cl.single && cl.Found[m] == "" {
+		cl.Found[m] = cl.job
 	}
 }
 

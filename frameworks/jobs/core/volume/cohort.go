@@ -96,7 +96,11 @@ func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 
 // together returns how many of a job's instances are certain to run on the same agent.
 func together(s *job.Spec) int {
-	if slices.ContainsFunc(s.Constraints, func(c job.Constraint) bool { return c.Same && c.Attribute == "hostname" }) {
+	shares := s.Task.HasVolume(func(v job.Volume) bool { return v.Local() && !s.HasSeparate(v) })
+	if shares && s.Type == job.Batch {
+		return s.AtOnce()
+	}
+	if shares || slices.ContainsFunc(s.Constraints, func(c job.Constraint) bool { return c.Same && c.Attribute == "hostname" }) {
 		return *s.Count
 	}
 	return min(*s.Count, 1)
