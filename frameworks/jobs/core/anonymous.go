@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -74,7 +73,7 @@ func inheritVolumes(s, stored *job.Spec) {
 	for _, old := range stored.Task.Volumes {
 		n := slices.IndexFunc(s.Task.Volumes, func(v job.Volume) bool { return path.Clean(v.Path) == path.Clean(old.Path) })
 		switch {
-		case n < 0 && old.Anonymous && s.KeepImageVolumes && isForImage(stored, old) && !s.Task.Mounts(old.Path) && len(s.Task.Volumes) < job.MaxVolumes:
+		case n < 0 && old.Anonymous && canInherit(s, old):
 			s.Task.Volumes = append(s.Task.Volumes, old)
 		case n >= 0 && old.Anonymous && old.Name == s.Task.Volumes[n].Name: // the 0.2.0 CLI drops the Anonymous field
 			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = true, false
@@ -85,6 +84,14 @@ func inheritVolumes(s, stored *job.Spec) {
 			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = false, old.Shared
 		}
 	}
+}
+
+// canInherit reports whether a spec that has no volume at an anonymous volume's path can keep that volume.
+func canInherit(s *job.Spec, old job.Volume) bool {
+	t := &s.Task
+	moved := t.HasVolume(func(v job.Volume) bool { return v.Name == old.Name })
+	mountable := (t.Image != "" || !path.IsAbs(old.Path)) && (len(t.Containers) == 0 || t.HasCompanions())
+	return s.Type == job.Service && mountable && !moved && !t.Mounts(old.Path) && len(t.Volumes) < job.MaxVolumes
 }
 
 // leftBehind returns a warning if a spec replaces an anonymous volume with a named volume, which won't have the old files.
@@ -98,12 +105,6 @@ func leftBehind(s, stored *job.Spec) string {
 		}
 	}
 	return ""
-}
-
-// isForImage reports whether the scheduler added v to the job for one of the image's VOLUME paths.
-func isForImage(s *job.Spec, v job.Volume) bool {
-	bare := job.Spec{Name: s.Name, ImageVolumePrefix: s.ImageVolumePrefix}
-	return volumesFor(&bare, []string{v.Path})[0].Name == v.Name
 }
 
 // checkAnonymous returns an error if two jobs would share an anonymous volume. It also rejects a new version of a job
@@ -133,72 +134,20 @@ func (c *Core) checkAnonymous(versions []*job.Version) error {
 	return nil
 }
 
-// replaceLost handles the loss of a machine that held a service's anonymous volumes: it restarts the affected indexes with empty
-// volumes. If no other machine can run an index, the index keeps its volumes and waits, because the lost machine may come back.
-func (c *Core) replaceLost(e *cache.Entry) {
-	s := e.Spec()
-	if !s.Task.HasVolume(isAnonymous) || !c.Fleet.Listed || e.Stopped && !e.Purge {
+// giveUpPurged ends a purged job's unreachable instances if they write only to anonymous volumes, which the purge deletes anyway.
+func (c *Core) giveUpPurged(e *cache.Entry) {
+	if !e.Purge || !c.Fleet.Listed {
 		return
 	}
-	for index := range max(e.Wanted, highestIndex(e.Instances)+1) {
-		lost := c.volumes.LostAnonymous(s, index)
-		if len(lost) == 0 {
+	for _, i := range e.Instances {
+		if !i.Phase.Active() || !job.OutOfTouch(i) || !e.TaskOf(i).HasVolume(isAnonymous) {
 			continue
 		}
-		e.Stalled = true
-		if !e.Purge && c.placers.ForSpec(s, c.placers.Vacancies(), nil).BestFor(index) == nil {
-			return
-		}
-		if c.giveUpIndex(e, index) && !e.Purge {
-			c.forgetLost(e, index, lost)
+		writesMore := i.Reservation != "" || e.TaskOf(i).HasVolume(func(v job.Volume) bool { return v.Exclusive() && !v.Anonymous })
+		if !writesMore && !e.Spec().AtMostOne {
+			c.cache.GiveUp(i, "the job was purged")
 		}
 	}
 }
 
 func isAnonymous(v job.Volume) bool { return v.Anonymous }
-
-func highestIndex(instances []*job.Instance) int {
-	highest := -1
-	for _, i := range instances {
-		highest = max(highest, i.Index)
-	}
-	return highest
-}
-
-// giveUpIndex ends an index's instance if it has been unreachable for too long. It reports whether the index now has no instance.
-func (c *Core) giveUpIndex(e *cache.Entry, index int) (vacant bool) {
-	vacant = true
-	for _, i := range e.Instances {
-		if i.Index != index || !i.Phase.Active() {
-			continue
-		}
-		writesMore := e.TaskOf(i).HasVolume(func(v job.Volume) bool { return v.Exclusive() && !v.Anonymous }) || i.Reservation != ""
-		mustAwait := writesMore || e.Spec().AtMostOne && !c.Fleet.HasSuccessor(i)
-		if job.OutOfTouch(i) && !mustAwait && (!job.Live(i) || c.cache.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) {
-			c.cache.GiveUp(i, "its machine was lost")
-		} else {
-			vacant = false
-		}
-	}
-	return vacant
-}
-
-func (c *Core) forgetLost(e *cache.Entry, index int, lost []*job.LocalVolume) {
-	var paths []string
-	for _, v := range e.Spec().Task.Volumes {
-		for _, r := range lost {
-			if r.Name != v.NameFor(index) || r.Busy() {
-				continue
-			}
-			if r.State != job.VolumeNew {
-				paths = append(paths, v.Path)
-			}
-			c.volumes.SetHome(volume.User{Job: e.Name, Index: index}, r.Name, job.Home{})
-			c.volumes.Records.Retire(r)
-		}
-	}
-	if len(paths) > 0 {
-		e.Emptied = job.Shorten(fmt.Sprintf("instance %d started again with EMPTY volumes at %s on %s, because its data on %s was lost",
-			index, strings.Join(paths, " and "), c.Now.UTC().Format("2006-01-02 15:04 MST"), lost[0].At.Host))
-	}
-}

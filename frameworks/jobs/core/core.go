@@ -156,7 +156,7 @@ func (c *Core) review(e *cache.Entry) {
 	c.Runs.ExpireDispatches(e)
 	c.Runs.ExpireOneOff(e)
 	c.Runs.ExpireLease(e, c.Fleet.Connected)
-	c.replaceLost(e)
+	c.giveUpPurged(e)
 	switch {
 	case e.Stopped:
 		c.reviewStopped(e)

@@ -212,24 +212,52 @@ func TestCommandOfAReleaseKeepsAnonymousVolumes(t *testing.T) {
 	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v1", "v2"}})
 }
 
-func TestAnonymousVolumeIsEmptyAfterItsMachineIsLost(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, "a")
+func TestAnonymousVolumeWaitsForItsMachine(t *testing.T) {
+	w := guarded(t)
 	w.db(1, "v1", anonymousVolume, "")
 	rejoin := w.lose("a0")
+	w.pass(600)
+	w.restart()
 	w.pass(30)
-	rejoin() // no other machine could run db, so it waited for this one
+	w.equal(w.running(), "[]")
+	w.contains(w.state.Job("db").Waiting, "mezzo job abandon db a0")
+	rejoin()
 	w.pass(10)
 	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v1", "v1"}})
-	w.equal(w.state.Job("db").Emptied, "")
 
-	w.join("b")
 	rejoin = w.lose("a0")
 	w.pass(10)
-	w.contains(w.state.VolumeNotes(w.state.Job("db"), w.time), "instance 0 started again with EMPTY volumes at /data")
+	w.done(w.Abandon("db", "a0"))
+	w.pass(10)
 	rejoin()
 	w.pass(5)
 	w.wantVolumes(map[string][]string{"a0/own.anonymous-0.retired": {"v1", "v1"}, "a1/own.anonymous-0": {"v1"}})
+}
+
+func TestPurgeDoesNotWaitForAnAnonymousVolumesMachine(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", anonymousVolume, "")
+	rejoin := w.lose("a0")
+	w.done(w.Submit(job.Submission{Stop: []string{"db"}, Purge: true}))
+	w.pass(5)
+	if w.state.Job("db") != nil {
+		t.Fatal("the job is still there")
+	}
+	rejoin()
+	w.pass(5)
+	w.wantVolumes(map[string][]string{})
+}
+
+func TestUpdateAndRollbackKeepUnmentionedAnonymousVolumes(t *testing.T) {
+	w := guarded(t)
+	w.db(0, "v1", `image = "db"`, "")
+	w.db(1, "v2", `image = "db";`+anonymousVolume, "")
+	w.db(1, "v3", `image = "db"`, "")
+	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v2", "v3"}})
+	w.done(w.Rollback("db", job.Rollback{Version: 1}))
+	if !w.state.Job("db").Spec().Task.HasVolume(isAnonymous) {
+		t.Error("the rollback has dropped the volume")
+	}
 }
 
 func TestImageVolumes(t *testing.T) {
@@ -285,26 +313,6 @@ func TestNeverStartedInstanceLeavesNoRecord(t *testing.T) {
 	w.report(w.state.Instances("db")[0].ID, mesos.TaskState_TASK_FAILED, nil)
 	w.done(w.Submit(job.Submission{Stop: []string{"db"}}))
 	w.equal(len(w.state.Volumes), "0")
-}
-
-func TestDrainedMachineIsNotLost(t *testing.T) {
-	w := guarded(t)
-	w.db(1, "v1", anonymousVolume, "")
-	w.machines[0].Closed, w.machines[0].Deactivated = true, true
-	w.pass(2)
-	w.report(w.state.Instances("db")[0].ID, mesos.TaskState_TASK_GONE, nil)
-	w.step()
-	rejoin := w.lose("a0")
-	w.restart()
-	w.pass(30)
-	w.equal(w.running(), "[]")
-	rejoin()
-	w.machines[0].Closed, w.machines[0].Deactivated = false, false
-	w.pass(10)
-	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v1", "v1"}})
-	w.lose("a0")
-	w.pass(10)
-	w.equal(w.running(), "[0:v1@a1]")
 }
 
 func TestAbandonRetiresOtherDataUnderTheName(t *testing.T) {

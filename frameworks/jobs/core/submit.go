@@ -262,6 +262,11 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	v := *earlier
 	v.Spec, v.Author = c.cache.WithoutPurged(v.Spec), r.Author
 	v.Owner = cmp.Or(v.Spec.Person, r.Author)
+	if inheritVolumes(&v.Spec, e.Spec()); len(v.Spec.Task.Volumes) > len(earlier.Spec.Task.Volumes) {
+		v.Revision = e.RevisionOf(&v)
+	} else {
+		v.Spec.Task.Volumes = earlier.Spec.Task.Volumes // the revision stays, so its volumes must, too
+	}
 	note, err := c.Rollouts.ChooseSecrets(e, &v, r.OldSecrets)
 	if err != nil {
 		return job.Receipt{}, err

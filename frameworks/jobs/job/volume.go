@@ -31,7 +31,7 @@ type Volume struct {
 	// Shared lets several instances write to the volume at once, if they all set it. Most databases get corrupted by concurrent writers.
 	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
 	// Anonymous gives each instance of a service its own local volume, like an unnamed volume in Docker. `mezzo job stop
-	// --purge` deletes the volume. If the volume's machine is lost, the instance starts elsewhere with an empty volume.
+	// --purge` deletes the volume. An update that doesn't mention the volume keeps it.
 	Anonymous bool `json:"anonymous,omitempty" hcl:"anonymous,optional"`
 	// Backup makes backups of a local volume.
 	Backup *Backup `json:"backup,omitempty" hcl:"backup,block"`

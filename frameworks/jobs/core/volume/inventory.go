@@ -204,7 +204,6 @@ func (rs *Records) Visits() (visits []Visit) {
 	rs.Look(len(rs.byKey))
 	byAgent, due := map[string][]*job.LocalVolume{}, map[string]bool{}
 	for _, r := range rs.byKey {
-		r = rs.noteDrain(r)
 		if a := rs.Reachable(r.At); a != nil && !rs.visiting[a.ID] {
 			byAgent[a.ID] = append(byAgent[a.ID], r)
 			due[a.ID] = due[a.ID] || rs.isDue(r, a.ID)
@@ -220,14 +219,6 @@ func (rs *Records) Visits() (visits []Visit) {
 		}
 	}
 	return visits
-}
-
-func (rs *Records) noteDrain(r *job.LocalVolume) *job.LocalVolume {
-	a := rs.Reachable(r.At)
-	if _, index := job.SplitVolumeName(r.Name); a == nil || index < 0 || r.Drained == (a.Deactivated || a.Draining) {
-		return r
-	}
-	return rs.Edit(r, func(r *job.LocalVolume) { r.Drained = !r.Drained })
 }
 
 func (rs *Records) isDue(r *job.LocalVolume, agent string) bool {

@@ -239,25 +239,3 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 		}
 	}
 }
-
-// LostAnonymous returns the records of an index's lost anonymous volumes. The volumes on an absent machine don't count
-// as lost in two cases. If the machine was drained before it left the cluster, it's expected to return. And if the
-// index also has a named volume on that machine, the index must wait for the machine anyway.
-func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
-	kept := map[fleet.Machine]bool{}
-	for _, v := range s.Task.Volumes {
-		h := vs.HomeOf(User{s.Name, index}, v)
-		if !v.Local() || h == (job.Home{}) {
-			continue
-		}
-		m := vs.fleet.Locate(h)
-		if !v.Anonymous {
-			kept[m] = vs.fleet.AgentAt(h) == nil
-		} else if r := vs.Records.On(v.NameFor(index), m); r != nil && vs.Records.Lost(r) && (!r.Drained || vs.fleet.AgentAt(h) != nil) {
-			lost = append(lost, r)
-		}
-	}
-	return slices.DeleteFunc(lost, func(r *job.LocalVolume) bool {
-		return kept[vs.fleet.Locate(r.At)] || vs.Records.pending || vs.Records.doubt(r) != "" // after a restore, the data may be elsewhere
-	})
-}
