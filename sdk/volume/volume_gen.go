@@ -136,6 +136,10 @@ type Info struct {
 	UsedBytes uint64
 	// Random, stored with the data, and the same for as long as the volume exists. Empty if the volume has none.
 	ID string
+	// How much its files can take now: the sum of what df shows as used and as available. 0 if that isn't known.
+	CapacityBytes uint64
+	// Set if the volume gets more room as it fills up. A copy of such a volume shouldn't ask for its size.
+	Grows bool
 }
 
 // GrowVolumeRequest names a volume and its new size.

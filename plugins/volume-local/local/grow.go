@@ -48,7 +48,7 @@ func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error 
 		if err := resizeOnline(ctx, image); err != nil {
 			return fmt.Errorf("it can't grow while it's in use, and will when it's next mounted: %w", err)
 		}
-	} else if err := resizeOffline(ctx, image); err != nil {
+	} else if err := resizeOffline(ctx, image, func() error { return nil }); err != nil {
 		return err
 	}
 	if v.config.Reserve { // the resize programs may have deallocated the blocks that they zeroed
@@ -91,7 +91,8 @@ func resizeOnline(ctx context.Context, image string) error {
 
 // resizeOffline grows a file system that isn't mounted. An interruption could damage it, so the resize programs keep
 // running even if the call or the plugin ends. They inherit a file lock, which the next attempt waits for.
-func resizeOffline(ctx context.Context, image string) error {
+// It calls prepare once it has checked the file system.
+func resizeOffline(ctx context.Context, image string, prepare func() error) error {
 	file, err := os.Open(image)
 	if err != nil {
 		return err
@@ -113,6 +114,9 @@ func resizeOffline(ctx context.Context, image string) error {
 	}
 	var exit *exec.ExitError
 	if err := finish("e2fsck", "-f", "-p", image); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) { // 1: it fixed errors
+		return err
+	}
+	if err := prepare(); err != nil {
 		return err
 	}
 	return finish("resize2fs", image)

@@ -32,7 +32,11 @@ func makeImage(ctx context.Context, image, root string, size, user int64) error 
 		return fmt.Errorf("%w; %s", err, withoutImages)
 	}
 	// Smaller inodes, which some versions choose for small sizes, would round the times of imported files.
-	return run(ctx, "mkfs.ext4", "-q", "-m", "0", "-I", "256", "-E", "lazy_itable_init=1,lazy_journal_init=1", "-d", root, image)
+	options := []string{"-q", "-m", "0", "-I", "256", "-E", "lazy_itable_init=1,lazy_journal_init=1", "-d", root}
+	if size >= 32<<30 { // the default journal of up to 1 GiB would in time take that much of the disk, even for a volume with little data
+		options = append(options, "-J", "size=128")
+	}
+	return run(ctx, "mkfs.ext4", append(options, image)...)
 }
 
 // allocate reserves the disk space for an image, if its file system can do that. Otherwise, writes to the volume fail while the disk is full,

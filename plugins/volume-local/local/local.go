@@ -29,7 +29,7 @@ import (
 // Config is the plugin's config block.
 type Config struct {
 	Path           string     `config:"path" doc:"Absolute path of the folder that has the volumes; by default, plugins/volume-local/volumes in the agent's work_dir."`
-	Size           *sdk.Bytes `config:"size" doc:"The size of a new volume whose task asks for none; by default, a tenth of the file system, or less to fit the limits. With 0, such volumes are folders, and nothing limits them."`
+	Size           *sdk.Bytes `config:"size" doc:"The size of a new volume whose task asks for none; by default, such a volume grows up to team_share. Without team_share, or with reserve, max_total_size or max_size_per_user, the default is a tenth of the file system, or less to fit the limits. With 0, such volumes are folders, and nothing limits them."`
 	Reserve        bool       `config:"reserve" default:"false" doc:"Take a volume's whole size from the disk when it's made or grown, so that it still works when the disk is full. fstrim undoes this. ZFS, Btrfs and some network file systems can't keep space reserved: there, give path its own file system."`
 	MaxSize        sdk.Bytes  `config:"max_size" doc:"The largest size that a volume can get; by default, that of the file system."`
 	MaxTotalSize   sdk.Bytes  `config:"max_total_size" doc:"The most that the sizes of all volumes can add up to; by default, there is no limit."`
@@ -107,24 +107,36 @@ func (v *Volumes) Mount(ctx context.Context, r volume.MountRequest) (volume.Moun
 	if info.IsDir() {
 		return volume.Mounted{Path: path}, os.MkdirAll(at, 0o700) // the empty mount point says that it's in use
 	}
-	if size > 0 && size < info.Size() {
-		v.logger.Warn("volume is larger than its task asks for; volumes don't shrink", "volume", r.Volume, "size", info.Size(), "asked", size)
-	}
-	if err := v.growAndMount(ctx, path, at, size); err != nil {
+	if err := v.growAndMount(ctx, r, at, size); err != nil {
 		return volume.Mounted{}, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	}
 	_ = v.ration() // keepRationing reports the error
 	return volume.Mounted{Path: filepath.Join(at, contents)}, nil
 }
 
-func (v *Volumes) growAndMount(ctx context.Context, image, at string, size int64) error {
-	if v.exports.of(filepath.Base(image)) == exportedLive { // the kernel has the file system, so it can only grow while it's mounted
+func (v *Volumes) growAndMount(ctx context.Context, r volume.MountRequest, at string, size int64) error {
+	image := filepath.Join(v.folder, r.Volume)
+	if v.exports.of(r.Volume) == exportedLive { // the kernel has the file system, so it can only grow while it's mounted
 		if err := v.mountImage(ctx, image, at); err != nil {
 			return err
 		}
 	}
 	if err := v.grow(ctx, image, at, size); err != nil {
 		return fmt.Errorf("grow the volume: %w", err)
+	}
+	info, err := os.Stat(image)
+	if err != nil {
+		return err
+	}
+	if size > 0 && size < info.Size() {
+		v.logger.Warn("volume is larger than its task asks for; volumes don't shrink", "volume", r.Volume, "size", info.Size(), "asked", size)
+	}
+	if size > 0 {
+		_ = v.noteSize(image, info, size) // on a full disk, the task must still get its volume
+	} else if !r.ReadOnly && !mounted(at) {
+		if err := v.stretch(ctx, image, info); err != nil {
+			return fmt.Errorf("grow the volume: %w", err)
+		}
 	}
 	return v.mountImage(ctx, image, at)
 }

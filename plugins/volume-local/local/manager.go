@@ -4,7 +4,6 @@ package local
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -13,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -29,6 +26,7 @@ func (v *Volumes) ListVolumes(_ context.Context, r volume.ListVolumesRequest) (a
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	}
+	roomOf := v.roomLeft()
 	for _, e := range entries {
 		name := e.Name()
 		path := filepath.Join(v.folder, name)
@@ -38,38 +36,17 @@ func (v *Volumes) ListVolumes(_ context.Context, r volume.ListVolumesRequest) (a
 		}
 		one := volume.Info{Volume: name, ID: idOf(path, info)}
 		if info.Mode().IsRegular() {
-			one.SizeBytes, one.UsedBytes = uint64(sizeOf(path, info)), used(path, filepath.Join(v.mounts, r.Instance, name)) //nolint:gosec // never negative
+			at := filepath.Join(v.mounts, r.Instance, name)
+			used, available := fullness(path, at)
+			if !mounted(at) && !v.config.Reserve {
+				available = min(available, roomOf(attribute(path, maker)))
+			}
+			one.SizeBytes = uint64(sizeOf(path, info)) //nolint:gosec // never negative
+			one.UsedBytes, one.CapacityBytes, one.Grows = used, used+available, v.grows(path, info)
 		}
 		all = append(all, one)
 	}
 	return all, nil
-}
-
-// used returns how many bytes of an image are in use, as df counts them, or 0 if it can't tell.
-func used(image, at string) uint64 {
-	var fs unix.Statfs_t
-	if mounted(at) && unix.Statfs(at, &fs) == nil {
-		return (fs.Blocks - fs.Bfree) * uint64(fs.Frsize) //nolint:gosec // never negative
-	}
-	super, err := readSuperblock(image)
-	if err != nil {
-		return 0
-	}
-	// These are field offsets in ext4's superblock. Its block counts are exact as long as the file system isn't mounted.
-	const blocksLow, freeLow, logBlockSize, blocksHigh, freeHigh, overhead = 0x4, 0xc, 0x18, 0x150, 0x158, 0x248
-	field := func(offset int) uint64 { return uint64(binary.LittleEndian.Uint32(super[offset:])) }
-	taken := (field(blocksHigh)<<32 | field(blocksLow)) - (field(freeHigh)<<32 | field(freeLow))
-	return (taken - min(taken, field(overhead))) << (10 + field(logBlockSize))
-}
-
-func readSuperblock(image string) (super [1024]byte, _ error) {
-	file, err := os.Open(image)
-	if err != nil {
-		return super, err
-	}
-	defer file.Close()
-	_, err = file.ReadAt(super[:], 1024)
-	return super, err
 }
 
 // GrowVolume makes an image larger.
@@ -89,10 +66,13 @@ func (v *Volumes) GrowVolume(ctx context.Context, r volume.GrowVolumeRequest) er
 		err = errors.New("it's a folder without a limit")
 	case v.exports.of(r.Volume) != notExported:
 		err = errExported
+	case size < info.Size() && v.grows(path, info):
+		err = errors.New("it has no size, and grows by itself up to its team's share of the disk")
 	case size < info.Size():
 		err = fmt.Errorf("it already has %d MiB, and volumes don't shrink", info.Size()>>20)
 	default:
 		err = v.grow(ctx, path, filepath.Join(v.mounts, r.Instance, r.Volume), size)
+		_ = v.ration() // keepRationing reports the error
 	}
 	if err != nil {
 		return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
@@ -161,5 +141,6 @@ func (v *Volumes) rename(ctx context.Context, r volume.RenameVolumeRequest) erro
 	if err := v.checkUnused(ctx, r.Instance, r.Volume, info); err != nil {
 		return err
 	}
+	forgetSize(path)
 	return v.move(path, r.To)
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,6 +29,15 @@ const rationInterval = 250 * time.Millisecond
 // overhead returns the maximum size of an image's journal and inodes. The limit that claim.withhold sets doesn't apply to them.
 func overhead(size int64) int64 { return size / 32 }
 
+// charge returns the overhead that counts against a share. An elastic volume uses few of its inodes, and a team must be able
+// to have many such volumes, so it counts like a volume of a tenth of the disk. Inodes beyond that count once they're on the disk.
+func (c Config) charge(size, disk int64) int64 {
+	if c.isElastic(size, disk) {
+		size = min(size, disk/10)
+	}
+	return overhead(size)
+}
+
 // account is the disk usage of one payer's volumes. A payer is the user or principal that a volume counts against.
 type account struct {
 	taken     int64 // the bytes that count against this payer's share: data plus overhead, or the space on disk if that's more
@@ -40,11 +50,13 @@ type account struct {
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
+	data          int64 // the bytes that a volume has; see divide
 }
 
 // accounts returns the accounts by payer, and the total of their data.
 func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 	entries, err := os.ReadDir(v.folder)
+	disk, _, _ := space(v.folder) // if this fails, so has ReadDir
 	points, all := v.mountPoints(), map[string]*account{}
 	for _, e := range entries {
 		image, at := filepath.Join(v.folder, e.Name()), points[e.Name()]
@@ -56,12 +68,12 @@ func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 		a := cmp.Or(all[payer], &account{})
 		all[payer] = a
 		onDisk, inFiles := file.Blocks*512, int64(used(image, cmp.Or(at, image))) //nolint:gosec // it's less than the size
-		a.taken += max(onDisk, min(inFiles+overhead(file.Size), file.Size))
+		a.taken += max(onDisk, min(inFiles+v.config.charge(file.Size, disk), file.Size))
 		a.data += max(onDisk, inFiles)
 		data += max(onDisk, inFiles)
 		a.unwritten += max(inFiles-onDisk, 0)
 		if at != "" && onDisk < file.Size { // a reserved volume already has all its space
-			a.mounts = append(a.mounts, &claim{at: at, wanted: max(file.Size-inFiles, 0)})
+			a.mounts = append(a.mounts, &claim{at: at, wanted: max(file.Size-inFiles, 0), data: inFiles})
 		}
 	}
 	return all, data, err
@@ -112,6 +124,23 @@ func (v *Volumes) checkShare(payer string, more int64) error {
 	return nil
 }
 
+// roomLeft returns a function that says how many more bytes team_share allows a payer's volumes.
+func (v *Volumes) roomLeft() func(payer string) uint64 {
+	unlimited := func(string) uint64 { return math.MaxUint64 }
+	if v.config.TeamShare == 0 {
+		return unlimited
+	}
+	all, data, err := v.accounts()
+	disk, free, spaceErr := space(v.folder)
+	if cmp.Or(err, spaceErr) != nil {
+		return unlimited
+	}
+	return func(payer string) uint64 {
+		a := cmp.Or(all[payer], &account{})
+		return uint64(max(min(v.config.shareOf(disk, data-a.data)-a.taken, free-leftFree(disk)), 0))
+	}
+}
+
 // keepRationing calls ration periodically until ctx ends. With many volumes, it does so less often.
 func (v *Volumes) keepRationing(ctx context.Context) {
 	var warned time.Time
@@ -158,12 +187,23 @@ func (v *Volumes) ration() error {
 	return err
 }
 
-// divide splits room evenly among the claims. If a claim wants less than its part, the others share what's left over.
+// divide splits room among the claims: half of it evenly, and half by their data, so that a large volume doesn't look full only
+// because its team has many small ones. If a claim wants less than its part, the others share what's left over.
 func divide(room int64, claims []*claim) {
-	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(a.wanted, b.wanted) })
-	for n, c := range claims {
-		c.given = min(c.wanted, max(room, 0)/int64(len(claims)-n))
-		room -= c.given
+	var data, weights int64
+	for _, c := range claims {
+		data += c.data
+	}
+	weight := func(c *claim) int64 { return c.data + data/int64(len(claims)) + 1 }
+	for _, c := range claims {
+		weights += weight(c)
+	}
+	slices.SortFunc(claims, func(a, b *claim) int {
+		return cmp.Compare(float64(a.wanted)/float64(weight(a)), float64(b.wanted)/float64(weight(b)))
+	})
+	for _, c := range claims {
+		c.given = min(c.wanted, int64(float64(max(room, 0))*float64(weight(c))/float64(weights)))
+		room, weights = room-c.given, weights-weight(c)
 	}
 }
 
@@ -184,7 +224,7 @@ func (c *claim) withhold() error {
 	if err != nil {
 		return err
 	}
-	blocks := min(fs.Blocks/50, 4096) // ext4's own reserve, which it needs to finish writes
+	blocks := ownReserve(fs.Blocks)
 	if c.given < c.wanted {
 		allowed := uint64(c.given / int64(fs.Bsize)) //nolint:gosec,unconvert // never negative; the type depends on the architecture
 		blocks = max(blocks, fs.Bfree-min(allowed, fs.Bfree))

@@ -49,6 +49,9 @@ func (c Config) defaultSize(disk int64) int64 {
 	if c.Size != nil {
 		return int64(*c.Size)
 	}
+	if c.elastic() {
+		return c.elasticSize(disk)
+	}
 	size := disk / 10
 	for _, together := range []int64{c.perUser(), int64(c.MaxTotalSize)} {
 		if together > 0 { // leave room for several volumes
@@ -89,11 +92,12 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	case v.config.Reserve && free < to-from:
 		return fmt.Errorf("the volume needs %d MiB, but only %d MiB are free in %s; use another agent, or try again later", (to-from)>>20, free>>20, v.folder)
 	}
-	takes := overhead(to - from)
+	takes := v.config.charge(to, disk) - v.config.charge(from, disk)
 	if v.config.Reserve {
 		takes = to - from
 	}
-	if err := v.checkShare(user, takes); err != nil {
+	// Making a volume elastic costs nothing if its size has counted for as much. Then it must work even for a team that is at its share.
+	if err := v.checkShare(user, takes); err != nil && (takes > 0 || !v.config.isElastic(to, disk)) {
 		return err
 	}
 	all, own, err := v.sizes(user)

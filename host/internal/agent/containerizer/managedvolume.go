@@ -33,6 +33,9 @@ type ManagedVolume struct {
 	SizeBytes uint64 `json:"size_bytes"`
 	UsedBytes uint64 `json:"used_bytes"`
 	InUse     bool   `json:"in_use"`
+	// CapacityBytes and Grows are as in volume.Info.
+	CapacityBytes uint64 `json:"capacity_bytes,omitempty"`
+	Grows         bool   `json:"grows,omitempty"`
 }
 
 // VolumeRef identifies a volume by driver and name, as a task does. Principal is the requester. If ID is set, the volume must have that ID.

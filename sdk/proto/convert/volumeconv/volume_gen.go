@@ -245,20 +245,24 @@ func ListVolumesRequestFromProto(p *v1.ListVolumesRequest) volume.ListVolumesReq
 // InfoToProto encodes a value of the type Info.
 func InfoToProto(x volume.Info) *v1.Info {
 	return &v1.Info{
-		Volume:    x.Volume,
-		SizeBytes: x.SizeBytes,
-		UsedBytes: x.UsedBytes,
-		Id:        x.ID,
+		Volume:        x.Volume,
+		SizeBytes:     x.SizeBytes,
+		UsedBytes:     x.UsedBytes,
+		Id:            x.ID,
+		CapacityBytes: x.CapacityBytes,
+		Grows:         x.Grows,
 	}
 }
 
 // InfoFromProto decodes a message. nil is an empty one.
 func InfoFromProto(p *v1.Info) volume.Info {
 	return volume.Info{
-		Volume:    p.GetVolume(),
-		SizeBytes: p.GetSizeBytes(),
-		UsedBytes: p.GetUsedBytes(),
-		ID:        p.GetId(),
+		Volume:        p.GetVolume(),
+		SizeBytes:     p.GetSizeBytes(),
+		UsedBytes:     p.GetUsedBytes(),
+		ID:            p.GetId(),
+		CapacityBytes: p.GetCapacityBytes(),
+		Grows:         p.GetGrows(),
 	}
 }
 

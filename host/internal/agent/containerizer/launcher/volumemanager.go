@@ -78,6 +78,7 @@ func (l *Launcher) ListVolumes(ctx context.Context) (all []containerizer.Managed
 			id := idOf(p.Name, info.Volume)
 			all = append(all, containerizer.ManagedVolume{
 				Driver: id.Driver, Name: id.Name, ID: info.ID, SizeBytes: info.SizeBytes, UsedBytes: info.UsedBytes, InUse: l.volumes.inUse(id),
+				CapacityBytes: info.CapacityBytes, Grows: info.Grows,
 			})
 		}
 	}

@@ -1178,7 +1178,11 @@ type Info struct {
 	// How much its files take; 0 if that isn't known.
 	UsedBytes uint64 `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	// Random, stored with the data, and the same for as long as the volume exists. Empty if the volume has none.
-	Id            string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	Id string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	// How much its files can take now: the sum of what df shows as used and as available. 0 if that isn't known.
+	CapacityBytes uint64 `protobuf:"varint,5,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
+	// Set if the volume gets more room as it fills up. A copy of such a volume shouldn't ask for its size.
+	Grows         bool `protobuf:"varint,6,opt,name=grows,proto3" json:"grows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1239,6 +1243,20 @@ func (x *Info) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *Info) GetCapacityBytes() uint64 {
+	if x != nil {
+		return x.CapacityBytes
+	}
+	return 0
+}
+
+func (x *Info) GetGrows() bool {
+	if x != nil {
+		return x.Grows
+	}
+	return false
 }
 
 // GrowVolumeRequest names a volume and its new size.
@@ -2388,14 +2406,16 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\x12ListVolumesRequest\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\"F\n" +
 	"\x13ListVolumesResponse\x12/\n" +
-	"\avolumes\x18\x01 \x03(\v2\x15.mezzo.volume.v1.InfoR\avolumes\"l\n" +
+	"\avolumes\x18\x01 \x03(\v2\x15.mezzo.volume.v1.InfoR\avolumes\"\xa9\x01\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x03 \x01(\x04R\tusedBytes\x12\x0e\n" +
-	"\x02id\x18\x04 \x01(\tR\x02id\"\x89\x01\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12%\n" +
+	"\x0ecapacity_bytes\x18\x05 \x01(\x04R\rcapacityBytes\x12\x14\n" +
+	"\x05grows\x18\x06 \x01(\bR\x05grows\"\x89\x01\n" +
 	"\x11GrowVolumeRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x16\n" +
