@@ -8,6 +8,7 @@ import (
 
 // Reader is an optional interface for plugins of every kind. A Reader gets the documents that its plugin owns: those whose Owner
 // equals sdk.Host.Instance. An authorizer also gets the Teams document and, if it runs on a master, the MonthlyUsage document.
+// An isolator with the ability "discovery" also gets the MasterAddresses document.
 //
 // A host that doesn't support documents, such as Mezzo 0.1, never calls a Reader. Such a host leaves sdk.Host.Documents nil.
 type Reader interface {
@@ -31,6 +32,10 @@ type Author interface {
 
 // Teams returns the key of the document that lists the cluster's administrators and teams. Authorizers can read this document.
 func Teams() Key { return Key{Owner: Host, Name: "teams"} }
+
+// MasterAddresses returns the key of the document that lists the current masters. Its field "http" has their APIs, as
+// host:port. The document exists once machines have joined the cluster with tokens.
+func MasterAddresses() Key { return Key{Owner: Host, Name: "masters"} }
 
 // MonthlyUsage is the name of the only allocator document that authorizers can read. It holds each role's resource-hours for
 // the current month. A role's total includes its subroles. Example: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/documentconv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
@@ -65,6 +66,9 @@ func (f *documentFeed) update(ctx context.Context, rights document.Rights) (<-ch
 }
 
 func (f *documentFeed) reads(key document.Key) bool {
+	if key == document.MasterAddresses() {
+		return slices.Contains(f.process.description.Capabilities, string(isolator.CanDiscover))
+	}
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// forwarderName is a forwarder process's os.Args[0]. os.Args[1] is Service.Folder.
+	// forwarderName is a forwarder process's os.Args[0]. os.Args[1] is Service.Folder, and os.Args[2] is its mastersFile.
 	forwarderName = "mezzo-dns"
 	// maxQueries limits a principal's open queries, and maxConnections limits a container's TCP connections. They keep
 	// one principal from using up the forwarder's file descriptors.
@@ -37,11 +37,11 @@ func Main() {
 	if len(os.Args) > 1 && os.Args[1] == jobproto.MoveResolvers {
 		runMove(os.Args[2:])
 	}
-	if len(os.Args) != 2 || os.Args[0] != forwarderName {
+	if len(os.Args) != 3 || os.Args[0] != forwarderName {
 		return
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // this only sets the name that ps shows
-	f := &forwarder{folder: os.Args[1], served: map[string]*container{}, queries: map[string]*semaphore.Weighted{}}
+	f := &forwarder{folder: os.Args[1], mastersFile: os.Args[2], served: map[string]*container{}, queries: map[string]*semaphore.Weighted{}}
 	ctx, stop := context.WithCancel(context.Background())
 	f.running.Go(func() { f.adopt(ctx) })
 	go f.keepMounts()
@@ -59,9 +59,10 @@ func Main() {
 }
 
 type forwarder struct {
-	folder  string
-	running sync.WaitGroup
-	watches watches
+	folder      string
+	mastersFile string
+	running     sync.WaitGroup
+	watches     watches
 
 	mu      sync.Mutex
 	served  map[string]*container          // by ID
@@ -96,7 +97,7 @@ func (f *forwarder) serve(id string) (err error) {
 	if f.served[id] != nil {
 		return nil
 	}
-	c := &container{folder: filepath.Join(f.folder, id)}
+	c := &container{folder: filepath.Join(f.folder, id), mastersFile: f.mastersFile}
 	if err := c.open(); err != nil || c.process == nil {
 		c.close()
 		return err
@@ -123,16 +124,17 @@ func (f *forwarder) serve(id string) (err error) {
 type container struct {
 	Record
 
-	folder  string
-	lock    *os.File
-	process *proc.Process // nil if the container has ended
-	network *os.File      // nil if the container uses the machine's network
-	book    *addressBook  // nil if the container uses the machine's network
-	sockets sockets
-	queries *semaphore.Weighted
-	seen    [2]unix.Timespec // the ctimes of the machine's resolv.conf and nsswitch.conf when keepMounts last checked them
-	stale   staleReplies
-	local   localSubnets
+	folder      string
+	mastersFile string
+	lock        *os.File
+	process     *proc.Process // nil if the container has ended
+	network     *os.File      // nil if the container uses the machine's network
+	book        *addressBook  // nil if the container uses the machine's network
+	sockets     sockets
+	queries     *semaphore.Weighted
+	seen        [2]unix.Timespec // the ctimes of the machine's resolv.conf and nsswitch.conf when keepMounts last checked them
+	stale       staleReplies
+	local       localSubnets
 }
 
 // open locks the container's folder, starts listening, and points the container's resolv.conf at the listening address.

@@ -25,7 +25,7 @@ func (c *container) correctMachineName(m *dns.Msg) {
 
 // machineAddress returns the machine's source address toward the schedulers. If there is none, it returns the container's gateway.
 func (c *container) machineAddress() net.IP {
-	for _, server := range c.Zone.Servers {
+	for _, server := range c.allSchedulers() {
 		conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(server)) // this only looks up the route
 		if err != nil {
 			continue

@@ -81,7 +81,7 @@ func (m *move) changeFolder(ctx context.Context, folder string) error {
 	if len(containers) == 0 {
 		return nil
 	}
-	return endForwarders(folder)
+	return endForwarders(ctx, folder)
 }
 
 func (m *move) changeRecord(ctx context.Context, folder string) error {
@@ -105,20 +105,33 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 	return r.save(folder)
 }
 
-func endForwarders(folder string) error {
+func endForwarders(ctx context.Context, folder string) error {
 	resolved, err := filepath.EvalSymlinks(folder) // some runtimes start their forwarder with the resolved path
 	if err != nil {
 		return err
 	}
 	for _, name := range slices.Compact([]string{folder, resolved}) {
-		forwarders, err := proc.FindNamed(forwarderName, name)
-		if err != nil {
-			return fmt.Errorf("find %s: %w", forwarderName, err)
-		}
-		for _, f := range forwarders {
-			_ = f.Signal(syscall.SIGKILL) // it may have ended
-			f.Close()
+		for _, command := range [][]string{{forwarderName, name}, {forwarderName, name, mastersFile(name)}} {
+			if _, err := killAll(ctx, command...); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// killAll kills the forwarders with a command line, waits for them to end, and returns their number.
+func killAll(ctx context.Context, command ...string) (int, error) {
+	forwarders, err := proc.FindNamed(command...)
+	if err != nil {
+		return 0, fmt.Errorf("find %s: %w", forwarderName, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, f := range forwarders {
+		_ = f.Signal(syscall.SIGKILL) // it may have ended
+		_ = f.Wait(ctx)               // if it's slow to end, its successor tries again each second
+		f.Close()
+	}
+	return len(forwarders), nil
 }

@@ -162,13 +162,20 @@ func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg,
 	return m
 }
 
+// schedulers returns an attempt for each scheduler. Machines that have lost their master are asked only while no other has replied.
 func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
-	for _, server := range c.Zone.Servers {
+	current, former := readMasters(c.mastersFile).schedulersOf(&c.Record)
+	var answered atomic.Bool
+	for n, server := range slices.Concat(current, former) {
 		all = append(all, func(ctx context.Context) *dns.Msg {
+			if n >= len(current) && answered.Load() { // otherwise, each name that isn't a job would wait for a dead machine
+				return nil
+			}
 			m := c.askScheduler(ctx, server, l)
 			if m == nil {
 				return nil
 			}
+			answered.Store(true)
 			c.stale.note(l, m)
 			if c.book != nil {
 				c.book.note(m, server)
@@ -197,7 +204,7 @@ func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l l
 // askSigned returns a scheduler's reply if it has the team's signature, or else nil.
 func (c *container) askSigned(ctx context.Context, protocol string, size uint16, server netip.AddrPort, l lookup) *dns.Msg {
 	from := c.network
-	if slices.Contains(c.Trusted, server) {
+	if c.trusts(server) {
 		from = nil
 	}
 	query := new(dns.Msg).SetQuestion(l.name, l.kind).SetEdns0(size, false)

@@ -10,6 +10,8 @@
 //
 // Each container has a folder with its files and a record. The forwarder that serves the container holds a lock on the folder.
 //
+// Running containers follow the masters as those come and go; see masters.
+//
 // If a container has its own network, the forwarder also redirects the addresses of ended instances to their successors; see addressBook.
 //
 // The package imports only the SDK, netns, flow, a few packages in internal, miekg/dns, netlink, nftables, procfs and golang.org/x.
@@ -21,7 +23,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -29,6 +30,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -62,6 +64,8 @@ type Record struct {
 	JobsFirst bool `json:"jobs_first,omitempty"`
 	// Trusted lists the zone's servers that are queried from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
+	// Joined is set if an isolator has given the container its network. Masters that join later are then trusted, too.
+	Joined bool `json:"joined,omitempty"`
 	// Usual is the path of the resolv.conf that the container would have had.
 	Usual string `json:"usual"`
 	// MachineServers is set if the file at Usual just mirrors the machine's resolv.conf.
@@ -96,6 +100,10 @@ type Service struct {
 	// forwarder is the socket to this plugin's forwarder process, or nil.
 	forwarder *os.File
 	listening sync.Once
+
+	// listed has the latest list of masters. following is held while a list is passed to the forwarders.
+	listed    atomic.Pointer[[]string]
+	following sync.Mutex
 }
 
 // Prepare adds mounts for the container's DNS files to the request. Until Serve succeeds, the container uses its usual DNS
@@ -170,21 +178,13 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 // Trust records which schedulers may be queried from the machine's network, since the container may have no route to them. A tenant
 // can name any server as a scheduler, so Trust accepts only servers that use the default port and run on this machine or a master.
 func (r *Record) Trust(ctx context.Context) {
+	r.Joined = true
+	machines, _ := lookUpMasters(ctx, r.request.Masters) // a master that can't be found isn't trusted
 	for _, server := range r.Zone.Servers {
-		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {
+		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || slices.Contains(machines, server.Addr())) {
 			r.Trusted = append(r.Trusted, server)
 		}
 	}
-}
-
-func isMaster(ctx context.Context, masters []string, a netip.Addr) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return slices.ContainsFunc(masters, func(master string) bool {
-		host, _, _ := net.SplitHostPort(master)
-		all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-		return slices.ContainsFunc(all, func(found netip.Addr) bool { return found.Unmap() == a })
-	})
 }
 
 // Serve hands a container to the forwarder, and waits until it's served. On failure, it logs why, and the usual servers stay in use.
@@ -248,8 +248,8 @@ func (s *Service) start() error {
 	}
 	defer theirs.Close() //nolint:errcheck // nothing is written through it
 	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{forwarderName, s.Folder}, Env: []string{}, Dir: "/", Stdin: theirs,
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+		Path: "/proc/self/exe", Args: []string{forwarderName, s.Folder, mastersFile(s.Folder)}, Env: []string{}, Dir: "/",
+		Stdin: theirs, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
 	if err := cmd.Start(); err != nil {
 		return errors.Join(fmt.Errorf("start %s: %w", forwarderName, err), ours.Close())

@@ -76,9 +76,9 @@ func (ws *watches) join(b *addressBook, c *container, service taskdns.Service) *
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	own[key] = &watch{
-		key: key, principal: c.Principal, all: ws, stop: stop, books: map[*addressBook]bool{b: true}, server: c.Zone.Servers[0],
+		key: key, principal: c.Principal, all: ws, stop: stop, books: map[*addressBook]bool{b: true}, server: c.allSchedulers()[0],
 	}
-	go own[key].run(ctx, c.Zone.Servers)
+	go own[key].run(ctx)
 	return own[key]
 }
 
@@ -127,13 +127,14 @@ func (w *watch) next() (netip.AddrPort, *container) {
 	return w.server, nil
 }
 
-func (w *watch) run(ctx context.Context, servers []netip.AddrPort) {
+func (w *watch) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		began, known := time.Now(), w.tag()
 		server, c := w.next()
 		if m := w.ask(ctx, c, server); m != nil {
 			w.accept(m)
-		} else {
+		} else if c != nil {
+			servers := c.allSchedulers()
 			w.prefer(servers[(slices.Index(servers, server)+1)%len(servers)])
 		}
 		pause := idlePause

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -16,6 +17,12 @@ import (
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Runtime.Recover(ctx, r)
+}
+
+// UpdateDocuments implements document.Reader. It makes the containers' resolvers follow the masters.
+func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error {
+	i.names.UpdateDocuments(ctx, u)
+	return nil
 }
 
 // launchWithNames creates a container. If the container's scheduler asked for it, the container also gets a resolver for job names.

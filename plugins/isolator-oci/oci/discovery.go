@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/replace"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -23,6 +24,12 @@ import (
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Keeper.Recover(ctx, r)
+}
+
+// UpdateDocuments implements document.Reader. It makes the containers' resolvers follow the masters.
+func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error {
+	i.names.UpdateDocuments(ctx, u)
+	return nil
 }
 
 // networkKind says where a container's network namespace comes from.

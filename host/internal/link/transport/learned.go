@@ -8,7 +8,7 @@ import (
 
 // MastersKey names the shared document that holds the masters' addresses. Agents keep it on disk, so they find their
 // cluster even if all masters in their configuration have been replaced.
-var MastersKey = document.Key{Owner: document.Host, Name: "masters"}
+var MastersKey = document.MasterAddresses()
 
 // Masters has the addresses of a cluster's current masters.
 type Masters struct {
