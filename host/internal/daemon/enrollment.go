@@ -33,7 +33,7 @@ func (m *masterDaemon) openEnrollment() error {
 
 // enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the route that lists certificates needs a login.
 func (m *masterDaemon) enrollmentRoutes() []endpoint.Route {
-	registrar := &join.Registrar{Authority: m.joined, Audit: m.audit, Masters: func() []string {
+	registrar := &join.Registrar{Authority: m.joined, Audit: m.audit, Retire: m.retire, Masters: func() []string {
 		if all := m.members.HTTPAddresses(); len(all) > 0 {
 			return all
 		}
@@ -65,23 +65,37 @@ func (m *masterDaemon) runEnrollment(ctx context.Context) {
 // dropRevoked disconnects each agent whose certificate has been revoked, and marks it as gone. Such an agent can never
 // return. If it were only marked unreachable, it would keep its tasks and its place on the network.
 func (m *masterDaemon) dropRevoked() {
+	if m.documents.Get(join.RevokedKey).Version != 0 {
+		m.dropAgents(m.joined.Revoked)
+	}
+}
+
+// retire implements join.Registrar.Retire.
+func (m *masterDaemon) retire(certificate string) (pending bool) {
+	return m.dropAgents(func(name string) bool { return name == certificate })
+}
+
+// dropAgents begins to mark the agents with matching certificates as gone. It returns false once it's certain that none is left.
+func (m *masterDaemon) dropAgents(match func(certificate string) bool) (pending bool) {
 	e := m.epoch.Load()
-	if e == nil || m.documents.Get(join.RevokedKey).Version == 0 {
-		return
+	if e == nil {
+		return true
 	}
 	registry, err := m.store.State()
 	if err != nil {
-		return
+		return true
 	}
 	for id, certificate := range registry.Certificates {
-		if !m.joined.Revoked(certificate) {
+		if !match(certificate) {
 			continue
 		}
 		if a := e.loop.State().Agent(id); a != nil && a.Connected {
 			m.link.Close(string(a.Conn))
 		}
 		e.loop.Post(master.MarkAgentGone{Agent: id})
+		pending = true
 	}
+	return pending
 }
 
 // publishMasters writes the masters' addresses to a shared document for the agents. Older releases can't open a registry that

@@ -79,6 +79,9 @@ type Registrar struct {
 
 	// counting serializes updates of tokens' use counts, so that concurrent joins don't conflict.
 	counting sync.Mutex
+	// Retire begins to mark the agents as gone that have registered with the named certificate, and reports whether any
+	// are left. It's for agents that leave with a certificate that can't be revoked because it's no good. It can be nil.
+	Retire func(certificate string) (pending bool)
 }
 
 // Describe answers a request to ClusterPath.
@@ -186,6 +189,11 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	csr, err := parseCSR(d.CSR)
 	if err == nil {
 		cert, err = g.Authority.authentic(d.Certificate, csr)
+		// A certificate's name is a hash of its key, so the key alone proves which agent is leaving.
+		if err != nil && g.Retire != nil && g.Retire(nameFor(csr)) {
+			answer(w, nil, errors.New("the agent is being marked as gone")) // the client asks again
+			return nil
+		}
 	}
 	if err == nil && !isEnrolled(cert) { // other agents keep their tokens, so they could rejoin and leave until RevokedKey is full
 		err = errors.New("only a machine that `mezzo cluster join` has added can revoke its own certificate")
