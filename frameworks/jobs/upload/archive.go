@@ -81,7 +81,25 @@ func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[s
 			paths[name] = g.path(team, digest)
 		}
 	}
-	return paths, nil
+	g.gatherOlder(ctx, states, paths)
+	return paths, ctx.Err()
+}
+
+// gatherOlder adds the files that only older versions use to the result of gather, so that rollbacks work after a restore.
+func (g *Group) gatherOlder(ctx context.Context, states map[string]*job.State, paths map[string]string) {
+	c := collector{Group: g}
+	for owner, state := range states {
+		for _, u := range c.ofAllVersions(ctx, owner, state) {
+			name := backupfile.Uploads + u.team + "/" + u.digest
+			if _, gathered := paths[name]; gathered {
+				continue
+			}
+			_ = g.verify(u.team, u.digest, anySize) // if this deletes a damaged copy, has fetches a new one
+			if c.has(ctx, u) && g.reencrypt(u.team, u.digest) == nil {
+				paths[name] = g.path(u.team, u.digest)
+			}
+		}
+	}
 }
 
 // addFile adds an upload's file to the backup without decrypting it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,7 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 			return err
 		}
 	}
+	older := sync.OnceFunc(func() { g.copyOlder(ctx) })
 	pause := backoff.Backoff{First: repairInterval, Last: maxRepairInterval}
 	for {
 		lacking := g.lacking(g.allReferences(ctx))
@@ -56,6 +58,7 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 			pause.Reset()
 		}
 		failures := g.obtainAll(ctx, lacking)
+		older() // after the files in use, which are more urgent
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
