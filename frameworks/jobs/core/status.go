@@ -28,6 +28,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	if done := c.noteHolders(s); done {
 		return
 	}
+	c.noteReported(s)
 	c.noteKill(s)
 	c.noteTakeBack(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
@@ -36,7 +37,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 	i, phase := c.cache.Instances[s.GetTaskId().GetValue()], phaseOf(s)
 	if i == nil {
-		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
+		c.noteStranger(s)
 		if phase == job.Starting || phase == job.Running || phase == job.Killing { // kill an unknown task, or it would keep its permissions
 			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: s.GetAgentId().GetValue()})
 		}
@@ -174,7 +175,9 @@ func (c *Core) noteHostname(i *job.Instance, s *mesos.TaskStatus) {
 // observe copies the address and the check results from a status. Fields that the status omits keep their values.
 func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	i.IP = cmp.Or(addressOf(s), i.IP)
-	noteContainer(i, s)
+	if i.Templated.Launched > 0 || len(c.cache.Jobs[i.Job].TaskOf(i).Dispatches) > 0 { // the scheduler replaces some of its files
+		noteContainer(i, s)
+	}
 	c.noteHostname(i, s)
 	if !i.ImageCheck && hasImageCheck(s) {
 		i.ImageCheck = true
@@ -294,15 +297,4 @@ func refusalIn(s *mesos.TaskStatus) string {
 		return reason
 	}
 	return ""
-}
-
-// noteStranger tracks an unknown task of a job with exclusive volumes or at_most_one. Such tasks can appear after a backup is restored.
-func (c *Core) noteStranger(id string, running bool) {
-	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
-	if e == nil || !e.Spec().AtMostOne && !e.Spec().Task.HasVolume(job.Volume.Exclusive) {
-		return
-	}
-	c.volumes.SetStranger(e.Name, id, running)
-	e.Revived = false
-	c.cache.Touch(e)
 }

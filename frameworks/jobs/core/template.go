@@ -67,11 +67,9 @@ func containerID(s *mesos.TaskStatus) *mesos.ContainerID {
 }
 
 func noteContainer(i *job.Instance, s *mesos.TaskStatus) {
-	if i.Templated.Launched > 0 {
-		id := containerID(s)
-		i.Templated.Container = cmp.Or(id.GetValue(), i.Templated.Container)
-		i.Templated.Parent = cmp.Or(id.GetParent().GetValue(), i.Templated.Parent)
-	}
+	id := containerID(s)
+	i.Templated.Container = cmp.Or(id.GetValue(), i.Templated.Container)
+	i.Templated.Parent = cmp.Or(id.GetParent().GetValue(), i.Templated.Parent)
 }
 
 // Delivered records that an instance has received a generation of its files. If problem isn't empty, the delivery has

@@ -232,6 +232,7 @@ func (w *world) pass(seconds int) {
 			}
 		}
 		w.SetAgents(w.list())
+		w.search()
 		if w.step(); w.before != nil {
 			w.before()
 		}

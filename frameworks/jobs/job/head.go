@@ -9,6 +9,8 @@ import (
 const (
 	HeadTokenFile = ".mezzo-head/token"
 	HeadCAFile    = ".mezzo-head/ca.pem"
+	// HeadSchedulersFile has the URLs of the current schedulers, separated by commas.
+	HeadSchedulersFile = ".mezzo-head/schedulers"
 )
 
 // Grantor is a snapshot of the identity of the person who last ran, restarted or rolled back a head job (see Spec.IsHead).
@@ -41,7 +43,7 @@ func (s *Spec) checkDispatches(p *problems) {
 		seen[name] = true
 	}
 	taken := s.Task.mountPaths()
-	for _, file := range []string{HeadTokenFile, HeadCAFile, path.Dir(HeadTokenFile)} {
+	for _, file := range []string{HeadTokenFile, HeadCAFile, HeadSchedulersFile, path.Dir(HeadTokenFile)} {
 		p.require(!taken[file] && !taken["/"+file], "a task with dispatches gets its token at %s; choose another path", file)
 	}
 }

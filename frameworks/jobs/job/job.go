@@ -265,7 +265,7 @@ type Instance struct {
 	// Trial is set until the instance is promoted. With Standby, it gets no requests until then.
 	Trial   bool `json:"trial,omitempty"`
 	Standby bool `json:"standby,omitempty"`
-	// Templated is set if the instance has files that are templates.
+	// Templated is set if the instance has files that are templates, or is a head.
 	Templated Templated `json:"templated,omitzero"`
 	// Unrouted is when the front doors had dropped a draining instance.
 	Unrouted time.Time `json:"unrouted,omitzero"`
@@ -312,6 +312,8 @@ const (
 	Reachable Condition = 1 << iota
 	Ready
 	Healthy
+	// Reported is unmet from the restore of a backup until the agent has reported that the instance runs.
+	Reported Condition = 1 << 14
 	// Sidecars is met while all of them run and are healthy.
 	Sidecars Condition = 1 << 15
 )

@@ -21,6 +21,7 @@ import (
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
 	var returned reconnectTracker
+	var search searcher // it belongs to the loop
 	for failing := false; ; {
 		s.post(s.core.Queue.Listing)
 		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
@@ -42,6 +43,7 @@ func (s *session) watchAgents(ctx context.Context) error {
 				s.core.Fleet.SetRights(portRights(s.team))
 				s.core.SetAgents(agents)
 				s.core.FollowAddresses()
+				s.search(&search)
 			})
 		} else if !failing && ctx.Err() == nil {
 			s.team.Log.Warn("cannot list agents", "error", err)

@@ -19,26 +19,23 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 	if !spec.IsHead() {
 		return info
 	}
-	schedulers := t.ownURLs(l.Instance.Address)
-	if t.Uploads != nil {
-		schedulers = append(schedulers, t.Uploads.Peers()...)
-	}
+	schedulers := t.schedulersFor(l.Instance.Address)
 	if info.Container == nil {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	}
-	// Without an image, the path stays relative to the sandbox, because only the agent knows where the sandbox is.
 	mount := func(path string, content []byte) string {
-		if spec.Task.Image != "" {
-			path = "/" + path
-		}
+		path = headPath(&spec.Task, path)
 		info.Container.Volumes = append(info.Container.Volumes, file(path, secretValue(content)))
 		return path
 	}
 	token := job.HeadToken{Team: t.Name, Task: l.Instance.ID}.Sign(t.State())
 	added := map[string]string{
-		"MEZZO_SCHEDULER": strings.Join(schedulers, ","), "MEZZO_TEAM": t.Name,
+		"MEZZO_SCHEDULER": schedulers, "MEZZO_TEAM": t.Name,
 		"MEZZO_DISPATCHES": strings.Join(spec.Task.Dispatches, ","),
 		"MEZZO_TOKEN_FILE": mount(job.HeadTokenFile, []byte(token)),
+	}
+	if followsSchedulers(&spec.Task) {
+		added["MEZZO_SCHEDULER_FILE"] = mount(job.HeadSchedulersFile, []byte(schedulers))
 	}
 	if len(t.CA) > 0 {
 		added["MEZZO_CA_FILE"] = mount(job.HeadCAFile, t.CA)
@@ -51,6 +48,30 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: &name, Value: new(added[name])})
 	}
 	return info
+}
+
+// headPath returns where a head has one of its files. Without an image, the path stays relative to the sandbox, because
+// only the agent knows where the sandbox is.
+func headPath(t *job.Task, path string) string {
+	if t.Image != "" {
+		return "/" + path
+	}
+	return path
+}
+
+// schedulersFor returns the URLs at which a head on an agent reaches the schedulers, separated by commas.
+func (t *Team) schedulersFor(agent string) string {
+	all := t.ownURLs(agent)
+	if t.Uploads != nil {
+		all = append(all, t.Uploads.Peers()...)
+	}
+	return strings.Join(all, ",")
+}
+
+// followsSchedulers reports whether a task is a head that leaves the choice of schedulers to Mezzo.
+func followsSchedulers(t *job.Task) bool {
+	_, ownWay := t.Env["MEZZO_SCHEDULER"]
+	return len(t.Dispatches) > 0 && !ownWay
 }
 
 // checkReach returns an error if the job starts worker jobs, but its network can't reach the scheduler's API at the given URL.

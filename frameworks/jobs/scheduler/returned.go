@@ -62,6 +62,31 @@ func (r *reconnectTracker) searchDue(agents []*fleet.Agent, now time.Time) bool 
 	return true
 }
 
+// searchMark, followed by an agent's ID, is the ID of a task that never exists. No job's name begins like this.
+const searchMark = "+searched+"
+
+// searcher limits how often session.search asks. The zero value is ready to use.
+type searcher struct {
+	asked []string
+	next  time.Time
+}
+
+// search finds the tasks that a restored store doesn't know; see core.Core.Unsearched. It reconciles all tasks, and then
+// a searchMark for each agent. The master answers in order, so the answer for a mark follows all of that agent's tasks.
+func (s *session) search(state *searcher) {
+	agents := s.core.Unsearched()
+	if len(agents) == 0 || s.backlog.full() || s.core.Now.Before(state.next) && slices.Equal(agents, state.asked) {
+		return
+	}
+	state.asked, state.next = agents, s.core.Now.Add(searchPause+time.Duration(len(s.core.Fleet.Agents))*searchPausePerAgent)
+	marks := make([]step.Task, len(agents))
+	for n, agent := range agents {
+		marks[n] = step.Task{ID: searchMark + agent, Agent: agent}
+	}
+	s.framework.Send(reconcile())
+	s.askAbout(marks)
+}
+
 // askAbout reconciles the tasks of agents that have reconnected. A new master sends no updates for tasks that were lost in a reboot,
 // because it doesn't know about them. Without this call, the scheduler could wait half a minute for the periodic reconciliation.
 func (s *session) askAbout(tasks []step.Task) {

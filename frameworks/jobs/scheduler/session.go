@@ -123,7 +123,7 @@ func (s *session) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.watchRequest, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
-		s.watchMasters, s.watchWorkspaces,
+		s.watchMasters, s.watchHeads, s.watchWorkspaces,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {
@@ -319,6 +319,12 @@ func (s *session) handlers() framework.Handlers {
 func (s *session) postUpdate(status *mesos.TaskStatus) {
 	if status.GetState() == mesos.TaskState_TASK_STARTING && status.Uuid != nil {
 		s.framework.Acknowledge(status) // another update follows, and waits for this
+		return
+	}
+	if agent, isMark := strings.CutPrefix(status.GetTaskId().GetValue(), searchMark); isMark {
+		if status.GetState() == mesos.TaskState_TASK_GONE { // any other answer means that the master doesn't have the agent's tasks
+			s.post(func() { s.core.Searched(agent) })
+		}
 		return
 	}
 	if questions := s.goneFilter.holdBack(status, s.team.State); questions != nil {

@@ -145,8 +145,8 @@ func RestoreWith(o Options, backup []byte, addFiles func() error) error {
 		return err
 	}
 	marked := record{Teams: map[string]job.Change{}}
-	for team := range r.Teams {
-		marked.Teams[team] = job.Change{Notes: map[string]string{job.RestoredNote: job.JustRestored}}
+	for team, saved := range r.Teams {
+		marked.Teams[team] = job.AfterRestore(saved)
 	}
 	return new(content).with(r).with(marked).Persist(sink)
 }

@@ -93,7 +93,7 @@ class Client:
                     if isinstance(e, Error) and e.status not in _TEMPORARY:
                         raise
                     problems[url] = e
-            self._urls = list(dict.fromkeys(self._listed() + urls))
+            self._urls = self.login.current_schedulers() or list(dict.fromkeys(self._listed() + urls))
             if time.monotonic() >= deadline and set(self._urls) <= set(problems):
                 causes = "; ".join(f"{url}: {e}" for url, e in problems.items())
                 advice = "" if self.login.headers() else "; if the cluster is elsewhere, run 'mezzo login'"

@@ -32,6 +32,8 @@ class Login:
     tls: ssl.SSLContext | None = None
     sign_on: Path | None = None
     """The file of a saved login that has a token from a single sign-on."""
+    scheduler_file: str = ""
+    """A file with the URLs of the current schedulers. A head has one, because schedulers come and go while it runs."""
 
     def __post_init__(self) -> None:
         secure = self.tls or any(a.lower().startswith("https://") for a in self.schedulers + self.masters)
@@ -45,7 +47,7 @@ class Login:
     def from_environment(cls) -> Login:
         """Read MEZZO_SCHEDULER, MEZZO_TOKEN_FILE and so on. What `mezzo login` has saved fills in the rest."""
         env = {name.removeprefix("MEZZO_"): v for name, v in os.environ.items() if name.startswith("MEZZO_") and v}
-        for name in ("TOKEN_FILE", "CA_FILE"):  # a head without an image has them relative to its sandbox
+        for name in ("TOKEN_FILE", "CA_FILE", "SCHEDULER_FILE"):  # without an image, they are relative to the sandbox
             if env.get(name, "").startswith(".mezzo-head/"):
                 env[name] = os.path.join(os.environ.get("MESOS_SANDBOX", ""), env[name])
         path, saved = _find_saved(env)
@@ -61,6 +63,7 @@ class Login:
             secret=Path(env["SECRET_FILE"]).read_text("utf-8-sig").rstrip("\r\n") if "SECRET_FILE" in env else "",
             token_file=env.get("TOKEN_FILE", ""),
             tls=tls,
+            scheduler_file=env.get("SCHEDULER_FILE", ""),
         )
         if path and not {"SECRET_FILE", "TOKEN_FILE"} & set(env) and login.principal in ("", saved.get("principal")):
             login._use_saved(path, saved)
@@ -83,7 +86,15 @@ class Login:
 
     def first_schedulers(self) -> list[str]:
         """Return the URLs at which to look for a scheduler first."""
-        return self.schedulers or [f"{m.rpartition(':')[0]}:{_SCHEDULER_PORT}" for m in self.masters]
+        named = self.current_schedulers() or self.schedulers
+        return named or [f"{m.rpartition(':')[0]}:{_SCHEDULER_PORT}" for m in self.masters]
+
+    def current_schedulers(self) -> list[str]:
+        """Return the URLs that scheduler_file has now, if any."""
+        try:
+            return _split(Path(self.scheduler_file).read_text()) if self.scheduler_file else []
+        except OSError:
+            return []
 
     def headers(self) -> dict[str, str]:
         """Return the HTTP headers that sign a request in."""

@@ -84,10 +84,16 @@ func main() {
 
 // inSandbox lets a head without an image find its files from any folder.
 func inSandbox(path string) string {
-	if path == job.HeadTokenFile || path == job.HeadCAFile {
+	if path == job.HeadTokenFile || path == job.HeadCAFile || path == job.HeadSchedulersFile {
 		return filepath.Join(os.Getenv("MESOS_SANDBOX"), path)
 	}
 	return path
+}
+
+// schedulersInEnvironment returns MEZZO_SCHEDULER. A head gets the current list from its file instead.
+func schedulersInEnvironment() string {
+	current, _ := os.ReadFile(inSandbox(os.Getenv("MEZZO_SCHEDULER_FILE"))) // only heads have the file
+	return cmp.Or(strings.TrimSpace(string(current)), os.Getenv("MEZZO_SCHEDULER"))
 }
 
 func (a *app) newRoot() *cobra.Command {
@@ -95,7 +101,8 @@ func (a *app) newRoot() *cobra.Command {
 	f := root.PersistentFlags()
 	a.logins = savedlogin.AddFlags(f, a.login)
 	f.Lookup("cert-file").Hidden, f.Lookup("key-file").Hidden = true, true // the scheduler can't show them to the master
-	f.StringVar(&a.schedulers, "scheduler", os.Getenv("MEZZO_SCHEDULER"), "`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
+	f.StringVar(&a.schedulers, "scheduler", schedulersInEnvironment(),
+		"`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
 	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),

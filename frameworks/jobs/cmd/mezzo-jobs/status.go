@@ -141,6 +141,8 @@ func printRoutes(s api.Status) {
 func stateOf(i *job.Instance) string {
 	switch {
 	case i.Phase != job.Running:
+	case i.Unmet&job.Reported != 0:
+		return "not reported"
 	case i.Unmet >= job.Healthy:
 		return "not healthy"
 	case i.Unmet != 0:

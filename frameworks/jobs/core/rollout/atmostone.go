@@ -18,8 +18,12 @@ func (g goal) byIndex(e *cache.Entry) bool {
 
 // vacant keeps only the indexes that certainly have no task, as at_most_one requires. It sets e.Waiting if it drops an index.
 func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
-	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // the unknown task could have any index
+	if stranger := ro.volumes.StrangerOf(e.Name); stranger != "" && len(indexes) > 0 { // the unknown task could have any index
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(stranger))
+		return nil
+	}
+	if why := ro.volumes.Records.AwaitedSurvey(); why != "" && len(indexes) > 0 { // any agent could run such a task
+		e.Stall(why)
 		return nil
 	}
 	if len(indexes) > 0 && !ro.cache.Due(e, e.Killing) {

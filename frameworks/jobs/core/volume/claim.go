@@ -99,9 +99,7 @@ func (vs *Volumes) findWriters(cl *Claim, v *job.Version, staying map[*job.Insta
 			cl.block(vs.fleet.Locate(i.Home()), i)
 		}
 	}
-	if ids := vs.strangers[cl.job]; len(ids) > 0 && cl.Exclusive() {
-		cl.blockers[fleet.Machine{}] = &job.Instance{ID: ids[0], Phase: job.Killing}
-	}
+	vs.findStrangers(cl, vacated)
 }
 
 // findHindrances records which copies of the volume can't be used. If vacated is true (see ClaimsOf), it skips the launch-only checks.
@@ -110,7 +108,7 @@ func (vs *Volumes) findHindrances(cl *Claim, vacated bool) {
 	vs.Look(len(records))
 	cl.hindrances, cl.unchecked = map[place]string{}, map[place]string{}
 	if !vacated {
-		cl.survey = vs.Records.awaitedSurvey()
+		cl.survey = vs.Records.AwaitedSurvey()
 	}
 	for _, r := range records {
 		_, index := job.SplitVolumeName(r.Name)
@@ -291,6 +289,8 @@ func (cl *Claim) InUse(i *job.Instance) string {
 	switch {
 	case job.OutOfTouch(i):
 		return WaitingFor(i)
+	case i.Job == "":
+		return cl.waitingForStranger(i.ID)
 	case !job.Live(i):
 		return fmt.Sprintf("waiting for %s to end, because it writes to the volume %.100q", i.ID, cl.Name)
 	}

@@ -30,8 +30,8 @@ type Volumes struct {
 	users map[string]map[string]*job.Job
 	// planned has the Stem of each volume that doesn't exist yet, but that a plan has assigned to agents; see AssumeHomes.
 	planned map[string]bool
-	// strangers maps a job name to tasks that aren't among its instances. They're being killed, but may still write to the job's volumes.
-	strangers map[string][]string
+	// strangers has the tasks that belong to no instance, by ID.
+	strangers map[string]Stranger
 	// releasable is the set of released reservations that can be destroyed. missing records when each released
 	// reservation was first found missing from its agent.
 	releasable map[fleet.Pool]bool
@@ -42,7 +42,7 @@ type Volumes struct {
 func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home, records map[string]*job.LocalVolume) *Volumes {
 	vs := &Volumes{
 		State: s, fleet: fl,
-		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string][]string{},
+		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string]Stranger{},
 		users: map[string]map[string]*job.Job{}, holders: map[volumeID]map[string]*job.Job{}, Records: newRecords(s, fl, records),
 		planned: map[string]bool{},
 	}

@@ -15,6 +15,9 @@ import (
 // A restored store doesn't know the volumes that were created or moved after its backup. So the scheduler surveys all
 // agents, and adds records for the volumes that it finds. Until all agents have answered, no instance with a local
 // volume starts, because the instance could get an empty volume or an older copy.
+//
+// The store doesn't know the tasks that started after its backup, either. So each agent is first searched for those;
+// see Stranger. Instances that must be a volume's only writer, or that have at_most_one, wait for the survey, too.
 const (
 	// surveyPatience is how long launches wait for agents that don't answer.
 	surveyPatience = 10 * time.Minute
@@ -32,11 +35,14 @@ type survey struct {
 	// surveyed has the agents that have answered. tried has the time of the last attempt for each agent.
 	surveyed map[string]bool
 	tried    map[string]time.Time
+	// searched has the agents whose tasks have all been reported to this core.
+	searched map[string]bool
 }
 
 // Resume continues any unfinished survey from a restore. The note argument is the value of the team's job.RestoredNote.
 func (rs *Records) Resume(note string, prefixes []string) {
 	rs.survey = survey{pending: note == job.JustRestored, prefixes: prefixes, surveyed: map[string]bool{}, tried: map[string]time.Time{}}
+	rs.searched = map[string]bool{}
 	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // a note that isn't a time leaves surveyUntil zero
 }
 
@@ -62,7 +68,7 @@ func (rs *Records) advanceSurvey() (due []string) {
 		rs.storeSurvey("")
 	}
 	for _, a := range left {
-		if connected(a) && a.Port != 0 && rs.Now.Sub(rs.tried[a.ID]) >= shortPause {
+		if connected(a) && a.Port != 0 && rs.searched[a.ID] && rs.Now.Sub(rs.tried[a.ID]) >= shortPause {
 			due = append(due, a.ID)
 		}
 	}
@@ -73,9 +79,29 @@ func (rs *Records) storeSurvey(note string) {
 	rs.Out.Change.Notes = step.Union(rs.Out.Change.Notes, map[string]string{job.RestoredNote: note})
 }
 
-// awaitedSurvey says why no instance with a local volume can start yet, or returns "".
-func (rs *Records) awaitedSurvey() string {
+// Unsearched returns the IDs of the connected agents that may run unknown tasks.
+func (rs *Records) Unsearched() (agents []string) {
+	for _, a := range rs.unsurveyed() {
+		if connected(a) && !rs.searched[a.ID] {
+			agents = append(agents, a.ID)
+		}
+	}
+	return agents
+}
+
+// Searched notes that all tasks of an agent have been reported.
+func (rs *Records) Searched(agent string) {
+	if rs.surveying() && !rs.searched[agent] {
+		rs.searched[agent], rs.changed, rs.nextRound = true, true, time.Time{}
+	}
+}
+
+// AwaitedSurvey says why instances that depend on the survey can't start yet, or returns "".
+func (rs *Records) AwaitedSurvey() string {
 	if !rs.pending {
+		if late := rs.Unsearched(); len(late) > 0 {
+			return fmt.Sprintf("the scheduler was restored from a backup, and is asking which tasks %.200s has", rs.fleet.Agents[late[0]].Host)
+		}
 		return ""
 	}
 	left := rs.unsurveyed()

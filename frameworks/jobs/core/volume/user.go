@@ -166,7 +166,6 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 // Forget cleans up after a purged job, and deletes its anonymous volumes. Named volumes outlive the job, so Forget normally
 // remembers which machines hold them. It may drop that information if the job is a preview, a one-off job or a restic job.
 func (vs *Volumes) Forget(j *job.Job) {
-	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {

@@ -1,9 +1,7 @@
 package volume
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -81,15 +79,3 @@ func WaitingFor(i *job.Instance) string {
 	return fmt.Sprintf("%s is unreachable, and may still write to its volume; wait for its agent, or make sure that the machine is off, "+
 		"and then restore a backup with `mezzo job volume restore`, or go on with EMPTY local volumes: mezzo job abandon %s %.200s", i.ID, i.Job, i.Host)
 }
-
-// SetStranger records whether a stranger is running. A stranger is a task that isn't among the job's instances, but may
-// still write to the job's volumes. While a stranger runs, the job starts no new writer.
-func (vs *Volumes) SetStranger(name, id string, running bool) {
-	vs.strangers[name] = slices.DeleteFunc(vs.strangers[name], func(other string) bool { return other == id })
-	if running {
-		vs.strangers[name] = append(vs.strangers[name], id)
-	}
-}
-
-// Stranger returns the ID of a running task that isn't among the job's instances, or "". See SetStranger.
-func (vs *Volumes) Stranger(name string) string { return cmp.Or(vs.strangers[name]...) }
