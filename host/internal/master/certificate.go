@@ -2,6 +2,9 @@ package master
 
 import "fmt"
 
+// startAnew says how an agent gets a new ID. The rest of its work_dir must stay, because it has the volumes.
+const startAnew = "delete agent.db in its work_dir to get a new ID"
+
 // certificateOf returns the name in the certificate that an agent registered with, or empty.
 func (m *Master) certificateOf(agent string) string {
 	if i := m.identities.get(agent); i != nil {
@@ -19,14 +22,14 @@ func (m *Master) checkCertificate(id string, r *registration) error {
 	case known == nil, known.certificate == r.principal:
 		return nil
 	case known.certificate != "":
-		return fmt.Errorf("agent %s belongs to the certificate of %q, not %q: use a certificate with that name, or an empty work_dir",
-			id, known.certificate, r.principal)
+		return fmt.Errorf("agent %s belongs to the certificate of %q, not %q: use a certificate with that name, or %s",
+			id, known.certificate, r.principal, startAnew)
 	case known.hostname == r.principal:
 		return nil
 	case known.hostname == "":
-		return fmt.Errorf("agent %s registered without a certificate and was lost, so it can't return with one: use an empty work_dir", id)
+		return fmt.Errorf("agent %s registered without a certificate and was lost, so it can't return with one: %s", id, startAnew)
 	default:
 		return fmt.Errorf("agent %s registered without a certificate, so it can only return with one for %q, not %q: "+
-			"use a certificate with that name, or an empty work_dir", id, known.hostname, r.principal)
+			"use a certificate with that name, or %s", id, known.hostname, r.principal, startAnew)
 	}
 }

@@ -260,7 +260,7 @@ func (m *Master) reregisterKnown(a *Agent, r *registration) {
 		// Two machines with copies of one work directory must not take turns. If the agent has moved, its old connection soon ends.
 		m.pings[a.ID].successor = r.conn
 		m.refuseAgent(r.conn, fmt.Sprintf("agent %s is still connected with the address %.300q: "+
-			"if its address has changed, it can register within a minute; if this is another machine, use an empty work_dir", a.ID, a.HTTPAddress), false)
+			"if its address has changed, it can register within a minute; if this is another machine, %s", a.ID, a.HTTPAddress, startAnew), false)
 		return
 	}
 	if a.Connected {

@@ -53,7 +53,7 @@ func (s Store) Follow(conf *tls.Config) {
 func (s Store) pair() (*tls.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(s.File, s.File)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w (to join again as a new agent, empty work_dir)", s.File, err)
+		return nil, fmt.Errorf("read %s: %w (to join again, see docs/maintenance.md#start-over-as-a-new-agent)", s.File, err)
 	}
 	return &pair, nil
 }
