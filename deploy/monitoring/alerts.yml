@@ -134,6 +134,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job_name }} has missed a run, because the previous run or another job wasn't done. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
+      - alert: MezzoVolumeNearlyFull
+        expr: max by (job, team, job_name, volume, machine) (mezzo_jobs_volume_used_ratio) >= 0.9
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.volume }} on {{ $labels.machine }} is {{ $value | humanizePercentage }} full. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
       - alert: MezzoVolumeBackupFailed
         expr: max by (job, team, job_name, volume, machine) (mezzo_jobs_volume_backup_failed) == 1
         labels: {severity: warning}

@@ -59,6 +59,7 @@ tests:
       - {series: 'mezzo_jobs_rollout_idle_seconds{job="mezzo", team="t", job_name="web", type="service"}', values: '0x10 60+60x35'}
       - {series: 'mezzo_jobs_last_run_failed{job="mezzo", team="t", job_name="backup", type="cron"}', values: '0x20 1x25'}
       - {series: 'mezzo_jobs_cron_overdue_seconds{job="mezzo", team="t", job_name="backup", type="cron"}', values: '0x20 60+60x25'}
+      - {series: 'mezzo_jobs_volume_used_ratio{job="mezzo", team="t", job_name="db", volume="t_db", machine="a"}', values: '0.89x20 0.9x25'}
       - {series: 'mezzo_jobs_volume_backup_failed{job="mezzo", team="t", job_name="db", volume="t_db", machine="a"}', values: '0x20 1x25'}
       - {series: 'mezzo_jobs_volume_backup_overdue{job="mezzo", team="t", job_name="db", volume="t_db", machine="a"}', values: '0x25 1x20'}
       - {series: 'mezzo_jobs_volume_backup_failed{job="mezzo", team="t", job_name="wiki", volume="t_wiki", machine="a"}', values: '0x45'}
@@ -73,6 +74,7 @@ tests:
           - {labels: '{alertname="MezzoRolloutStuck", job_name="web"}', value: 1}
           - {labels: '{alertname="MezzoCronRunFailed", job_name="backup"}', value: 1}
           - {labels: '{alertname="MezzoCronRunMissed", job_name="backup"}', value: 1}
+          - {labels: '{alertname="MezzoVolumeNearlyFull", job_name="db"}', value: 1}
           - {labels: '{alertname="MezzoVolumeBackupFailed", job_name="db"}', value: 1}
           - {labels: '{alertname="MezzoVolumeBackupOverdue", job_name="wiki"}', value: 1}
       - expr: count(ALERTS{alertstate="firing", alertname="MezzoSchedulerNoLeader"})

@@ -142,7 +142,7 @@ func (c describedClient) callVolumes(u *user) {
 	c.call("listVolumes", "", "", "")
 	says(c.t, u.mezzo("job", "stop", "--purge", "db"), 0)
 	c.call("deleteVolume", "", "", `{"volume": "data"}`)
-	for _, id := range []string{"backUpVolume", "restoreVolume", "importVolume", "adoptVolume", "exportVolume"} {
+	for _, id := range []string{"backUpVolume", "restoreVolume", "importVolume", "adoptVolume", "resizeVolume", "exportVolume"} {
 		c.called[id] = true // skipped: they need restic or an archive, and their responses either match moveVolume's or aren't JSON
 	}
 }

@@ -71,6 +71,7 @@ var samples = []sample{
 	{"POST /v1/volumes/restore", `{"volume": "private/data"}`},
 	{"POST /v1/volumes/move", `{"volume": "private/data", "to": "agent0"}`},
 	{"POST /v1/volumes/adoption", `{"volume": "private/data", "to": "agent0"}`},
+	{"POST /v1/volumes/resize", `{"volume": "private/data", "size": "1GiB"}`},
 	{"POST /v1/volumes/cancel", `{"volume": "private/data"}`},
 	{"POST /v1/volumes/delete", `{"volume": "private/data"}`},
 	{"POST /v1/dispatch/private/job", ""},

@@ -148,6 +148,10 @@ var jobRoutes = []route{
 	{pattern: "POST /v1/volumes/restore", id: "restoreVolume", summary: "Start to restore a volume from a backup", request: "job.VolumeRequest", response: "job.Operation"},
 	{pattern: "POST /v1/volumes/move", id: "moveVolume", summary: "Start to move a volume to another machine", request: "job.VolumeRequest", response: "job.Operation"},
 	{pattern: "POST /v1/volumes/adoption", id: "adoptVolume", summary: "Start to give a volume's jobs the copy that a machine has", request: "job.VolumeRequest", response: "job.Operation"},
+	{
+		pattern: "POST /v1/volumes/resize", id: "resizeVolume", summary: "Start to grow a volume",
+		request: "job.VolumeRequest", response: "job.Operation",
+	},
 	{pattern: "POST /v1/volumes/cancel", id: "cancelOperation", summary: "End a volume's operation", request: "job.VolumeRequest", response: "job.Operation"},
 	{pattern: "POST /v1/volumes/delete", id: "deleteVolume", summary: "Delete a volume that no job uses", request: "job.VolumeRequest", response: "job.VolumeStatus"},
 	{

@@ -130,6 +130,7 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST " + volumesPath + "/restore":   onVolume(job.RestoreVolume, access.Volumes.Start),
 		"POST " + volumesPath + "/move":      onVolume(job.MoveVolume, access.Volumes.Start),
 		"POST " + volumesPath + "/adoption":  onVolume(job.AdoptVolume, access.Volumes.Start),
+		"POST " + volumesPath + "/resize":    onVolume(job.GrowVolume, access.Volumes.Grow),
 		"POST " + volumesPath + "/cancel":    onVolume("", access.Volumes.Cancel),
 		"POST " + volumesPath + "/delete":    onVolume("", access.Volumes.Delete),
 		"GET " + exportPath:                  handler(exportVolume),

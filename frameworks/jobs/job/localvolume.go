@@ -29,8 +29,10 @@ type LocalVolume struct {
 	// Unexpected is set if the scheduler found this copy while the jobs were using a volume of the same name on another
 	// machine. That can happen after the scheduler's store is restored. A user must decide which copy is the right one.
 	Unexpected bool `json:"unexpected,omitempty"`
-	// Size is in bytes. It's 0 if it isn't known, or if nothing limits the volume.
+	// Size is in bytes. It's 0 if it isn't known, or if the volume has no fixed size.
 	Size uint64 `json:"size,omitempty"`
+	// Fullness is how full the volume was at the last look, in percent.
+	Fullness int `json:"fullness,omitempty"`
 	// Staged is the copy's temporary name on its machine while the state is VolumeArriving.
 	Staged string `json:"staged,omitempty"`
 	// Operation is the volume's latest operation, or nil.
@@ -167,7 +169,11 @@ type VolumeStatus struct {
 	// SizeBytes is 0 if nothing limits the volume. UsedBytes is 0 if it isn't known.
 	SizeBytes uint64 `json:"size_bytes"`
 	UsedBytes uint64 `json:"used_bytes"`
-	// Problem says why no instance can get the volume, or what is wrong with its backups.
+	// CapacityBytes is how much the volume's files can take now: the sum of what df shows as used and as available. It's 0 if it isn't known.
+	CapacityBytes uint64 `json:"capacity_bytes,omitempty"`
+	// Grows is set if the volume has no size, and grows by itself up to the team's share. Its size is then its capacity.
+	Grows bool `json:"grows,omitempty"`
+	// Problem says why no instance can get the volume, what is wrong with its backups, or that it's nearly full.
 	Problem string `json:"problem,omitempty"`
 	// Backups is set if a job has a backup block for the volume.
 	Backups Backups `json:"backups,omitzero"`
@@ -191,6 +197,7 @@ func (s *State) VolumeNotes(j *Job, now time.Time) (notes []string) {
 		slices.Sort(notes)
 	}
 	notes = append(notes, s.namesakeNotes(j.Spec())...)
+	notes = append(notes, s.roomNotes(j)...)
 	if j.Emptied != "" {
 		notes = append(notes, j.Emptied)
 	}

@@ -17,6 +17,7 @@ const (
 	MoveVolume    OperationKind = "move"
 	ExportVolume  OperationKind = "export"
 	ImportVolume  OperationKind = "import"
+	GrowVolume    OperationKind = "resize"
 	// AdoptVolume takes over the data that a machine already has under the volume's name, without copying it.
 	AdoptVolume OperationKind = "adoption"
 )
@@ -34,18 +35,19 @@ const (
 	StepQueued    OperationStep = "queued"    // the operation waits for another backup to the same repository
 	StepFreezing  OperationStep = "freezing"  // the volume's writers are paused while the agent copies it
 	StepCopying   OperationStep = "copying"   // the volume's jobs keep running
+	StepGrowing   OperationStep = "growing"   // the volume is being enlarged
 	StepStopping  OperationStep = "stopping"  // the volume's jobs are being stopped, and no new instance starts
 	StepMoving    OperationStep = "moving"    // the volume's jobs stay down while the data is copied
 	StepSwitching OperationStep = "switching" // the new copy has replaced the volume, and is being put in place
 )
 
-// Operation is a backup, a restore, a move, an export, an import or an adoption of a local volume.
+// Operation is a backup, a restore, a move, an export, an import, an adoption or a resize of a local volume.
 type Operation struct {
 	ID   string        `json:"id"`
 	Kind OperationKind `json:"kind"`
 	// Phase is "running", "succeeded" or "failed".
 	Phase Phase `json:"phase"`
-	// Step is set while the operation runs. It's "queued", "freezing", "copying", "stopping", "moving" or "switching".
+	// Step is set while the operation runs. It's "queued", "freezing", "copying", "growing", "stopping", "moving" or "switching".
 	Step OperationStep `json:"step,omitempty"`
 	// Message says why the operation failed, or has remarks about its result.
 	Message string `json:"message,omitempty"`
@@ -84,7 +86,7 @@ type VolumeRequest struct {
 	To string `json:"to,omitempty"`
 	// Snapshot is restic's ID of the backup to restore. By default, it's the latest.
 	Snapshot string `json:"snapshot,omitempty"`
-	// Size is the size of an imported volume, as in "20GiB". By default, the volume keeps its size.
+	// Size is the size of a resized, imported volume, as in "20GiB". By default, the volume keeps its size.
 	Size string `json:"size,omitempty"`
 	// Live exports the files while they change, without pausing the writers.
 	Live bool `json:"live,omitempty"`
@@ -114,6 +116,8 @@ func (r *VolumeRequest) Check() error {
 		problem = fmt.Sprintf(`the size must be like "500MB" or "20GiB", not %.40q`, r.Size)
 	case r.Kind == MoveVolume && r.To == "":
 		problem = "a move needs the machine to move to"
+	case r.Kind == GrowVolume && r.Size == "":
+		problem = "a resize needs the new size"
 	case r.Kind == AdoptVolume && r.To == "":
 		problem = "an adoption needs the machine that has the data"
 	default:

@@ -103,17 +103,6 @@ const UploadKeyNote = "upload-key"
 // UploadKey returns the key that signs the team's upload tokens and HeadTokens, or "" if there's none yet. It never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 
-// UsedUploads returns the digests of all uploads in the stored versions of the team's jobs.
-func (s *State) UsedUploads() map[string]bool {
-	used := map[string]bool{}
-	for _, j := range s.Jobs() {
-		for _, digest := range uploadDigests(j.Versions) {
-			used[digest] = true
-		}
-	}
-	return used
-}
-
 // UploadOffer announces an upload before it's sent.
 type UploadOffer struct {
 	// Job is a job that uses the upload or image. The policies use this job to authorize the offer. It's optional for an image.

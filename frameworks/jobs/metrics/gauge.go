@@ -40,6 +40,7 @@ var (
 	kills         = jobGauge("kills_total",
 		"Instances of the job that were killed. The reason is memory, disk, health_check, timeout, preempted or gpu.", "reason")
 
+	volumeFull    = volumeGauge("volume_used_ratio", "How full the volume is, from 0 to 1, as df in a task shows it.")
 	backupFailed  = volumeGauge("volume_backup_failed", "1 if the volume's latest backup has failed, until one succeeds.")
 	backupOverdue = volumeGauge("volume_backup_overdue", "1 if a scheduled backup of the volume is over an hour late, until one succeeds.")
 	lastBackup    = volumeGauge("volume_backup_last_success_timestamp_seconds", "The moment that the volume's latest backup shows, in Unix time. It's 0 if there is none.")
@@ -54,7 +55,7 @@ func Gauges() []Gauge {
 		teamBlocked, jobs, instances, rollouts, queued, queueWait,
 		wanted, ready, rolloutIdle, rolledBack, lastRunFailed, lastSuccess, cronOverdue,
 		cpusRequested, cpusUsed, memRequested, memUsed, gpusRequested, gpusUsed, failures, kills,
-		backupFailed, backupOverdue, lastBackup,
+		volumeFull, backupFailed, backupOverdue, lastBackup,
 		certificateExpiry,
 	}
 }

@@ -86,6 +86,7 @@ func (s Scrape) Collect(ch chan<- prometheus.Metric) {
 		collectTeam(ch, t, s.Now)
 		collectJobs(ch, t, s.Now)
 		collectBackups(ch, t, s.Now)
+		collectFullness(ch, t)
 		collectCertificates(ch, t, s.Certificates, s.Now)
 	}
 }

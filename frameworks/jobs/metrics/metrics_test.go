@@ -198,12 +198,12 @@ func TestBackups(t *testing.T) {
 func TestGaugesHasAllMetrics(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
-	volumes := map[string]*job.LocalVolume{"key": {Name: "t_db", State: job.VolumePresent, Backups: job.Backups{Job: "a"}}}
+	volumes := map[string]*job.LocalVolume{"key": {Name: "t_db", State: job.VolumePresent, Fullness: 1, Backups: job.Backups{Job: "a"}}}
 	var tally Tally
 	tally.Measured(map[string]Sample{"1": {GPUs: new(1.0)}})
 	running := []*job.Instance{{ID: "1", Job: "c", Phase: job.Running}}
 	for series := range scrapeWith(t, leading, job.Change{Volumes: volumes, Instances: running, Jobs: []*job.Job{
-		with(job.Spec{Name: "c", Type: job.Service, Task: job.Task{GPUs: 1}}, job.Job{}),
+		with(job.Spec{Name: "c", Type: job.Service, Task: job.Task{GPUs: 1, Volumes: []job.Volume{{Name: "t_db"}}}}, job.Job{}),
 		with(job.Spec{Name: "a", Type: job.Service, Routes: []job.Route{{Host: "shop.test"}}}, job.Job{}),
 		with(job.Spec{Name: "b", Type: job.Batch, Cron: &job.Cron{Schedule: "@hourly", TimeZone: "UTC"}}, job.Job{}),
 	}}, &tally) {

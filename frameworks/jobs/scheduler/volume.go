@@ -102,7 +102,7 @@ func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 	for _, run := range out.Operations {
 		work := map[job.OperationKind]func(*operation, context.Context) error{
 			job.BackUpVolume: (*operation).backUp, job.RestoreVolume: (*operation).restore, job.MoveVolume: (*operation).move,
-			job.AdoptVolume: (*operation).adopt,
+			job.AdoptVolume: (*operation).adopt, job.GrowVolume: (*operation).grow,
 		}[run.Kind]
 		if work == nil { // exports and imports run in the HTTP handler instead
 			continue

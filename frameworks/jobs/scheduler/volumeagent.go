@@ -82,6 +82,8 @@ func (a volumeAgent) list(ctx context.Context) (map[string]volume.Stored, error)
 			ID     string `json:"id"`
 			Size   uint64 `json:"size_bytes"`
 			Used   uint64 `json:"used_bytes"`
+			Room   uint64 `json:"capacity_bytes"`
+			Grows  bool   `json:"grows"`
 		} `json:"volumes"`
 	}
 	if err := a.call(ctx, http.MethodGet, "/agents/"+url.PathEscape(a.id)+"/volumes", &answer); err != nil {
@@ -89,8 +91,11 @@ func (a volumeAgent) list(ctx context.Context) (map[string]volume.Stored, error)
 	}
 	all := map[string]volume.Stored{}
 	for _, v := range answer.Volumes {
+		if v.Grows { // its size is that of its machine's disk, so a copy must not ask for it
+			v.Size = 0
+		}
 		if v.Driver == job.LocalDriver {
-			all[fmt.Sprintf("%.1024s", v.Name)] = volume.Stored{ID: fmt.Sprintf("%.64s", v.ID), Size: v.Size, Used: v.Used}
+			all[fmt.Sprintf("%.1024s", v.Name)] = volume.Stored{ID: fmt.Sprintf("%.64s", v.ID), Size: v.Size, Used: v.Used, Capacity: v.Room}
 		}
 	}
 	return all, nil

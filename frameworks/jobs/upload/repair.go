@@ -88,7 +88,7 @@ func (g *Group) references(ctx context.Context, team string, state *job.State) (
 	images, manifests := ImagesOf(team), state.UsedImages()
 	failures := g.obtainAll(ctx, g.lacking(referencesTo(images, manifests)))
 	parts, err := g.withBlobs(images, manifests)
-	return append(referencesTo(team, state.UsedUploads()), referencesTo(images, parts)...), errors.Join(append(failures, err)...)
+	return append(referencesTo(team, state.NeededUploads()), referencesTo(images, parts)...), errors.Join(append(failures, err)...)
 }
 
 func referencesTo(team string, digests map[string]bool) (all []reference) {

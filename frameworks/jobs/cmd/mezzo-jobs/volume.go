@@ -14,8 +14,9 @@ import (
 )
 
 func (a *app) newVolume() *cobra.Command {
-	c := group("volume", "List, back up, restore and move the team's local volumes", a.newVolumeList(), a.newVolumeBackup(), a.newVolumeRestore(),
-		a.newVolumeMove(), a.newVolumeExport(), a.newVolumeImport(), newVolumeAdopt(a), a.newVolumeCancel(), a.newVolumeDelete())
+	c := group("volume", "List, back up, restore, grow and move the team's local volumes", a.newVolumeList(), a.newVolumeBackup(), a.newVolumeRestore(),
+		a.newVolumeMove(), a.newVolumeExport(), a.newVolumeImport(), newVolumeAdopt(a), newVolumeGrow(a),
+		a.newVolumeCancel(), a.newVolumeDelete())
 	c.Example = "  mezzo job volume list\n  mezzo job volume backup web_db\n  mezzo job volume move web_db --to agent2"
 	return c
 }
@@ -81,6 +82,11 @@ func printVolumes(all []job.VolumeStatus) {
 func printVolumeDetails(v job.VolumeStatus) {
 	printVolumes([]job.VolumeStatus{v})
 	say("\nID: %s", cmp.Or(v.ID, "-"))
+	if v.Grows {
+		say("Size: it grows by itself, up to the team's share of the disk")
+	} else if v.SizeBytes > 0 {
+		say("Size: %s", formatSize(int64(v.SizeBytes)))
+	}
 	if !v.Backups.Next.IsZero() {
 		say("Next backup: %s", clock(v.Backups.Next))
 	}
@@ -94,7 +100,7 @@ func printVolumeDetails(v job.VolumeStatus) {
 }
 
 func fullness(v job.VolumeStatus) string {
-	used, size := formatSize(int64(v.UsedBytes)), formatSize(int64(v.SizeBytes))
+	used, size := formatSize(int64(v.UsedBytes)), formatSize(int64(cmp.Or(v.CapacityBytes, v.SizeBytes)))
 	switch {
 	case v.UsedBytes == 0 && v.SizeBytes == 0:
 		return "-"
@@ -103,7 +109,7 @@ func fullness(v job.VolumeStatus) string {
 	case v.SizeBytes == 0:
 		return used
 	}
-	return fmt.Sprintf("%s of %s (%d%%)", used, size, 100*v.UsedBytes/v.SizeBytes)
+	return fmt.Sprintf("%s of %s (%d%%)", used, size, job.Fullness(v.UsedBytes, v.CapacityBytes, v.SizeBytes))
 }
 
 func lastBackup(b job.Backups) string {
@@ -125,6 +131,17 @@ func volumeNote(v job.VolumeStatus) string {
 		parts = append(parts, job.OneLine(v.Problem))
 	}
 	return strings.Join(parts, "; ")
+}
+
+func newVolumeGrow(a *app) *cobra.Command {
+	r := &job.VolumeRequest{Kind: job.GrowVolume}
+	c := a.operationCommand(r, "Give a volume a larger size", "mezzo job volume grow web_db 50GiB")
+	c.Use = "grow NAME SIZE"
+	c.Args = command(c.Use, "", "", nil).Args
+	c.PreRun = func(_ *cobra.Command, args []string) { r.Size = args[1] }
+	c.Long = c.Short + `. If its machine can't grow a volume that is in use,
+the volume's jobs restart. A volume without a size grows by itself.`
+	return c
 }
 
 func (a *app) newVolumeDelete() *cobra.Command {
@@ -161,6 +178,8 @@ func listedSummary(s api.Status) string {
 		return summary(s) + "; a backup failed"
 	case mentions("EMPTY volumes"):
 		return summary(s) + "; it has lost a volume"
+	case mentions("% full"):
+		return summary(s) + "; a volume is nearly full"
 	case mentions("its backup is overdue"):
 		return summary(s) + "; a backup is overdue"
 	}

@@ -81,7 +81,7 @@ func TestImportRefusesWhatIsNoArchive(t *testing.T) {
 func TestListMarksJobsWithoutRecentBackups(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	spec := job.Spec{Task: job.Task{Volumes: []job.Volume{{Name: "web_db", Backup: &job.Backup{}}}}}
+	spec := job.Spec{Count: new(1), Task: job.Task{Volumes: []job.Volume{{Name: "web_db", Backup: &job.Backup{}}}}}
 	j := &job.Job{Name: "db", Versions: []*job.Version{{Spec: spec}}, Unkept: []string{"/cache"}}
 	for want, backups := range map[string]job.Backups{
 		"stopped":                      {Job: "db", Last: now},

@@ -156,6 +156,8 @@ func (ts *Transfers) start(run *Run, group []*job.LocalVolume, at job.Home) {
 		run.Step = job.StepQueued
 	case run.Kind == job.BackUpVolume && !run.Series.Live:
 		run.Step = job.StepFreezing
+	case run.Kind == job.GrowVolume:
+		run.Step = job.StepGrowing
 	case run.Kind.Replaces():
 		run.To = at.Host
 	}
@@ -170,7 +172,7 @@ func (ts *Transfers) start(run *Run, group []*job.LocalVolume, at job.Home) {
 		if a := ts.records.Reachable(r.At); a != nil {
 			c.From = a.ID
 		}
-		if run.Kind != job.AdoptVolume && !run.readsInPlace(r) {
+		if run.Kind != job.AdoptVolume && run.Kind != job.GrowVolume && !run.readsInPlace(r) {
 			c.Scratch = job.ScratchName(r.Name, run.ID)
 			c.scratchKey = ts.records.Put(job.LocalVolume{Name: c.Scratch, At: at, State: job.VolumeScratch}).Key
 		}
@@ -267,6 +269,7 @@ func (ts *Transfers) describe(r *job.LocalVolume) job.VolumeStatus {
 		Name: r.Name, ID: r.ID, Host: ts.fleet.Locate(r.At).Host, State: r.State, Jobs: ts.jobsOf(r),
 		SizeBytes: r.Size, UsedBytes: ts.records.Used(r), Backups: r.Backups, Operation: r.Operation,
 	}
+	ts.describeRoom(&s, r)
 	switch {
 	case ts.fleet.Listed && ts.records.Reachable(r.At) == nil:
 		s.Problem = "its machine can't be reached"
@@ -275,7 +278,7 @@ func (ts *Transfers) describe(r *job.LocalVolume) job.VolumeStatus {
 	case !ts.exists(r) && r.State == job.VolumeNew && r.Operation != nil:
 		s.Problem = fmt.Sprintf("it doesn't exist, because its %s failed", r.Operation.Kind)
 	case !r.Busy():
-		s.Problem = cmp.Or(ts.records.Hindrance(r), r.BackupProblem(ts.Now))
+		s.Problem = cmp.Or(ts.records.Hindrance(r), r.BackupProblem(ts.Now), r.RoomProblem())
 	}
 	return s
 }

@@ -41,8 +41,9 @@ type Chore struct {
 
 // Stored is a volume in an agent's list.
 type Stored struct {
-	ID         string
-	Size, Used uint64
+	ID string
+	// Size is 0 if the volume has no fixed size. Capacity is how much its files can take now, or 0 if the agent doesn't say.
+	Size, Used, Capacity uint64
 }
 
 // Failure describes why an agent couldn't rename, delete or list volumes.
@@ -347,7 +348,8 @@ func (rs *Records) noteFound(r *job.LocalVolume, s sighting) {
 	}
 	next.State, next.Staged, next.Listed, next.Size = job.VolumePresent, "", true, s.Size
 	next.ID, next.At = s.ID, job.Home{Agent: a.ID, Host: a.Host, Port: a.Port}
-	if next.State != r.State || !r.Listed || next.Size != r.Size || next.ID != r.ID || next.At != r.At {
+	next.Fullness = s.fullness()
+	if next.State != r.State || !r.Listed || next.Size != r.Size || next.Fullness != r.Fullness || next.ID != r.ID || next.At != r.At {
 		rs.Put(next)
 		s.failure = ""
 		rs.sightings[r.Key] = s

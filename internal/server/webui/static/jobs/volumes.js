@@ -6,7 +6,7 @@ import { useData } from './data.js';
 import { Paged, matches, note } from './jobs.js';
 import { isActive, jobLink } from './status.js';
 
-const activities = { backup: 'backing up', restore: 'restoring', move: 'moving', export: 'exporting', import: 'importing' };
+const activities = { backup: 'backing up', restore: 'restoring', move: 'moving', export: 'exporting', import: 'importing', resize: 'growing' };
 
 tones.good.push('present');
 tones.busy.push('new', 'arriving', 'retiring', 'deleting', ...Object.values(activities));
@@ -17,7 +17,8 @@ function stateOf({ state, operation, problem }) {
   return problem ? 'problem' : state;
 }
 
-function Fullness({ used_bytes: used, size_bytes: size }) {
+function Fullness({ used_bytes: used, size_bytes: limit, capacity_bytes: capacity }) {
+  const size = capacity || limit;
   if (!size) return used ? bytes(used) : '–';
   if (!used) return `? of ${bytes(size)}`;
   return html`<span class="meter"><${Bar} used=${ratio(used, size)} /><span>${percent(ratio(used, size))}<span class="medium"> of ${bytes(size)}</span></span></span>`;
