@@ -38,15 +38,6 @@ func saveDebianImage(t *testing.T, dir, as string, config v1.Config, more ...str
 	check(t, tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
 }
 
-// withRestic saves an image named "restic" in a new folder, and returns the folder for use with lan.RunMachines. As in
-// restic's official image, the entry point is the restic program.
-func withRestic(t *testing.T) string {
-	t.Helper()
-	shared := t.TempDir()
-	saveDebianImage(t, shared, "restic", v1.Config{Entrypoint: []string{"/usr/bin/restic"}}, "restic")
-	return shared
-}
-
 // volumesPrelude is a script that serves the folder "repositories" to restic, and sets the secret "backups" for the team "shop".
 const volumesPrelude = `
 mkdir repositories
@@ -55,7 +46,7 @@ dev() { as shop-dev "$@"; }
 repository() { printf 'RESTIC_REPOSITORY=%s\r\nRESTIC_PASSWORD=%s\r\n' "$1" "$2" | dev job secret set backups >/dev/null; }
 repository rest:http://10.7.0.254:8000/shop 'pa$s word'
 # stock ARGUMENTS runs restic without Mezzo.
-stock() { RESTIC_PASSWORD='pa$s word' restic --no-cache --repo repositories/shop "$@"; }
+stock() { RESTIC_PASSWORD='pa$s word' shared/restic --no-cache --repo repositories/shop "$@"; }
 host() { dev job status $1 -o json | jq -er '.instances[] | select(.phase == "running") | .host'; }
 # only_on N COMMAND runs a command while the other machines take no tasks.
 only_on() {

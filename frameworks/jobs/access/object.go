@@ -170,7 +170,7 @@ func secretsOf(t *job.Task) (names []string) {
 		names = append(names, s.Name)
 	}
 	for _, b := range t.Backups() {
-		names = append(names, b.Secret)
+		names = append(names, b.Secrets()...)
 	}
 	return distinct(names)
 }

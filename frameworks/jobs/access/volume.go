@@ -71,27 +71,40 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 	if err := r.Check(); err != nil {
 		return none, err
 	}
-	if why := ownershipRefusal(t, job.WorkspaceKeys(r.Volume)); why != "" {
-		volume := "volume " + audit.ID(r.Volume)
-		return none, t.refuse(ctx, op.record, volume, "use "+volume, verdict{reason: why})
-	}
 	r.Author = t.caller.Principal
-	names, err := vs.volumes.Jobs(ctx, r)
+	describe, err := vs.describe(ctx, op, r)
 	if err != nil {
 		return none, err
 	}
-	describe := func(state *job.State) (steps []step) {
+	if r.From != "" { // reading another volume's backups takes the same rights as exporting that volume
+		onSource, err := vs.describe(ctx, volumeOperations[job.ExportVolume], r.Source())
+		if err != nil {
+			return none, err
+		}
+		onTarget := describe
+		describe = func(state *job.State) []step { return append(onSource(state), onTarget(state)...) }
+	}
+	return commit(ctx, t, describe, func(ctx context.Context) (T, error) { return apply(ctx, r) })
+}
+
+// describe returns a function that lists the steps of an operation on one volume.
+func (vs Volumes) describe(ctx context.Context, op operation, r job.VolumeRequest) (func(*job.State) []step, error) {
+	t, volume := vs.team, "volume "+audit.ID(r.Volume)
+	if why := ownershipRefusal(t, job.WorkspaceKeys(r.Volume)); why != "" {
+		return nil, t.refuse(ctx, op.record, volume, "use "+volume, verdict{reason: why})
+	}
+	names, err := vs.volumes.Jobs(ctx, r)
+	return func(state *job.State) (steps []step) {
 		for _, name := range names {
 			s := t.onStored(state, op, name)
-			s.detail, s.missing = ", volume "+audit.ID(r.Volume), job.NoSuchVolume(r)
+			s.detail, s.missing = ", "+volume, job.NoSuchVolume(r)
 			steps = append(steps, s)
 		}
 		if len(steps) == 0 {
-			steps = []step{{operation: op, object: t.unstored(op.name, ""), target: "any job", detail: ", volume " + audit.ID(r.Volume)}}
+			steps = []step{{operation: op, object: t.unstored(op.name, ""), target: "any job", detail: ", " + volume}}
 		}
 		return steps
-	}
-	return commit(ctx, t, describe, func(ctx context.Context) (T, error) { return apply(ctx, r) })
+	}, err
 }
 
 func (vs Volumes) begin(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {

@@ -32,6 +32,11 @@ func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string
 			}
 		}
 		for _, b := range spec.Task.Backups() {
+			for _, name := range b.Secrets()[1:] {
+				if secrets[name] == nil && concerned(name) {
+					return fmt.Errorf("%w %q: its backups need the secret %.100q; see `mezzo job secret --help`", job.ErrInvalid, spec.Name, name)
+				}
+			}
 			if parsed[b.Secret] || !concerned(b.Secret) {
 				continue
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -41,6 +42,7 @@ type teams struct {
 	ca      []byte
 	public  discovery.Public
 	doors   *scheduler.Doors
+	backups turn.Lines
 	// monitoring is nil if the scheduler doesn't have the cluster key.
 	monitoring *scheduler.Monitoring
 	// tasks is nil if the DNS server for tasks is off. Set it before the first update.
@@ -205,7 +207,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters, CA: t.ca,
 		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors, Uploads: t.server.Uploads,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: memsize.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
-		Monitoring: t.monitoring,
+		Monitoring: t.monitoring, Repositories: &t.backups,
 	}
 	if w.id != "" {
 		s.Shared = func() team.Team {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -24,9 +25,11 @@ type Backup struct {
 	Keep int `json:"keep,omitempty" hcl:"keep,optional"`
 	// Secret names the team's secret with restic's variables, one NAME=VALUE per line. It must set RESTIC_REPOSITORY and RESTIC_PASSWORD.
 	Secret string `json:"secret" hcl:"secret"`
+	// Files gives restic files, such as an SSH key or a CA's certificate. It maps each file's absolute path to the name of a secret.
+	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
 	// Live backs up the files without pausing the writers. A database might fail to start from such a backup.
 	Live bool `json:"live,omitempty" hcl:"live,optional"`
-	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell. By default, it's restic's own image.
+	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell with its usual tools. By default, it's restic's own image.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
 	// CPUs is how many CPUs restic gets on the volume's machine. By default, it's 0.25.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
@@ -34,10 +37,18 @@ type Backup struct {
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
 }
 
+const maxBackupFiles = 16
+
 func (b *Backup) check(p *problems, v Volume) {
 	p.require(v.Local(), "volume %.40q: only a local volume can have a backup block", v.Path)
 	p.require(!b.Live || !v.Anonymous, "volume %.40q: an anonymous volume can't have live backups", v.Path)
 	p.require(b.Secret != "", "volume %.40q: backup needs the name of a secret", v.Path)
+	p.between("the number of backup.files", len(b.Files), 0, maxBackupFiles)
+	for file, secret := range b.Files {
+		outside := path.IsAbs(file) && path.Clean(file) == file && file != "/" && !strings.HasPrefix(file+"/", "/volume/")
+		p.require(outside, "backup.files: %.80q must be the absolute path of a file outside /volume", file)
+		p.require(secret != "" && !(&Secret{Name: secret}).isLogin(), "backup.files: %.80q needs the name of a secret", file)
+	}
 	p.between("backup.keep", b.Keep, 0, 100_000)
 	p.require(b.CPUs == 0 || b.CPUs >= 0.001 && b.CPUs <= 1e6, "backup.cpus must be between 0.001 and 1000000")
 	p.require(b.Mem == 0 || b.Mem >= 1 && b.Mem <= 1e10, "backup.mem must be a positive number of megabytes")
@@ -45,6 +56,11 @@ func (b *Backup) check(p *problems, v Volume) {
 		_, err := b.Next(time.Unix(0, 0))
 		p.require(err == nil, `backup: %.200v; a schedule looks like "0 3 * * *", "@daily" or "@every 6h"`, err)
 	}
+}
+
+// Secrets returns the names of all secrets that the backups need. The first is Secret.
+func (b *Backup) Secrets() []string {
+	return append([]string{b.Secret}, slices.Sorted(maps.Values(b.Files))...)
 }
 
 // Next returns the first scheduled backup time after the given time, or the zero time if there is no schedule.

@@ -86,7 +86,9 @@ type VolumeRequest struct {
 	To string `json:"to,omitempty"`
 	// Snapshot is restic's ID of the backup to restore. By default, it's the latest.
 	Snapshot string `json:"snapshot,omitempty"`
-	// Size is the size of a resized, imported volume, as in "20GiB". By default, the volume keeps its size.
+	// From makes a restore take a backup of that volume, which stays as it is. `on` is then the machine of that volume.
+	From string `json:"from,omitempty"`
+	// Size is the size of a resized, imported or restored volume, as in "20GiB". By default, the volume keeps its size.
 	Size string `json:"size,omitempty"`
 	// Live exports the files while they change, without pausing the writers.
 	Live bool `json:"live,omitempty"`
@@ -108,6 +110,8 @@ func (r *VolumeRequest) Check() error {
 	switch {
 	case r.Volume == "" || len(r.Volume) > maxVolumeName:
 		problem = "name a volume; `mezzo job volume list` shows them"
+	case r.From != "" && (r.Kind != RestoreVolume || r.From == r.Volume || len(r.From) > maxVolumeName):
+		problem = "only a restore can take its data from another volume, and that must have another name"
 	case !operationID.MatchString(r.ID):
 		problem = "an operation's ID has up to 20 lowercase letters and digits"
 	case !snapshotID.MatchString(r.Snapshot):
@@ -124,6 +128,11 @@ func (r *VolumeRequest) Check() error {
 		return nil
 	}
 	return invalidRequest(problem)
+}
+
+// Source returns a request to read the volume that From names.
+func (r *VolumeRequest) Source() VolumeRequest {
+	return VolumeRequest{Kind: ExportVolume, Volume: r.From, On: r.On}
 }
 
 // NoSuchVolume returns the error for a volume that doesn't exist, or that the request's author isn't allowed to see.

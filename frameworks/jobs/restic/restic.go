@@ -1,18 +1,18 @@
 // Package restic describes the jobs that run stock restic on a volume, and reads their output. It does no I/O.
 //
 // In each backup, the volume's files are below Folder, so that any backup can be restored into any volume. A backup's restic host
-// is TEAM/JOB/INDEX, and its tag is the volume's name. Never change these conventions: users rely on them to restore without Mezzo.
+// is TEAM/JOB/INDEX, and one of its tags is the volume's name. It gets that tag only once it's known to be whole. Never change
+// these conventions: users rely on them to restore without Mezzo.
 package restic
 
 import (
 	"cmp"
-	_ "embed" // for the script
-	"encoding/json"
+	"crypto/sha256"
+	_ "embed" // for the scripts
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
@@ -22,119 +22,111 @@ import (
 const (
 	// Folder is the volume's mount path in the restic task.
 	Folder = "/volume"
-	// DefaultImage is restic's official image.
-	DefaultImage = "restic/restic:0.18.0"
+	// DefaultImage is restic's official image. scripts/deps builds the same release for the tests.
+	DefaultImage = "restic/restic:0.20.0"
+	// memPerThread is in MB. Without GOMAXPROCS, restic starts workers for each of the machine's CPUs, and each has its own buffers.
+	memPerThread = 128
 )
 
-//go:embed task.sh
-var script string
+var (
+	//go:embed repository.sh
+	repositoryScript string
+	//go:embed backup.sh
+	backupScript string
+	//go:embed restore.sh
+	restoreScript string
+)
 
-// Job returns the normalized job that runs a team's backup or restore. For a backup, the given time is when the data was captured.
-func Job(team string, run transfer.Run, repository job.Repository, taken time.Time) (job.Spec, error) {
-	series, c := run.Series, run.Copies[0]
+// Task has what the job for a backup or a restore is made from.
+type Task struct {
+	Team       string
+	Run        transfer.Run
+	Repository job.Repository
+
+	// Taken is when a backup's data was captured.
+	Taken time.Time
+	// Digest describes the files of a backup, and HighestID is the highest of their user and group IDs. Both are optional.
+	Digest, HighestID string
+	// ComparesDigests says that the caller compares a restored copy with the backup's digest, if the backup has one.
+	ComparesDigests bool
+}
+
+// Job returns the normalized job.
+func (t Task) Job() (job.Spec, error) {
+	series := t.Run.Series
 	owner := &series.Owner.Task
-	mount := job.Volume{Path: Folder, Name: cmp.Or(c.Scratch, c.Volume.Name), ReadOnly: run.Kind == job.BackUpVolume}
-	if run.Kind == job.RestoreVolume {
-		mount.Size = c.Size
-	}
-	s := job.Spec{Name: run.JobName(), Type: job.Batch, HostNetwork: len(owner.Networks) == 0, Task: job.Task{
-		Command: script, Image: cmp.Or(series.Image, DefaultImage), CPUs: cmp.Or(series.CPUs, 0.25), Mem: cmp.Or(series.Mem, 512),
+	s := job.Spec{Name: t.Run.JobName(), Type: job.Batch, HostNetwork: len(owner.Networks) == 0, Task: job.Task{
+		Image: cmp.Or(series.Image, DefaultImage), CPUs: cmp.Or(series.CPUs, 0.25), Mem: cmp.Or(series.Mem, 512),
 		Networks: owner.Networks, ClusterNetwork: owner.OnCluster(), NetworkLabels: owner.NetworkLabels, NoAddressEnv: true,
-		Volumes: []job.Volume{mount}, Secrets: []job.Secret{{Name: series.Secret, Repository: true}},
-		Env: map[string]string{
-			"MEZZO_OPERATION": string(run.Kind), "MEZZO_SERIES": team + "/" + series.Name,
-			"MEZZO_VOLUME": c.Volume.Name, "MEZZO_KEEP": strconv.Itoa(series.Keep), "MEZZO_LIVE": strconv.FormatBool(series.Live),
-			"MEZZO_SNAPSHOT": cmp.Or(run.Request.Snapshot, "latest"), "MEZZO_TAKEN": taken.UTC().Format(time.DateTime), "TZ": "UTC",
-		},
+		Volumes: t.volumes(), Secrets: t.secrets(),
 	}}
-	s.Person = series.Owner.Person     // this job can read the volume, so restrict it to the same person as the job that owns the volume
-	if c.Volume.Backups.Series == "" { // first backup: any existing snapshots are from an earlier volume, as in a new cluster
-		s.Task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
+	s.Person = series.Owner.Person // this job can read the volume, so restrict it to the same person as the job that owns the volume
+	s.Task.Env = map[string]string{
+		"MEZZO_SERIES": t.Team + "/" + series.Name, "MEZZO_VOLUME": series.Volume,
+		"TZ": "UTC", "LC_ALL": "C", "GOMAXPROCS": strconv.Itoa(max(2, int(s.Task.Mem/memPerThread))),
 	}
-	if folder := repository.Folder(); folder != "" { // mount a local repository, or the backup would vanish with the container
-		s.Task.Volumes = append(s.Task.Volumes, job.Volume{Path: folder, HostPath: folder})
-	}
-	if n := slices.IndexFunc(owner.Secrets, func(secret job.Secret) bool { return secret.Pull }); n >= 0 && series.Image != "" {
-		s.Task.Secrets = append(s.Task.Secrets, owner.Secrets[n])
+	if t.Run.Kind == job.BackUpVolume {
+		t.addBackup(&s.Task)
+	} else {
+		t.addRestore(&s.Task)
 	}
 	err := s.Normalize()
 	return s, err
 }
 
-// Output is the parsed stdout of a restic task.
-type Output struct {
-	Progress job.Progress
-	// Note has remarks for the user about a task that succeeded.
-	Note string
-	// Snapshots has the latest backups of the volume, the newest last.
-	Snapshots []job.Snapshot
+func (t Task) addBackup(task *job.Task) {
+	run := t.Run
+	task.Command = repositoryScript + backupScript
+	maps.Copy(task.Env, map[string]string{
+		"MEZZO_ID":   run.ID + "-" + strconv.FormatInt(t.Taken.Unix(), 36), // clients may choose the same ID again
+		"MEZZO_KEEP": strconv.Itoa(run.Series.Keep), "MEZZO_LIVE": strconv.FormatBool(run.Series.Live),
+		"MEZZO_TAKEN": t.Taken.UTC().Format(time.DateTime), "MEZZO_DIGEST": t.Digest, "MEZZO_HIGHEST_ID": t.HighestID,
+	})
+	if run.Copies[0].Volume.Backups.Series == "" { // any existing snapshots are from an earlier volume, as in a new cluster
+		task.Env["MEZZO_FIRST"] = map[bool]string{true: "scheduled", false: "requested"}[run.Request.Scheduled]
+	}
+	if len(task.Networks) > 0 {
+		task.Hostname, task.Env["MEZZO_OWN_HOSTNAME"] = t.hostname(), "true"
+	}
 }
 
-// ReadOutput parses the tail of a task's stdout.
-func ReadOutput(text string) (out Output) {
-	var notes []string
-	for line := range strings.Lines(text) {
-		var status struct {
-			Type  string `json:"message_type"`
-			Done  uint64 `json:"bytes_done"`
-			Total uint64 `json:"total_bytes"`
-		}
-		var snapshots []struct {
-			ID   string    `json:"short_id"`
-			Time time.Time `json:"time"`
-		}
-		note, isNote := strings.CutPrefix(line, "note: ")
-		switch {
-		case isNote:
-			notes = append(notes, redact(strings.TrimSpace(note)))
-		case json.Unmarshal([]byte(line), &status) == nil && status.Type == "status":
-			out.Progress = job.Progress{Done: status.Done, Total: status.Total}
-		case json.Unmarshal([]byte(line), &snapshots) == nil:
-			for _, s := range snapshots {
-				out.Snapshots = append(out.Snapshots, job.Snapshot{ID: fmt.Sprintf("%.64s", s.ID), Time: s.Time.UTC()})
-			}
-		}
-	}
-	slices.SortStableFunc(out.Snapshots, func(a, b job.Snapshot) int { return a.Time.Compare(b.Time) })
-	out.Note = strings.Join(notes, "; ")
-	return out
+// hostname returns a name that only tasks have which never run at the same time. restic takes a lock with its own host name for
+// a dead one, so the next backup on the machine removes the lock of one that was killed, and never that of one that runs.
+func (t Task) hostname() string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", t.Team, t.Run.Series.Secret, t.Run.Copies[0].At.Agent))
+	return fmt.Sprintf("mezzo-backup-%x", hash[:12])
 }
 
-// ReadFailure returns why a task failed, given the end of its stderr. It returns "" if stderr is empty.
-func ReadFailure(text string) string {
-	var first, last, verdict string
-	for line := range strings.Lines(text) {
-		line = plain(strings.TrimSpace(line))
-		switch {
-		case line == "", verdict != "": // the lines after the "Fatal:" line are only advice
-		case strings.HasPrefix(line, "Fatal: "):
-			verdict = strings.TrimPrefix(line, "Fatal: ")
-		default:
-			first, last = cmp.Or(first, line), line
-		}
+func (t Task) addRestore(task *job.Task) {
+	task.Command = repositoryScript + restoreScript
+	task.Env["MEZZO_SNAPSHOT"] = cmp.Or(t.Run.Request.Snapshot, "latest")
+	if t.ComparesDigests {
+		task.Env["MEZZO_DIGESTS"] = "true"
 	}
-	if verdict == "" || first == "" {
-		return redact(verdict + last)
-	}
-	return redact(verdict + " (" + strings.Replace(first, "ignoring error for ", "", 1) + ")")
 }
 
-// plain extracts the message from a line that newer versions of restic write as JSON. It returns other lines unchanged.
-func plain(line string) string {
-	var message struct {
-		Message string `json:"message"`
-		Item    string `json:"item"`
-		Error   struct {
-			Message string `json:"message"`
-		} `json:"error"`
+func (t Task) volumes() []job.Volume {
+	c, restoring := t.Run.Copies[0], t.Run.Kind == job.RestoreVolume
+	all := []job.Volume{{Path: Folder, Name: cmp.Or(c.Scratch, c.Volume.Name), ReadOnly: !restoring}}
+	if restoring {
+		all[0].Size = c.Size
 	}
-	if json.Unmarshal([]byte(line), &message) != nil {
-		return line
+	// Mount a local repository, or the backup would vanish with the container. A task that can write to a host path can't
+	// set the setuid and setgid bits anywhere, so a restore must only read it.
+	if folder := t.Repository.Folder(); folder != "" {
+		all = append(all, job.Volume{Path: folder, HostPath: folder, ReadOnly: restoring})
 	}
-	return cmp.Or(message.Message, message.Error.Message, message.Item, line)
+	return all
 }
 
-var credentials = regexp.MustCompile(`://[^/\s]*@`)
-
-// redact removes credentials from URLs, because anyone who may view a job can see why its backup failed.
-func redact(text string) string { return credentials.ReplaceAllString(text, "://") }
+func (t Task) secrets() []job.Secret {
+	series := t.Run.Series
+	all, owners := []job.Secret{{Name: series.Secret, Repository: true}}, series.Owner.Task.Secrets
+	for _, path := range slices.Sorted(maps.Keys(series.Files)) {
+		all = append(all, job.Secret{Name: series.Files[path], File: path})
+	}
+	if n := slices.IndexFunc(owners, func(secret job.Secret) bool { return secret.Pull }); n >= 0 && series.Image != "" {
+		all = append(all, owners[n])
+	}
+	return all
+}

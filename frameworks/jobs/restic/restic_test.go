@@ -3,6 +3,7 @@ package restic
 import (
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -27,12 +28,68 @@ func TestReadOutput(t *testing.T) {
 note: the repository is new
 {"message_type":"status","total_bytes":100,"bytes_done":40}
 {"message_type":"summary","total_bytes_processed":100}
-[{"short_id":"b","time":"2030-01-02T03:00:00Z"},{"short_id":"a","time":"2030-01-01T04:00:00+01:00"}]
+[{"id":"b","time":"2030-01-02T03:00:00Z"},{"id":"a","time":"2030-01-01T04:00:00+01:00"}]
 `)
 	if out.Progress != (job.Progress{Done: 40, Total: 100}) || out.Note != "the repository is new" {
 		t.Errorf("got the progress %v, and the note %q", out.Progress, out.Note)
 	}
 	if len(out.Snapshots) != 2 || out.Snapshots[1].ID != "b" {
 		t.Errorf("got %v, want a and then b", out.Snapshots)
+	}
+}
+
+func TestReadOutputOfRestores(t *testing.T) {
+	t.Parallel()
+	out := ReadOutput(`holes were filled
+[{"id":"0123456789abcdef","time":"2030-01-02T03:00:00Z","tags":["db","mezzo-digest=v1;files=2","mezzo-used=8"]}]
+`)
+	if !out.FilledHoles || out.Digest != "v1;files=2" || out.Lengths != 0 || out.Snapshots[0].ID != "01234567" {
+		t.Errorf("got %+v", out)
+	}
+	if got := ReadOutput(`{"total_size":4096,"total_file_count":2}`).Lengths; got != 4096 {
+		t.Errorf("got the lengths %d, want 4096", got)
+	}
+}
+
+func jobFor(t *testing.T, kind job.OperationKind, team, agent string, networks ...string) job.Task {
+	t.Helper()
+	run := transfer.Run{
+		Operation: job.Operation{ID: "id", Kind: kind},
+		Copies:    []transfer.Copy{{Volume: job.LocalVolume{Name: "db"}, At: job.Home{Agent: agent}}},
+		Series:    &transfer.Series{Backup: job.Backup{Secret: "backups"}, Owner: job.Spec{Task: job.Task{Networks: networks}}},
+	}
+	spec, err := Task{Team: team, Run: run, Repository: job.Repository{"RESTIC_REPOSITORY": "/srv/backups"}}.Job()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return spec.Task
+}
+
+func TestEachTaskWritesOnlyToItsTarget(t *testing.T) {
+	t.Parallel()
+	for kind, target := range map[job.OperationKind]string{job.BackUpVolume: "/srv/backups", job.RestoreVolume: Folder} {
+		for _, v := range jobFor(t, kind, "web", "a").Volumes {
+			if v.ReadOnly == (v.Path == target) {
+				t.Errorf("%s: %s has ReadOnly = %v", kind, v.Path, v.ReadOnly)
+			}
+		}
+	}
+}
+
+func TestThreadsFollowTheMemory(t *testing.T) {
+	t.Parallel()
+	if got := jobFor(t, job.BackUpVolume, "web", "a").Env["GOMAXPROCS"]; got != "4" {
+		t.Errorf("got GOMAXPROCS=%q, want 4", got)
+	}
+}
+
+func TestOnlyBackupsThatTakeTurnsShareAHostname(t *testing.T) {
+	t.Parallel()
+	hostname := func(team, agent string) string { return jobFor(t, job.BackUpVolume, team, agent, "cluster").Hostname }
+	if own := hostname("web", "a"); own != hostname("web", "a") || own == hostname("ml", "a") || own == hostname("web", "b") {
+		t.Errorf("got %q, %q for another team, and %q on another agent", own, hostname("ml", "a"), hostname("web", "b"))
+	}
+	if task := jobFor(t, job.BackUpVolume, "web", "a"); task.Env["MEZZO_OWN_HOSTNAME"] != "" {
+		t.Error("a task on the machine's network takes its host name for its own")
 	}
 }

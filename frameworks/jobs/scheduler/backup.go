@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/restic"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -21,55 +23,76 @@ const (
 	progressPause = time.Second
 )
 
-// backUp runs a backup. It first waits for other backups to the same repository, because restic locks the repository while pruning.
+// backUp runs a backup.
 func (o *operation) backUp(ctx context.Context) error {
-	done, err := o.session.repositories.Take(ctx, o.Series.Secret, 1)
+	task, err := o.resticTask()
+	if err != nil {
+		return err
+	}
+	done, err := o.takeTurn(ctx, task.Repository)
 	if err != nil {
 		return err
 	}
 	defer done()
 	o.result.Taken = time.Now().UTC()
-	_, id, err := o.snapshot(ctx)
+	task.Taken = o.result.Taken
+	name, id, err := o.snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	out, err := o.runRestic(ctx, id)
+	if at := o.Copies[0].At; !o.Series.Live {
+		if task.Digest, err = o.agent(at.Agent).digest(ctx, name, id); err != nil && !errors.Is(err, errNoDigests) {
+			return fmt.Errorf("read the copy on %s: %w", at.Host, err)
+		}
+		_, _, values := parseDigest(task.Digest)
+		task.HighestID = values["highest-id"]
+	}
+	out, err := o.runRestic(ctx, task, id)
 	o.result.Snapshots = out.Snapshots
-	o.result.Note = strings.Trim(o.result.Note+"; "+out.Note, "; ")
+	o.addNote(out.Note)
 	return err
 }
 
-// restore restores a backup into a new volume while the jobs keep running on the old one. Then it switches them to the new volume.
-func (o *operation) restore(ctx context.Context) error {
-	c := o.Copies[0]
-	agent := o.agent(c.At.Agent)
-	if err := agent.checkCopies(ctx, c.Scratch); err != nil {
-		return fmt.Errorf("ask %s: %w", c.At.Host, err)
-	}
-	out, err := o.runRestic(ctx, "")
+func (o *operation) addNote(note string) { o.result.Note = strings.Trim(o.result.Note+"; "+note, "; ") }
+
+// takeTurn waits for the team's other backups with the same secret, and then for any team's backups to the same repository.
+// The password is part of the repository's key, so that a team can't hold up a repository that it couldn't lock anyway.
+func (o *operation) takeTurn(ctx context.Context, r job.Repository) (done func(), _ error) {
+	doneInTeam, err := o.session.repositories.Take(ctx, o.Series.Secret, 1)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, s := range out.Snapshots {
-		o.result.Taken = s.Time
-		o.result.Note = fmt.Sprintf("it has the backup %s from %s", s.ID, s.Time.Format("2006-01-02 15:04:05 MST"))
+	all := cmp.Or(o.session.team.Repositories, new(turn.Lines))
+	key := cmp.Or(r.Folder(), strings.TrimSuffix(r["RESTIC_REPOSITORY"], "/")) + "\n" + r["RESTIC_PASSWORD"]
+	briefly, cancel := context.WithTimeout(ctx, operationPoll)
+	defer cancel()
+	doneInAll, err := all.Take(briefly, key, 1)
+	if err != nil {
+		if err = o.enter(ctx, job.StepQueued); err == nil {
+			doneInAll, err = all.Take(ctx, key, 1)
+		}
 	}
-	volumes, err := agent.list(ctx)
-	if err != nil || volumes[c.Scratch].ID == "" {
-		return fmt.Errorf("find the restored copy on %s: %w", c.At.Host, cmp.Or(err, errors.New("the agent doesn't list it")))
+	if err != nil {
+		doneInTeam()
+		return nil, err
 	}
-	return o.replace(ctx, volumes[c.Scratch].ID)
+	return func() { doneInAll(); doneInTeam() }, nil
 }
 
-// runRestic runs the operation's restic job to its end. The job mounts the volume with the given ID, or a new volume if the ID is empty.
-func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, error) {
+func (o *operation) resticTask() (restic.Task, error) {
 	t := o.session.team
 	repository, err := job.RepositoryIn(t.State().Secrets, o.Series.Secret)
+	return restic.Task{Team: t.Name, Run: o.Run, Repository: repository}, err
+}
+
+// runRestic runs a restic job to its end. The job mounts the volume with the given ID, or a new volume if the ID is empty.
+// If the job fails, the output has only Lengths.
+func (o *operation) runRestic(ctx context.Context, task restic.Task, id string) (restic.Output, error) {
+	spec, err := task.Job()
 	if err != nil {
 		return restic.Output{}, err
 	}
-	spec, err := restic.Job(t.Name, o.Run, repository, o.result.Taken)
-	if err != nil {
+	if err := o.awaitNamesakes(ctx, spec.Task.Hostname); err != nil {
 		return restic.Output{}, err
 	}
 	if err := o.tell(ctx, func(ts *transfer.Transfers) error { return ts.Launch(o.ID, spec, id) }); err != nil {
@@ -79,15 +102,34 @@ func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, er
 	if err != nil {
 		return restic.Output{}, err
 	}
-	agent, framework := o.agent(ended.Agent), t.State().Framework
+	agent, framework := o.agent(ended.Agent), o.session.team.State().Framework
+	out := restic.ReadOutput(agent.tail(ctx, framework, ended.ID, "stdout"))
 	if ended.Phase == job.Succeeded {
-		return restic.ReadOutput(agent.tail(ctx, framework, ended.ID, "stdout")), nil
+		return out, nil
 	}
 	why := ended.Message
 	if !ended.Started.IsZero() && !strings.Contains(why, job.RaiseMem) {
 		why = cmp.Or(restic.ReadFailure(agent.tail(ctx, framework, ended.ID, "stderr")), why)
 	}
-	return restic.Output{}, errors.New("restic: " + strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1))
+	why = strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1)
+	return restic.Output{Lengths: out.Lengths}, errors.New("restic: " + why)
+}
+
+// awaitNamesakes waits until the tasks of canceled backups with the given host name have ended. A new one would remove their locks.
+func (o *operation) awaitNamesakes(ctx context.Context, hostname string) error {
+	for hostname != "" {
+		state := o.session.team.State()
+		runs := func(j *job.Job) bool {
+			return j.Spec().RunsRestic() && j.Spec().Task.Hostname == hostname && len(state.Instances(j.Name)) > 0
+		}
+		if !slices.ContainsFunc(state.Jobs(), runs) {
+			break
+		}
+		if err := backoff.Sleep(ctx, operationPoll); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitRun waits for the restic job's first instance to end, and returns that instance. Retries are ignored, because a
@@ -120,8 +162,15 @@ func (o *operation) measure(ctx context.Context, framework string, i *job.Instan
 	if o.Kind == job.RestoreVolume {
 		volumes, _ := agent.list(ctx) // an error only affects the progress bar
 		o.done.Store(volumes[o.Copies[0].Scratch].Used)
-	} else if p := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout")).Progress; p.Total > 0 {
-		o.done.Store(p.Done)
-		o.total.Store(p.Total)
+		return
 	}
+	out, step := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout")), job.StepCopying
+	if out.Progress.Total > 0 {
+		o.done.Store(out.Progress.Done)
+		o.total.Store(out.Progress.Total)
+	}
+	if out.Waiting {
+		step = job.StepQueued
+	}
+	_ = o.enter(ctx, step) // this fails only if the operation has ended, which cancels ctx
 }

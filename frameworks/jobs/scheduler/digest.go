@@ -39,7 +39,7 @@ func parseDigest(digest string) (format string, aspects []string, values map[str
 	for _, part := range parts[1:] {
 		aspect, value, _ := strings.Cut(part, "=")
 		values[aspect] = value
-		if aspect != "files" && aspect != "bytes" {
+		if aspect != "files" && aspect != "bytes" && aspect != "highest-id" {
 			aspects = append(aspects, aspect)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -64,6 +65,8 @@ type Team struct {
 	Uploads *upload.Group
 	// Monitoring is the same for all teams. It's nil without the cluster's key.
 	Monitoring *Monitoring
+	// Repositories is the same for all teams, whose backups take turns there. It can be nil if there are no other teams.
+	Repositories *turn.Lines
 	// CA has the certificates with which heads verify the API, in PEM. It's empty without TLS.
 	CA []byte
 	// Quota is that of core.Core.

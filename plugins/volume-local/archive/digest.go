@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -18,23 +19,26 @@ import (
 // aspects names the parts of a digest, in their order.
 var aspects = [...]string{"names", "contents", "links", "owners", "modes", "times", "attributes"}
 
-// Digest describes a tree in a short text: v1;files=COUNT;bytes=COUNT;names=HASH;contents=HASH, and so on for each aspect.
+// Digest describes a tree in a short text: v1;files=COUNT;bytes=COUNT;highest-id=ID;names=HASH;contents=HASH, and so on for each aspect.
 // Backups store it, so this definition of v1 must never change:
 //
 // The entries come in the order of walk, with the paths "./", "./folder/" and "./folder/file". "files" counts them, and "bytes"
 // adds up the lengths of the regular files, each inode once. A HASH is the first half of a SHA-256 hash, in hexadecimal, of the
 // fields that the function facets lists for each entry. The first field of "names" is the path. A field is encoded as a
 // netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. An inode's further names have only two aspects.
+// "highest-id" is the highest user or group in the owners and ACLs. It tells whether a user namespace can show the whole tree.
 func Digest(ctx context.Context, top *os.File) (string, error) {
 	var hashes [len(aspects)]hash.Hash
 	for n := range hashes {
 		hashes[n] = sha256.New()
 	}
 	var files, bytes uint64
+	var highest int64
 	buffer := make([]byte, bufferSize)
 	err := walk(ctx, top, func(e entry) error {
 		files++
 		bytes += uint64(e.Size) //nolint:gosec // never negative
+		highest = max(highest, highestID(e.Header))
 		contents, err := hashContents(ctx, e, buffer)
 		writeFields(hashes[0], e.Name)
 		for n, fields := range facets(e.Header, contents) {
@@ -42,11 +46,25 @@ func Digest(ctx context.Context, top *os.File) (string, error) {
 		}
 		return err
 	})
-	parts := []string{fmt.Sprintf("v1;files=%d;bytes=%d", files, bytes)}
+	parts := []string{fmt.Sprintf("v1;files=%d;bytes=%d;highest-id=%d", files, bytes, highest)}
 	for n, h := range hashes {
 		parts = append(parts, fmt.Sprintf("%s=%x", aspects[n], h.Sum(nil)[:sha256.Size/2]))
 	}
 	return strings.Join(parts, ";"), err
+}
+
+func highestID(h *tar.Header) int64 {
+	const headerSize, entrySize = 4, 8
+	highest := int64(max(h.Uid, h.Gid))
+	for _, name := range []string{accessACL, defaultACL} {
+		acl := []byte(h.PAXRecords[attributeRecord+name])
+		for at := headerSize; at+entrySize <= len(acl); at += entrySize {
+			if id := binary.LittleEndian.Uint32(acl[at+4:]); id != math.MaxUint32 { // that marks an entry without an ID
+				highest = max(highest, int64(id))
+			}
+		}
+	}
+	return highest
 }
 
 // facets returns an entry's fields for each of the aspects.

@@ -33,9 +33,12 @@ func (a *app) newVolumeBackup() *cobra.Command {
 func (a *app) newVolumeRestore() *cobra.Command {
 	r := &job.VolumeRequest{Kind: job.RestoreVolume}
 	c := a.operationCommand(r, "Replace a volume's files with those of a backup",
-		"mezzo job volume restore web_db    # the latest backup\nmezzo job volume restore web_db --snapshot 4f1c09ab --to agent2")
+		"mezzo job volume restore web_db    # the latest backup\nmezzo job volume restore web_db --snapshot 4f1c09ab --to agent2\n"+
+			"mezzo job volume restore web_copy --from web_db    # into another volume, which may be new")
 	c.Long = c.Short + ". This also works if the volume's machine is dead.\nThe volume's jobs restart. The copy that they had is kept, as NAME.retired-TIME."
 	c.Flags().StringVar(&r.Snapshot, "snapshot", "", "the backup's `ID`, from 'mezzo job volume list NAME' (default: the latest)")
+	c.Flags().StringVar(&r.From, "from", "", "take a backup of this other `VOLUME`, which stays as it is")
+	c.Flags().StringVar(&r.Size, "size", "", "the restored volume's `SIZE`, as in 20GiB (default: the size that it has)")
 	addTargetFlag(c, r)
 	return c
 }

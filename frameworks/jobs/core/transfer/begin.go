@@ -13,6 +13,9 @@ import (
 
 // Find returns the record of the volume that a request names.
 func (ts *Transfers) Find(request job.VolumeRequest) (*job.LocalVolume, error) {
+	if request.From != "" {
+		request.On = ""
+	}
 	return ts.find(request, func(r *job.LocalVolume) bool {
 		return ts.exists(r) && (!r.Unexpected || request.On != "") // no job uses a stray copy, so the request must name its machine
 	})
@@ -74,7 +77,7 @@ func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 		}
 	}
 	r, err := ts.Find(request)
-	if errors.Is(err, job.ErrNotFound) && request.On == "" && request.Kind.Replaces() && request.Kind != job.MoveVolume {
+	if errors.Is(err, job.ErrNotFound) && (request.On == "" || request.From != "") && request.Kind.Replaces() && request.Kind != job.MoveVolume {
 		r, err = ts.unmade(request, err)
 	}
 	if err != nil {
@@ -90,7 +93,7 @@ func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 // unmade returns a new, unstored record for a volume that a restore, an import or an adoption is about to create.
 func (ts *Transfers) unmade(request job.VolumeRequest, notFound error) (*job.LocalVolume, error) {
 	_, index := job.SplitVolumeName(request.Volume)
-	if index >= 0 || request.Kind == job.RestoreVolume && len(ts.volumes.Naming(request.Volume)) == 0 {
+	if index >= 0 || request.Kind == job.RestoreVolume && request.From == "" && len(ts.volumes.Naming(request.Volume)) == 0 {
 		return nil, notFound
 	}
 	return &job.LocalVolume{Name: request.Volume, State: job.VolumeNew}, ts.volumes.CheckRoom()
@@ -113,8 +116,8 @@ func (ts *Transfers) begin(r *job.LocalVolume, request job.VolumeRequest) (*Run,
 		}
 	}
 	if run.Kind == job.BackUpVolume || run.Kind == job.RestoreVolume {
-		if run.Series = ts.seriesOf(r); run.Series == nil {
-			return nil, fmt.Errorf("no job has a backup block for the volume %s; see docs/volume-backups.md", r.Name)
+		if err := ts.chooseSeries(run, r); err != nil {
+			return nil, err
 		}
 	}
 	at, err := ts.target(group, request)

@@ -23,6 +23,8 @@ type Series struct {
 	Owner job.Spec
 	// Name is the value for job.Backups.Series: "JOB/INDEX", or "JOB/HOST" for a system job.
 	Name string
+	// Volume is the name of the volume that is backed up.
+	Volume string
 }
 
 // seriesOf returns a volume's backup series, or nil if none of the volume's jobs has a backup block for it.
@@ -39,7 +41,7 @@ func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 	slices.SortStableFunc(backed, func(a, b *job.Job) int { return step.Rank(a.Stopped) - step.Rank(b.Stopped) })
 	users := ts.usersOf([]*job.LocalVolume{r})
 	for _, j := range backed {
-		s := &Series{Backup: *blockOf(j, r.Name).Backup, Owner: *j.Spec(), Name: j.Name + "/0"}
+		s := &Series{Backup: *blockOf(j, r.Name).Backup, Owner: *j.Spec(), Name: j.Name + "/0", Volume: r.Name}
 		n := slices.IndexFunc(users, func(u volume.User) bool { return u.Job == j.Name })
 		switch {
 		case n >= 0 && users[n].Index < 0:
@@ -129,7 +131,7 @@ func (ts *Transfers) backsUpTo(secret string) bool {
 
 // noteBackup stores the result of an operation that has made or restored a backup.
 func (ts *Transfers) noteBackup(r *job.LocalVolume, run *Run, result Result) {
-	if run.Series == nil || result.Err != nil {
+	if run.Series == nil || result.Err != nil || run.Request.From != "" {
 		return
 	}
 	ts.records.Edit(r, func(r *job.LocalVolume) {

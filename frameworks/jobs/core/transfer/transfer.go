@@ -68,6 +68,8 @@ type Copy struct {
 	Used uint64
 
 	scratchKey string
+	// attempt counts how often a restore has started over.
+	attempt int
 }
 
 // New returns a Transfers without running operations. Call Recover before the first step.
@@ -151,7 +153,9 @@ func (ts *Transfers) Enter(id string, next job.OperationStep) error {
 }
 
 // JobName returns the name of the job that runs restic for an operation.
-func (run *Run) JobName() string { return "volume-" + string(run.Kind) + "/" + run.ID }
+func (run *Run) JobName() string {
+	return "volume-" + string(run.Kind) + "/" + run.Copies[0].nameIn(run.ID)
+}
 
 // Launch submits an operation's restic job, and pins the job to the machine that holds the operation's copy. volumeID
 // is the ID of the scratch copy, or "" if the scratch copy doesn't exist yet.
@@ -293,6 +297,17 @@ func (ts *Transfers) Finish(id string, result Result) job.Operation {
 	if result.Err != nil {
 		run.Phase, run.Message = job.Failed, job.Shorten(result.Err.Error())
 	}
+	ts.discard(run)
+	for _, c := range run.Copies {
+		if r := ts.records.Get(c.Volume.Key); r != nil && r.Busy() && r.Operation.ID == id {
+			ts.noteBackup(ts.end(r, run.Phase, run.Message), run, result)
+		}
+	}
+	return run.Operation
+}
+
+// discard removes an operation's restic job and its scratch copies.
+func (ts *Transfers) discard(run *Run) {
 	if e := ts.cache.Jobs[run.JobName()]; e != nil && e.Spec().RunsRestic() {
 		ts.jobs.Purge(e)
 	}
@@ -300,11 +315,7 @@ func (ts *Transfers) Finish(id string, result Result) job.Operation {
 		if scratch := ts.records.Get(c.scratchKey); scratch != nil {
 			ts.records.Delete(scratch)
 		}
-		if r := ts.records.Get(c.Volume.Key); r != nil && r.Busy() && r.Operation.ID == id {
-			ts.noteBackup(ts.end(r, run.Phase, run.Message), run, result)
-		}
 	}
-	return run.Operation
 }
 
 func (ts *Transfers) end(r *job.LocalVolume, phase job.Phase, message string) *job.LocalVolume {
