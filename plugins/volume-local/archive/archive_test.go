@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,7 +51,16 @@ func pack(t *testing.T, folder string) []byte {
 }
 
 func unpack(t *testing.T, folder string, archive []byte) error {
-	return Unpack(t.Context(), open(t, folder), bytes.NewReader(archive), func(int64) error { return nil })
+	expected, err := unpackOnly(t, folder, archive)
+	if err != nil {
+		return err
+	}
+	return Verify(t.Context(), io.Discard, open(t, folder), expected)
+}
+
+func unpackOnly(t *testing.T, folder string, archive []byte) (Checksum, error) {
+	top := open(t, folder)
+	return Unpack(t.Context(), func(_, _ int64) (*os.File, error) { return top, nil }, bytes.NewReader(archive))
 }
 
 // sample returns a folder with every kind of file and attribute that archives keep.

@@ -3,10 +3,12 @@
 package archive
 
 import (
+	"archive/tar"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,26 +74,41 @@ func attributesIn(records map[string]string) map[string]string {
 
 // writeAttributes sets a file's extended attributes from PAX records.
 func writeAttributes(path string, records map[string]string) error {
-	for key, value := range records {
-		name, found := strings.CutPrefix(key, attributeRecord)
-		if name = unescapeKey.Replace(name); !found || !isKept(name) {
-			continue
-		}
+	for name, value := range attributesIn(records) {
 		if err := unix.Setxattr(path, name, []byte(value), 0); err != nil {
 			return fmt.Errorf("set the attribute %.80q: %w", name, err)
 		}
 	}
+	return nil
+}
+
+// normalizeACLs turns ACLs in text form into extended attributes. Like Linux, it then applies the access ACL to the mode,
+// and drops that ACL if the mode says it all.
+func normalizeACLs(h *tar.Header) error {
 	for name, key := range map[string]string{accessACL: "SCHILY.acl.access", defaultACL: "SCHILY.acl.default"} {
-		if records[key] == "" || records[attributeRecord+name] != "" {
+		if h.PAXRecords[key] == "" || h.PAXRecords[attributeRecord+name] != "" {
 			continue
 		}
-		acl, err := encodeACL(records[key])
-		if err == nil {
-			err = unix.Setxattr(path, name, acl, 0)
-		}
+		acl, err := encodeACL(h.PAXRecords[key])
 		if err != nil {
-			return fmt.Errorf("set its ACL: %w", err)
+			return fmt.Errorf("read its ACL: %w", err)
 		}
+		h.PAXRecords[attributeRecord+name] = string(acl)
+	}
+	const versionSize, entrySize = 4, 8
+	acl := []byte(h.PAXRecords[attributeRecord+accessACL])
+	entries := make([]aclEntry, max(len(acl)-versionSize, 0)/entrySize)
+	if _, err := binary.Decode(acl[min(versionSize, len(acl)):], binary.LittleEndian, entries); err != nil || len(entries) == 0 {
+		return err
+	}
+	shifts := map[uint16]int{aclTags["user"]: 6, aclTags["group"]: 3, aclTags["mask"]: 3, aclTags["other"]: 0} // the mask comes after the group
+	for _, e := range entries {
+		if shift, inMode := shifts[e.Tag]; inMode {
+			h.Mode = h.Mode&^(7<<shift) | int64(e.Rights&7)<<shift
+		}
+	}
+	if len(entries) == 3 {
+		delete(h.PAXRecords, attributeRecord+accessACL)
 	}
 	return nil
 }
@@ -133,6 +150,7 @@ func parseACLEntry(line string) (entry aclEntry, _ error) {
 	}
 	who := fields[1]
 	if who == "" {
+		entry.ID = math.MaxUint32
 		return entry, nil
 	}
 	if len(fields) > 3 {

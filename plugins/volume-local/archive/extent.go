@@ -20,6 +20,9 @@ const (
 	maxExtents = 1 << 21
 )
 
+func roundDown(offset int64) int64 { return offset &^ (block - 1) }
+func roundUp(offset int64) int64   { return roundDown(offset + block - 1) }
+
 // extent is a range of bytes in a file.
 type extent struct{ offset, length int64 }
 
@@ -47,7 +50,7 @@ func readData(ctx context.Context, file *os.File, size int64, buffer []byte, use
 		} else if err != nil {
 			return err
 		}
-		start, end = start&^(block-1), min((end+block-1)&^(block-1), size)
+		start, end = roundDown(start), min(roundUp(end), size)
 		if err := readExtent(ctx, file, extent{start, end - start}, buffer, use); err != nil {
 			return err
 		}

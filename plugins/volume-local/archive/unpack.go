@@ -4,31 +4,65 @@ package archive
 
 import (
 	"archive/tar"
+	"bufio"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Unpack extracts a tar archive, which may be gzipped, into the given folder. Nothing else may use the folder until
-// Unpack returns. Device nodes are skipped. Unpack returns nil only if the archive was complete.
-func Unpack(ctx context.Context, top *os.File, from io.Reader, room Room) error {
+// The least room that an inode and a name take in a file system.
+const inodeSize, nameSize = 256, 12
+
+// Destination makes room for more bytes and inodes, and returns the top folder to write into. Nothing else in the folder
+// is open during the call, so it may unmount and enlarge the file system.
+type Destination func(bytes, inodes int64) (top *os.File, _ error)
+
+// Unpack extracts a tar archive, which may be gzipped, into an empty folder. Nothing else may use the folder until Unpack
+// returns. Device nodes are skipped. Unpack succeeds only if the archive was complete. The result is for Verify.
+func Unpack(ctx context.Context, to Destination, from io.Reader) (Checksum, error) {
+	u := unpacker{to: to, buffer: make([]byte, bufferSize)}
+	err := u.unpackAll(ctx, from)
+	return u.expected, err
+}
+
+type unpacker struct {
+	to       Destination
+	top      *os.File // valid until the next call of reserve
+	archive  reader
+	expected Checksum
+	buffer   []byte
+}
+
+func (u *unpacker) reserve(bytes, inodes int64) (err error) {
+	u.top, err = u.to(bytes, inodes)
+	return err
+}
+
+func (u *unpacker) unpackAll(ctx context.Context, from io.Reader) error {
 	plain, err := decompress(ctx, from)
 	if err != nil {
 		return fmt.Errorf("read the archive: %w", err)
 	}
-	u := unpacker{top: top, tar: tar.NewReader(unending{plain}), room: room}
+	u.archive = reader{from: bufio.NewReader(plain), buffer: make([]byte, bufferSize)}
+	if err := u.reserve(0, 0); err != nil {
+		return err
+	}
+	if err := walk(ctx, u.top, func(e entry) error { return u.expected.toggleStored(ctx, e, u.buffer) }); err != nil {
+		return err
+	}
 	for ctx.Err() == nil {
-		header, err := u.tar.Next()
+		header, err := u.archive.next()
 		if errors.Is(err, io.EOF) {
-			if err = checkRest(ctx, plain); err == nil {
+			if err = checkRest(ctx, u.archive.from); err == nil {
 				return nil
 			}
 		}
@@ -42,45 +76,6 @@ func Unpack(ctx context.Context, top *os.File, from io.Reader, room Room) error 
 	return ctx.Err()
 }
 
-// unending is a reader that turns EOF into an error, because package tar accepts an archive that is cut off between two entries.
-type unending struct{ io.Reader }
-
-// Read implements io.Reader.
-func (u unending) Read(p []byte) (int, error) {
-	n, err := u.Reader.Read(p)
-	return n, explainEnd(err)
-}
-
-func explainEnd(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the archive is truncated")
-	}
-	return err
-}
-
-// checkRest checks that only zeros follow the archive's end. Without this check, a disk image could pass for an empty archive.
-func checkRest(ctx context.Context, rest io.Reader) error {
-	buffer := make([]byte, 32<<10)
-	for ctx.Err() == nil {
-		n, err := rest.Read(buffer)
-		switch {
-		case !isZeros(buffer[:n]):
-			return errors.New("this isn't a tar archive, or other data follows its end")
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return explainEnd(err)
-		}
-	}
-	return ctx.Err()
-}
-
-type unpacker struct {
-	top  *os.File
-	tar  *tar.Reader
-	room Room
-}
-
 // inside converts an archive entry's name to a path relative to the top folder. Like tar, it drops a leading slash.
 func inside(name string) (string, error) {
 	if len(name) > maxPath+1 || slices.Contains(strings.Split(name, "/"), "..") {
@@ -89,64 +84,109 @@ func inside(name string) (string, error) {
 	return path.Clean("./" + name), nil
 }
 
-func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
-	if h.Typeflag == tar.TypeChar || h.Typeflag == tar.TypeBlock || h.Typeflag == tar.TypeXGlobalHeader {
+func (u *unpacker) unpack(ctx context.Context, h *tar.Header) (err error) {
+	if h.Typeflag == tar.TypeChar || h.Typeflag == tar.TypeBlock {
 		return nil
 	}
-	name, err := inside(h.Name)
-	if err != nil {
+	if err := normalize(h); err != nil {
 		return err
 	}
-	folder, err := u.openFolder(path.Dir(name))
+	if h.Typeflag == tar.TypeLink && h.Linkname == h.Name {
+		return nil // GNU tar writes this for a file that was named twice
+	}
+	if err := u.makeFolder(ctx, path.Dir(h.Name)); err != nil {
+		return err
+	}
+	e, contents := entry{Header: h}, sha256.New()
+	if e.inode, err = u.create(ctx, h); err != nil {
+		return err
+	}
+	if h.Typeflag == tar.TypeReg {
+		if err := u.writeContents(ctx, h, hashBlocks(contents)); err != nil {
+			return err
+		}
+	}
+	u.expected.toggleEntry(e, contents.Sum(nil))
+	if h.Typeflag == tar.TypeLink {
+		return nil
+	}
+	folder, err := u.openFolder(path.Dir(h.Name))
 	if err != nil {
 		return err
 	}
 	defer folder.Close()
-	var before unix.Stat_t
-	if err := unix.Fstat(descriptor(folder), &before); err != nil {
-		return err
-	}
-	if err := u.create(ctx, folder, path.Base(name), h); err != nil {
-		return err
-	}
-	// Creating the entry changed the folder's mtime. Restore it right away, so that the order of the archive's entries doesn't matter.
-	if err := setTime(folder, ".", before.Mtim); err != nil || h.Typeflag == tar.TypeLink {
-		return err
-	}
-	return setMetadata(folder, path.Base(name), h)
+	return setMetadata(folder, path.Base(h.Name), h)
 }
 
-// openFolder opens a folder, and makes it if the archive had no entry for it.
 func (u *unpacker) openFolder(name string) (*os.File, error) {
 	folder, err := openBelow(u.top, name, unix.O_PATH|unix.O_DIRECTORY)
 	if errors.Is(err, unix.ELOOP) || errors.Is(err, unix.ENOTDIR) {
 		return nil, errors.New("its path leads through a link or a file")
-	} else if !errors.Is(err, unix.ENOENT) || name == "." {
-		return folder, err
-	}
-	above, err := u.openFolder(path.Dir(name))
-	if err != nil {
-		return nil, err
-	}
-	defer above.Close()
-	if err := u.room(block); err != nil {
-		return nil, err
-	}
-	if err := unix.Mkdirat(descriptor(above), path.Base(name), 0o755); err != nil {
-		return nil, err
-	}
-	folder, err = openBelow(above, path.Base(name), unix.O_PATH|unix.O_DIRECTORY)
-	if err == nil {
-		_ = os.Chmod(pathOf(folder), 0o755) //nolint:gosec // set the standard folder mode, regardless of the umask
 	}
 	return folder, err
 }
 
-// create makes an entry in a folder. Like tar, it replaces an existing entry with the same name, but it never replaces a folder.
-func (u *unpacker) create(ctx context.Context, folder *os.File, name string, h *tar.Header) error {
-	if err := u.room(2 * block); err != nil { // for the inode, its name and its attributes
+// makeFolder makes a folder if the archive had no entry for it.
+func (u *unpacker) makeFolder(ctx context.Context, name string) error {
+	folder, err := u.openFolder(name)
+	if errors.Is(err, unix.ENOENT) && name != "." {
+		return u.unpack(ctx, &tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: 0o755, ModTime: time.Now()})
+	} else if err != nil {
 		return err
 	}
+	return folder.Close()
+}
+
+// create makes an entry without contents. Like tar, it replaces an existing entry with the same name, but it never replaces a folder.
+func (u *unpacker) create(ctx context.Context, h *tar.Header) (inode uint64, _ error) {
+	inodes := int64(1)
+	if h.Typeflag == tar.TypeLink {
+		inodes = 0
+	}
+	if err := u.reserve(nameSize+inodes*inodeSize, inodes); err != nil {
+		return 0, err
+	}
+	folder, err := u.openFolder(path.Dir(h.Name))
+	if err != nil {
+		return 0, err
+	}
+	defer folder.Close()
+	var before, made unix.Stat_t
+	if err := errors.Join(unix.Fstat(descriptor(folder), &before), u.forget(ctx, h.Name)); err != nil {
+		return 0, err
+	}
+	if err := u.replace(folder, path.Base(h.Name), h); err != nil {
+		return 0, err
+	}
+	if err := unix.Fstatat(descriptor(folder), path.Base(h.Name), &made, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return 0, err
+	}
+	// Creating the entry changed the folder's mtime. Restore it right away, so that the order of the archive's entries doesn't matter.
+	return made.Ino, setTime(folder, ".", before.Mtim)
+}
+
+// forget takes an entry that is about to be replaced out of the checksum. It does nothing if there is no such entry.
+func (u *unpacker) forget(ctx context.Context, name string) error {
+	handle, err := openBelow(u.top, name, unix.O_PATH)
+	if errors.Is(err, unix.ENOENT) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer handle.Close()
+	e, err := newWalker(nil).open(handle, name)
+	if e == nil {
+		return err
+	}
+	defer e.close()
+	if e.Typeflag != tar.TypeDir && e.names > 1 {
+		u.expected.toggleName(*e)
+		return nil
+	}
+	return u.expected.toggleStored(ctx, *e, u.buffer)
+}
+
+func (u *unpacker) replace(folder *os.File, name string, h *tar.Header) error {
 	in := descriptor(folder)
 	err := unix.Unlinkat(in, name, 0)
 	if errors.Is(err, unix.EISDIR) && h.Typeflag == tar.TypeDir {
@@ -163,17 +203,13 @@ func (u *unpacker) create(ctx context.Context, folder *os.File, name string, h *
 		return unix.Mkfifoat(in, name, 0o600)
 	case tar.TypeLink:
 		return u.link(folder, name, h.Linkname)
-	case tar.TypeReg, tar.TypeGNUSparse, tar.TypeCont:
-		return u.writeFile(ctx, folder, name, h.Size)
+	case tar.TypeReg:
+		return createFile(folder, name, h.Size)
 	}
 	return fmt.Errorf("it has the unknown type %q", h.Typeflag)
 }
 
 func (u *unpacker) link(folder *os.File, name, original string) error {
-	original, err := inside(original)
-	if err != nil {
-		return err
-	}
 	from, err := u.openFolder(path.Dir(original))
 	if err != nil {
 		return err
@@ -182,48 +218,35 @@ func (u *unpacker) link(folder *os.File, name, original string) error {
 	return unix.Linkat(descriptor(from), path.Base(original), descriptor(folder), name, 0)
 }
 
-func (u *unpacker) writeFile(ctx context.Context, folder *os.File, name string, size int64) error {
+func createFile(folder *os.File, name string, size int64) error {
 	file, err := openBelow(folder, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL)
 	if err != nil {
 		return err
 	}
-	if err = file.Truncate(size); err == nil {
-		err = CopySparse(ctx, file, 0, u.tar, size, u.room)
+	if size > 0 {
+		err = file.Truncate(size)
 	}
 	return errors.Join(err, file.Close())
 }
 
-// setMetadata applies a header's metadata to an entry. The owner comes first, because chown clears setuid bits and capabilities.
-func setMetadata(folder *os.File, name string, h *tar.Header) error {
-	if min(h.Uid, h.Gid) < 0 || int64(max(h.Uid, h.Gid)) >= math.MaxUint32 {
-		return errors.New("its owner or group is out of range")
-	}
-	if err := unix.Fchownat(descriptor(folder), name, h.Uid, h.Gid, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+// writeContents writes a file's data, except for the file system's blocks that would have only zeros. It also passes the data to hash.
+func (u *unpacker) writeContents(ctx context.Context, h *tar.Header, hash dataFunc) error {
+	var top unix.Stat_t
+	if err := unix.Fstat(descriptor(u.top), &top); err != nil {
 		return err
 	}
-	if h.Typeflag != tar.TypeSymlink {
-		if err := setRights(pathOf(folder)+"/"+name, h); err != nil {
+	write := withoutZeros(min(max(int(top.Blksize), tarBlock), block), func(offset int64, data []byte) error {
+		if err := u.reserve(int64(len(data)), 0); err != nil {
 			return err
 		}
-	}
-	modified, err := unix.TimeToTimespec(h.ModTime)
-	if err != nil {
-		return err
-	}
-	return setTime(folder, name, modified)
-}
-
-// setRights sets the mode and the extended attributes of an entry that isn't a symbolic link.
-func setRights(entry string, h *tar.Header) error {
-	for _, inherited := range []string{accessACL, defaultACL} {
-		_ = unix.Removexattr(entry, inherited) // drop ACLs inherited from the folder; this can fail if there are none
-	}
-	if err := unix.Chmod(entry, uint32(h.Mode&0o7777)); err != nil { //nolint:gosec // 12 bits
-		return err
-	}
-	return writeAttributes(entry, h.PAXRecords)
-}
-
-func setTime(folder *os.File, name string, modified unix.Timespec) error {
-	return unix.UtimesNanoAt(descriptor(folder), name, []unix.Timespec{{Nsec: unix.UTIME_OMIT}, modified}, unix.AT_SYMLINK_NOFOLLOW)
+		file, err := openBelow(u.top, h.Name, unix.O_WRONLY)
+		if err != nil {
+			return err
+		}
+		_, err = file.WriteAt(data, offset)
+		return errors.Join(err, file.Close())
+	})
+	return u.archive.readContents(ctx, h.Size, func(offset int64, data []byte) error {
+		return errors.Join(hash(offset, data), write(offset, data))
+	})
 }

@@ -45,7 +45,14 @@ func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descript
 type entry struct {
 	*tar.Header
 	inode uint64
+	names uint64   // the inode's number of hard links
 	file  *os.File // open for reading if the entry is a folder, or a file that isn't empty
+}
+
+func (e *entry) close() {
+	if e.file != nil {
+		_ = e.file.Close() // it was only read
+	}
 }
 
 // walk visits a tree's entries, except for sockets and device nodes. A folder comes before its children, which are sorted by name.
@@ -90,22 +97,12 @@ func (w *walker) walk(ctx context.Context, folder *os.File, name, path string) e
 
 // visitOne visits one entry. If the entry is a folder, visitOne returns the sorted names of its children.
 func (w *walker) visitOne(handle *os.File, path string) (children []string, _ error) {
-	var s unix.Stat_t
-	if err := unix.Fstat(descriptor(handle), &s); err != nil {
+	e, err := w.open(handle, path)
+	if e == nil {
 		return nil, err
 	}
-	header, err := w.describe(handle, path, &s)
-	if header == nil || err != nil {
-		return nil, err
-	}
-	e := entry{Header: header, inode: s.Ino}
-	if e.Typeflag == tar.TypeDir || e.Size > 0 {
-		if e.file, err = os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NOATIME, 0); err != nil {
-			return nil, err
-		}
-		defer e.file.Close()
-	}
-	if err := w.visit(e); err != nil || e.Typeflag != tar.TypeDir {
+	defer e.close()
+	if err := w.visit(*e); err != nil || e.Typeflag != tar.TypeDir {
 		return nil, err
 	}
 	children, err = e.file.Readdirnames(0)
@@ -114,6 +111,25 @@ func (w *walker) visitOne(handle *os.File, path string) (children []string, _ er
 	}
 	slices.Sort(children)
 	return children, err
+}
+
+// open returns the entry for a handle, or nil if archives leave it out. The caller closes the entry.
+func (w *walker) open(handle *os.File, path string) (*entry, error) {
+	var s unix.Stat_t
+	if err := unix.Fstat(descriptor(handle), &s); err != nil {
+		return nil, err
+	}
+	header, err := w.describe(handle, path, &s)
+	if header == nil || err != nil {
+		return nil, err
+	}
+	e := &entry{Header: header, inode: s.Ino, names: uint64(s.Nlink)} //nolint:unconvert // the type depends on the architecture
+	if e.Typeflag == tar.TypeDir || e.Size > 0 {
+		if e.file, err = os.OpenFile(pathOf(handle), os.O_RDONLY|unix.O_NOATIME, 0); err != nil {
+			return nil, err
+		}
+	}
+	return e, nil
 }
 
 // describe returns an entry's header, or nil if archives leave the entry out.

@@ -35,14 +35,18 @@ func Write(ctx context.Context, to io.Writer, top *os.File) error {
 	if err := walk(ctx, top, func(e entry) error { return w.add(ctx, e) }); err != nil {
 		return err
 	}
-	_, err := to.Write(zeros[:])
-	return err
+	return w.end()
 }
 
 type writer struct {
 	to     io.Writer
 	buffer []byte
 	sparse int // how many sparse files there were so far
+}
+
+func (w *writer) end() error {
+	_, err := w.to.Write(zeros[:])
+	return err
 }
 
 func (w *writer) add(ctx context.Context, e entry) error {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -17,7 +16,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-var _ volume.Copier = (*Volumes)(nil)
+var _ interface {
+	volume.Copier
+	volume.Digester
+	volume.Repacker
+} = (*Volumes)(nil)
 
 // SnapshotVolume makes a point-in-time copy of a volume.
 func (v *Volumes) SnapshotVolume(ctx context.Context, r volume.SnapshotVolumeRequest) (made volume.Snapshot, err error) {
@@ -63,16 +66,7 @@ func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) er
 	if err := os.Mkdir(draft, 0o700); err != nil {
 		return err
 	}
-	files, sink := io.Pipe()
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		_ = sink.CloseWithError(archive.Write(ctx, sink, top))
-	}()
-	err := v.fill(ctx, draft, files)
-	_ = files.Close()
-	<-written
-	return err
+	return v.fillFrom(ctx, draft, top)
 }
 
 // copyImage copies a volume's disk image to a new file at the path draft. The top argument is the root folder of the mounted image.
@@ -121,11 +115,11 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	}
 	switch {
 	case v.config.Reserve:
-		return func() error { return copyExtents(ctx, from, to, func(int64) error { return nil }) }, nil
+		return func() error { return archive.CopySparse(ctx, to, from, func(int64) error { return nil }) }, nil
 	case reflinks:
 		return func() error { return unix.IoctlFileClone(target, source) }, v.checkDisk(0)
 	}
-	return func() error { return copyExtents(ctx, from, to, v.watchDisk(nil)) }, v.checkDisk(file.Blocks * 512)
+	return func() error { return archive.CopySparse(ctx, to, from, v.watchDisk(nil)) }, v.checkDisk(file.Blocks * 512)
 }
 
 // claimRoom gives an unfinished copy the original image's size and creator, so that the copy counts toward the size limits.
@@ -153,22 +147,4 @@ func (v *Volumes) claimRoom(image string, draft *os.File, size int64) error {
 		}
 	}
 	return draft.Truncate(size)
-}
-
-// copyExtents copies a file without reading its holes.
-func copyExtents(ctx context.Context, from, to *os.File, room archive.Room) error {
-	for end := int64(0); ; {
-		start, err := from.Seek(end, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if end, err = from.Seek(start, unix.SEEK_HOLE); err != nil {
-			return err
-		}
-		if err := archive.CopySparse(ctx, to, start, io.NewSectionReader(from, start, end-start), end-start, room); err != nil {
-			return err
-		}
-	}
 }

@@ -4,8 +4,6 @@ package local
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/mount"
 	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
@@ -67,26 +66,49 @@ func (v *Volumes) beginExport(ctx context.Context, r volume.ExportVolumeRequest)
 func (v *Volumes) ImportVolume(ctx context.Context, t volume.Target, from io.Reader) (made volume.Imported, err error) {
 	draft := v.newDraft()
 	defer os.RemoveAll(draft) //nolint:errcheck // Recover removes any leftover draft
+	if err := v.checkFree(t.Volume); err != nil {
+		return made, refusal(err)
+	}
 	if err := v.prepareImport(ctx, t, draft); err != nil {
 		return made, refusal(err)
 	}
-	if err := v.fill(ctx, draft, from); err != nil {
+	if made.Sha256, err = v.fill(ctx, draft, from); err != nil {
 		return made, refusal(err)
-	}
-	if made.Sha256, err = v.readBack(ctx, draft); err != nil {
-		return made, refusal(fmt.Errorf("read the new volume back: %w", err))
 	}
 	made.ID, err = v.publish(ctx, draft, t.Volume)
 	return made, refusal(err)
+}
+
+// RepackVolume replaces a volume by a copy of another size.
+func (v *Volumes) RepackVolume(ctx context.Context, r volume.RepackVolumeRequest) (id string, _ error) {
+	source := volume.ExportVolumeRequest{Instance: r.Target.Instance, Volume: r.Target.Volume, ID: r.ID, Idle: true}
+	top, end, err := v.beginExport(ctx, source) // until it ends, the volume can't be mounted, renamed or deleted
+	if err != nil {
+		return "", refusal(err)
+	}
+	defer end()
+	defer top.Close()
+	draft := v.newDraft()
+	defer os.RemoveAll(draft) //nolint:errcheck // Recover removes any leftover draft
+	if err := v.prepareImport(ctx, r.Target, draft); err != nil {
+		return "", refusal(err)
+	}
+	if err := v.fillFrom(ctx, draft, top); err != nil {
+		return "", refusal(err)
+	}
+	if id, err = seal(draft); err != nil {
+		return "", refusal(err)
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, draft, unix.AT_FDCWD, filepath.Join(v.folder, source.Volume), unix.RENAME_EXCHANGE); err != nil {
+		return "", refusal(fmt.Errorf("put the copy in place: %w", err))
+	}
+	return id, refusal(atomicfile.SyncDir(v.folder))
 }
 
 func (v *Volumes) prepareImport(ctx context.Context, t volume.Target, draft string) error {
 	size := int64(min(t.SizeBytes, math.MaxInt64))
 	if size != 0 && size < leastSize {
 		return errTooSmall
-	}
-	if err := v.checkFree(t.Volume); err != nil {
-		return err
 	}
 	if err := os.MkdirAll(v.folder, 0o700); err != nil {
 		return err
@@ -101,46 +123,6 @@ func (v *Volumes) prepareImport(ctx context.Context, t volume.Target, draft stri
 		return fmt.Errorf("other users can enter %s; give the volume a size, or have the agent's operator run chmod 700 on that folder", v.folder)
 	}
 	return nil
-}
-
-func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) error {
-	info, err := os.Stat(draft)
-	if err != nil {
-		return err
-	}
-	top, err := v.open(ctx, draft)
-	if err != nil {
-		return err
-	}
-	defer top.Close()
-	room := v.watchDisk(top)
-	if info.IsDir() {
-		room = v.watchDisk(nil)
-	} else if v.config.Reserve {
-		room = func(int64) error { return nil }
-	}
-	err = archive.Unpack(ctx, top, from, room)
-	if errors.Is(err, unix.ENOSPC) && !info.IsDir() && v.checkDisk(0) == nil {
-		return fmt.Errorf("the files don't fit into a volume of %d MiB; ask for a larger size (%w)", info.Size()>>20, err)
-	} else if err != nil {
-		return err
-	}
-	return syncAll(top)
-}
-
-// readBack exports a newly written volume and returns the archive's SHA-256 hash. It first evicts a disk image from the page cache.
-func (v *Volumes) readBack(ctx context.Context, draft string) (string, error) {
-	if err := dropCache(ctx, draft); err != nil {
-		return "", err
-	}
-	top, err := v.open(ctx, draft)
-	if err != nil {
-		return "", err
-	}
-	defer top.Close()
-	hash := sha256.New()
-	err = archive.Write(ctx, hash, top)
-	return hex.EncodeToString(hash.Sum(nil)), err
 }
 
 // dropCache evicts a disk image from the page cache, so that the next mount reads from the disk. It does nothing for a folder.

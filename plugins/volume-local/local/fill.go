@@ -1,0 +1,163 @@
+//go:build linux
+
+package local
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
+)
+
+// spareBlocks is how many blocks a write may need beside its data: for a name, attributes, and the trees that find them.
+const spareBlocks = 16
+
+// fill unpacks an archive into an empty draft, reads the draft back from the disk, and compares it with the archive.
+// It returns the SHA-256 hash of the draft's export.
+func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) (string, error) {
+	expected, err := v.unpack(ctx, draft, from)
+	if err != nil {
+		return "", err
+	}
+	hash := sha256.New()
+	if err := v.readBack(ctx, draft, expected, hash); err != nil {
+		return "", fmt.Errorf("read the new volume back: %w", err)
+	}
+	return hex.EncodeToString(hash.Sum(nil)), nil
+}
+
+// fillFrom fills an empty draft with the files below another volume's top folder.
+func (v *Volumes) fillFrom(ctx context.Context, draft string, top *os.File) error {
+	files, sink := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		_ = sink.CloseWithError(archive.Write(ctx, sink, top))
+	}()
+	_, err := v.fill(ctx, draft, files)
+	_ = files.Close()
+	<-written
+	return err
+}
+
+func (v *Volumes) unpack(ctx context.Context, draft string, from io.Reader) (expected archive.Checksum, _ error) {
+	f := filler{volumes: v, draft: draft}
+	if err := f.open(ctx); err != nil {
+		return expected, err
+	}
+	defer func() { _ = f.top.Close() }()
+	expected, err := archive.Unpack(ctx, func(bytes, inodes int64) (*os.File, error) {
+		err := f.reserve(ctx, bytes, inodes)
+		return f.top, err
+	}, from)
+	if err != nil {
+		return expected, err
+	}
+	return expected, syncAll(f.top)
+}
+
+func (v *Volumes) readBack(ctx context.Context, draft string, expected archive.Checksum, export io.Writer) error {
+	if err := dropCache(ctx, draft); err != nil {
+		return err
+	}
+	top, err := v.open(ctx, draft)
+	if err != nil {
+		return err
+	}
+	defer top.Close()
+	return archive.Verify(ctx, export, top, expected)
+}
+
+// filler makes room in a draft. The files of a full volume may not fit into another of that size, or even into a larger one:
+// the copy can need more blocks for folders and extents, and its journal, block size and number of inodes can differ.
+// So a copy may use most of ext4's own reserve. If that isn't enough, the image grows, unless the files alone exceed its size.
+type filler struct {
+	volumes   *Volumes
+	draft     string
+	top       *os.File
+	watchDisk archive.Room
+
+	asked, size int64 // the image's size at first, and now; 0 for a folder
+	written     int64
+}
+
+func (f *filler) open(ctx context.Context) error {
+	info, err := os.Stat(f.draft)
+	if err != nil {
+		return err
+	}
+	if f.top, err = f.volumes.open(ctx, f.draft); err != nil {
+		return err
+	}
+	if info.IsDir() {
+		f.watchDisk = f.volumes.watchDisk(nil)
+		return nil
+	}
+	if f.size = info.Size(); f.asked == 0 {
+		f.asked = f.size
+	}
+	if f.watchDisk = f.volumes.watchDisk(f.top); f.volumes.config.Reserve {
+		f.watchDisk = func(int64) error { return nil }
+	}
+	_ = releaseReserve(f.top) // without the reserve, the image grows a little sooner
+	return nil
+}
+
+// reserve makes room for more bytes and inodes.
+func (f *filler) reserve(ctx context.Context, bytes, inodes int64) error {
+	f.written += bytes
+	for f.size > 0 {
+		var fs unix.Statfs_t
+		if err := unix.Fstatfs(int(f.top.Fd()), &fs); err != nil { //nolint:gosec // a descriptor
+			return err
+		}
+		free := (int64(fs.Bavail) - spareBlocks) * int64(fs.Bsize) //nolint:gosec,unconvert // the types depend on the architecture
+		if free >= bytes && int64(fs.Ffree) >= inodes {            //nolint:gosec // far below the limit
+			break
+		}
+		if err := f.enlarge(ctx); err != nil {
+			return fmt.Errorf("the files don't fit into a volume of %d MiB; ask for a larger size (%w)", f.asked>>20, err)
+		}
+	}
+	return f.watchDisk(bytes + 8<<10) // even a small write can take two blocks
+}
+
+// enlarge grows the image by 3%, or doubles what it has grown so far. Not every machine can do that while it's mounted.
+func (f *filler) enlarge(ctx context.Context) error {
+	if f.written > f.asked {
+		return unix.ENOSPC
+	}
+	if err := errors.Join(syncAll(f.top), f.top.Close()); err != nil {
+		return err
+	}
+	more := max(f.asked/32, f.size-f.asked, 1<<20) &^ (1<<20 - 1)
+	if err := f.volumes.grow(ctx, f.draft, f.draft, f.size+more); err != nil {
+		return err
+	}
+	return f.open(ctx)
+}
+
+// releaseReserve lets files use three quarters of the blocks that ext4 keeps for finishing writes, until it's unmounted.
+func releaseReserve(top *os.File) error {
+	var folder unix.Stat_t
+	var fs unix.Statfs_t
+	fd := int(top.Fd()) //nolint:gosec // a descriptor
+	if err := errors.Join(unix.Fstat(fd, &folder), unix.Fstatfs(fd, &fs)); err != nil {
+		return err
+	}
+	device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(folder.Dev), unix.Minor(folder.Dev)))
+	if err != nil {
+		return err
+	}
+	kept := min(fs.Blocks/50, 4096) / 4
+	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "reserved_clusters"), strconv.AppendUint(nil, kept, 10), 0)
+}
