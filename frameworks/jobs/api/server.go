@@ -20,11 +20,13 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
@@ -205,6 +207,9 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	if isUpload(r) {
 		r.Body = steadyBody{r.Body, ctx, http.NewResponseController(w)}
+	}
+	if isExport(r) || r.URL.Path == importPath {
+		go listener.CloseIfSilent(ctx, scheduler.PeerTimeout)
 	}
 	return s.admitted(payer(who, standing, t), s.onLeader(t.serve))(w, r.WithContext(ctx))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -41,32 +42,17 @@ func requestIn(r *http.Request) (job.VolumeRequest, error) {
 	}, nil
 }
 
-// archiveWriter delays the response header until the archive's first bytes, so that an error before then can still set the status.
-type archiveWriter struct {
-	http.ResponseWriter
-
-	begun bool
-}
-
-// Write implements io.Writer.
-func (w *archiveWriter) Write(p []byte) (int, error) {
-	if !w.begun {
-		w.Header().Set("Content-Type", "application/x-tar")
-		w.begun = true
-	}
-	return w.ResponseWriter.Write(p)
-}
-
 func exportVolume(w http.ResponseWriter, r *http.Request) error {
 	request, err := requestIn(r)
 	if err != nil {
 		return err
 	}
-	archive := &archiveWriter{ResponseWriter: w}
+	archive := &server.DigestWriter{Response: w, ContentType: "application/x-tar"}
 	err = access.VolumesOf(access.From(r.Context())).Export(r.Context(), request, archive)
-	if err != nil && archive.begun {
+	if err != nil && archive.Begun() {
 		panic(http.ErrAbortHandler) // the client must not mistake a partial archive for a complete one
 	}
+	archive.Finish()
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -50,13 +51,14 @@ func (c *Client) DeleteVolume(ctx context.Context, r job.VolumeRequest) (s job.V
 	return s, err
 }
 
-// Export returns a volume's files as a tar archive. If the export is interrupted, Read returns an error, and Volumes shows the reason.
+// Export returns a volume's files as a tar archive. If the archive is cut off or damaged, Read returns an error.
+// Volumes shows why an export was interrupted.
 func (c *Client) Export(ctx context.Context, r job.VolumeRequest) (io.ReadCloser, error) {
 	answer, err := c.stream(ctx, leader.Request{Method: http.MethodGet, Path: exportPath + "?" + queryOf(r)})
 	if err != nil {
 		return nil, err
 	}
-	return answer.Body, nil
+	return server.VerifiedBody(answer), nil
 }
 
 // Import replaces a volume's files with those of a tar archive, or makes a new volume. It returns once the jobs have the new copy.
@@ -69,7 +71,7 @@ func (c *Client) Import(ctx context.Context, r job.VolumeRequest, archive io.Rea
 	return o, json.NewDecoder(answer.Body).Decode(&o)
 }
 
-// stream sends a request without retries and without a timeout.
+// stream sends a request without retries. It fails if the scheduler is unreachable, but has no timeout.
 func (c *Client) stream(ctx context.Context, r leader.Request) (*http.Response, error) {
 	if _, err := c.Volumes(ctx); err != nil { // call Volumes only to find a working scheduler, which c.turn then points to
 		return nil, err
@@ -79,8 +81,11 @@ func (c *Client) stream(ctx context.Context, r leader.Request) (*http.Response, 
 		return nil, err
 	}
 	u := schedulers[int(c.turn.Load())%len(schedulers)]
-	r.Header = http.Header{teamHeader: {c.team}, "Content-Type": {"application/x-tar"}}
-	answer, err := c.login.Send(ctx, u, r)
+	send := func(ctx context.Context, r leader.Request) (*http.Response, error) {
+		r.Header = http.Header{teamHeader: {c.team}, "Content-Type": {"application/x-tar"}}
+		return c.login.Send(ctx, u, r)
+	}
+	answer, err := scheduler.Peer{Send: send, Probe: volumesPath}.Do(ctx, r)
 	if err != nil {
 		return nil, fmt.Errorf("the connection to %s broke off: %w", u.Host, err)
 	}

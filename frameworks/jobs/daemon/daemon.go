@@ -206,7 +206,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, 
 		return err
 	}
 	web := server.New(context.WithoutCancel(ctx), requests.Wrap(handler), server.DefaultLimits(), log)
-	web.ConnState = listener.ConnState
+	web.ConnState, web.ConnContext = listener.ConnState, listener.ConnContext
 	group.Go(func() error { return errors.Join(web.Serve(l), web.Close()) })
 	return nil
 }

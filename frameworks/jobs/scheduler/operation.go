@@ -169,20 +169,31 @@ func (o *operation) move(ctx context.Context) error {
 // checkMovable checks that both agents and the policies support a move, so that the jobs aren't stopped for a move that would fail.
 func (o *operation) checkMovable(ctx context.Context) error {
 	c := o.Copies[0]
+	var old []string
 	for host, agent := range map[string]string{c.Volume.At.Host: c.From, c.At.Host: c.At.Agent} {
-		if err := o.agent(agent).checkCopies(ctx, c.Scratch); err != nil {
+		err := o.agent(agent).checkCopies(ctx, c.Scratch)
+		if err == nil {
+			err = o.agent(agent).checkDigests(ctx, c.Scratch)
+		}
+		if errors.Is(err, errNoDigests) {
+			old = append(old, host)
+		} else if err != nil {
 			return fmt.Errorf("ask %s: %w", host, err)
 		}
+	}
+	if len(old) == 1 { // plugins without digests write other archives for the same files, so the checksums couldn't be compared
+		return fmt.Errorf("the agent or the volume plugin on %s is older than the other machine's; upgrade it first", old[0])
 	}
 	return nil
 }
 
 // copyOver copies a volume to the target machine and returns the copy's ID. It fails if the checksum of the copy on disk doesn't match.
 func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _ error) {
-	archive, err := o.agent(c.From).export(ctx, c.Volume.Name, c.Volume.ID, true)
-	for began := time.Now(); leader.IsStatus(err, http.StatusConflict) && time.Since(began) < unmountTime && backoff.Sleep(ctx, operationPoll) == nil; {
+	var archive io.ReadCloser
+	err := onceUnmounted(ctx, func() (err error) {
 		archive, err = o.agent(c.From).export(ctx, c.Volume.Name, c.Volume.ID, true)
-	}
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
@@ -209,7 +220,25 @@ func (o *operation) replace(ctx context.Context, id string) error {
 	return o.switchOver(ctx, []string{id})
 }
 
+// stopJobs waits until the volumes' jobs have stopped. It fails if an agent that the operation needs is unreachable meanwhile.
 func (o *operation) stopJobs(ctx context.Context) error {
+	c := o.Copies[0]
+	needed := []string{c.At.Agent}
+	if o.Kind == job.MoveVolume {
+		needed = append(needed, c.From)
+	}
+	for _, agent := range needed {
+		var dog *watchdog
+		ctx, dog = o.agent(agent).peer().watch(ctx)
+		defer dog.stop()
+	}
+	if err := o.awaitStop(ctx); err != nil {
+		return fmt.Errorf("stop the jobs: %w", cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+func (o *operation) awaitStop(ctx context.Context) error {
 	for {
 		var stopped bool
 		err := o.tell(ctx, func(ts *transfer.Transfers) (err error) {

@@ -17,7 +17,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -64,8 +66,13 @@ func decode(response *http.Response, into any) error {
 	return json.Unmarshal(body, into)
 }
 
+// peer returns the way to the agent through whichever master leads.
+func (a volumeAgent) peer() Peer {
+	return Peer{Send: a.masters.Do, Probe: "/agents/" + url.PathEscape(a.id) + "/volumes"}
+}
+
 func (a volumeAgent) call(ctx context.Context, method, path string, into any) error {
-	response, err := a.masters.Do(ctx, leader.Request{Method: method, Path: path}) //nolint:bodyclose // decode closes it
+	response, err := a.peer().Do(ctx, leader.Request{Method: method, Path: path}) //nolint:bodyclose // decode closes it
 	if err != nil {
 		return err
 	}
@@ -161,14 +168,15 @@ func (a volumeAgent) snapshot(ctx context.Context, v job.LocalVolume, to string)
 
 // export returns a volume's files as a tar archive. If idle is set, the export fails while a task uses the volume.
 func (a volumeAgent) export(ctx context.Context, name, id string, idle bool) (io.ReadCloser, error) {
-	response, err := a.masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: a.path("export", name, "id", id, "idle", strconv.FormatBool(idle))})
+	path := a.path("export", name, "id", id, "idle", strconv.FormatBool(idle))
+	response, err := a.peer().Do(ctx, leader.Request{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return nil, err
 	}
 	if response.StatusCode != http.StatusOK {
 		return nil, cmp.Or(decode(response, nil), errors.New(response.Status))
 	}
-	return response.Body, nil
+	return server.VerifiedBody(response), nil
 }
 
 func (a volumeAgent) create(ctx context.Context, name, size string, archive io.Reader) (c copied, _ error) {
@@ -183,7 +191,11 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 		return c, err
 	}
 	request := leader.Request{Method: http.MethodPut, Path: a.path("import", name, "size", fmt.Sprint(int64(bytes))), Stream: archive}
-	response, err := a.masters.Send(ctx, a.masters.Last(), request) //nolint:bodyclose // decode closes it
+	peer, master := a.peer(), a.masters.Last()
+	peer.Send = func(ctx context.Context, r leader.Request) (*http.Response, error) {
+		return a.masters.Send(ctx, master, r)
+	}
+	response, err := peer.Do(ctx, request) //nolint:bodyclose // decode closes it
 	if err != nil {
 		return c, err
 	}
@@ -193,8 +205,20 @@ func (a volumeAgent) create(ctx context.Context, name, size string, archive io.R
 // repack replaces a volume by a copy of the given size, and returns the copy's ID. It waits for the volume to be unmounted.
 func (a volumeAgent) repack(ctx context.Context, name, id, size string) (string, error) {
 	var made copied
-	err := a.call(ctx, http.MethodPost, a.path("repack", name, "id", id, "size", cmp.Or(size, "0")), &made)
+	err := onceUnmounted(ctx, func() error {
+		return a.call(ctx, http.MethodPost, a.path("repack", name, "id", id, "size", cmp.Or(size, "0")), &made)
+	})
 	return made.ID, err
+}
+
+// onceUnmounted repeats a call while the agent refuses it because a volume, whose tasks have ended, is still mounted.
+func onceUnmounted(ctx context.Context, call func() error) error {
+	for began := time.Now(); ; {
+		err := call()
+		if !leader.IsStatus(err, http.StatusConflict) || time.Since(began) > unmountTime || backoff.Sleep(ctx, operationPoll) != nil {
+			return err
+		}
+	}
 }
 
 // tail returns the end of a file in a task's sandbox, or "" if it can't be read.

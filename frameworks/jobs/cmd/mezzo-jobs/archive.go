@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +88,9 @@ func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 }
 
 func writeArchive(file string, write func(io.Writer) error) error {
-	if strings.HasSuffix(file, ".gz") || strings.HasSuffix(file, ".tgz") {
+	sent, plain := sha256.New(), write
+	write = func(w io.Writer) error { return plain(io.MultiWriter(w, sent)) }
+	if isCompressed(file) {
 		write = compressed(write)
 	}
 	if file == standardStream {
@@ -94,7 +99,7 @@ func writeArchive(file string, write func(io.Writer) error) error {
 	info, err := os.Stat(file)
 	switch {
 	case err != nil || info.Mode().IsRegular():
-		return replaceFile(file, write)
+		return replaceFile(file, write, func(saved io.Reader) error { return checkSaved(saved, isCompressed(file), sent.Sum(nil)) })
 	case info.IsDir():
 		return fmt.Errorf("%s is a folder; name the archive, as in %s", file, filepath.Join(file, "volume.tar"))
 	}
@@ -103,6 +108,27 @@ func writeArchive(file string, write func(io.Writer) error) error {
 		return err
 	}
 	return errors.Join(writeStream(stream, write), stream.Close())
+}
+
+func isCompressed(file string) bool {
+	return strings.HasSuffix(file, ".gz") || strings.HasSuffix(file, ".tgz")
+}
+
+// checkSaved reads an archive back, and returns an error unless it has the given SHA-256 hash.
+func checkSaved(saved io.Reader, compressed bool, want []byte) (err error) {
+	if compressed {
+		if saved, err = gzip.NewReader(saved); err != nil {
+			return err
+		}
+	}
+	got := sha256.New()
+	if _, err := io.Copy(got, saved); err != nil {
+		return err
+	}
+	if !bytes.Equal(got.Sum(nil), want) {
+		return errors.New("it differs from what was written")
+	}
+	return nil
 }
 
 func compressed(write func(io.Writer) error) func(io.Writer) error {
@@ -122,8 +148,8 @@ func writeStream(stream *os.File, write func(io.Writer) error) error {
 	return write(stream)
 }
 
-// replaceFile writes a file that only its owner can read. The file appears only once it's complete and synced to disk.
-func replaceFile(file string, write func(io.Writer) error) error {
+// replaceFile writes a file that only its owner can read. The file appears only once it's complete, checked and synced to disk.
+func replaceFile(file string, write func(io.Writer) error, check func(io.Reader) error) error {
 	if target, err := filepath.EvalSymlinks(file); err == nil {
 		file = target
 	}
@@ -131,7 +157,16 @@ func replaceFile(file string, write func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("create %s: %w", file, errors.Unwrap(err))
 	}
-	if err := atomicfile.StreamThrough(temp, file, write); err != nil {
+	err = atomicfile.StreamThrough(temp, file, func(w io.Writer) error {
+		if err := write(w); err != nil {
+			return err
+		}
+		if err := check(io.NewSectionReader(temp, 0, math.MaxInt64)); err != nil {
+			return fmt.Errorf("read %s back: %w", file, err)
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(file))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -46,25 +47,14 @@ func (e *Endpoints) exportVolume(w http.ResponseWriter, r *http.Request, who aut
 	if err := admit.From(r.Context()).Hold(archiveMemory); err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/x-tar")
-	archive := &countingWriter{to: w}
+	archive := &server.DigestWriter{Response: w, ContentType: "application/x-tar"}
 	err = v.all.ExportVolume(r.Context(), v.ref, idle, archive)
-	if err != nil && archive.bytes > 0 {
+	if err != nil && archive.Begun() {
 		e.Log.Info("export of a volume aborted", "volume", v.ref.Name, "error", err)
 		panic(http.ErrAbortHandler) // so that the client sees that the archive is truncated
 	}
+	archive.Finish()
 	return volumeError(err)
-}
-
-type countingWriter struct {
-	to    io.Writer
-	bytes int64
-}
-
-// Write implements io.Writer.
-func (w *countingWriter) Write(p []byte) (int, error) {
-	w.bytes += int64(len(p))
-	return w.to.Write(p)
 }
 
 func (e *Endpoints) importVolume(w http.ResponseWriter, r *http.Request, who auth.Principal) error {

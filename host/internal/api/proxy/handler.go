@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
 // Handle answers a request for /agents/ID/PATH with the agent's response to PATH. Its route needs
@@ -52,8 +53,10 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 	if _, err := io.Copy(out, resp.Body); err != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
 	}
-	if status := resp.Trailer.Get(endpoint.WaitStatusTrailer); status != "" {
-		w.Header().Set(http.TrailerPrefix+endpoint.WaitStatusTrailer, status)
+	for _, name := range []string{endpoint.WaitStatusTrailer, server.DigestTrailer} {
+		if value := resp.Trailer.Get(name); value != "" {
+			w.Header().Set(http.TrailerPrefix+name, value)
+		}
 	}
 	return nil
 }
