@@ -3,15 +3,15 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
-	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -50,11 +50,11 @@ func (v *Volumes) fillFrom(ctx context.Context, draft string, top *os.File) erro
 }
 
 func (v *Volumes) unpack(ctx context.Context, draft string, from io.Reader) (expected archive.Checksum, _ error) {
-	f := filler{volumes: v, draft: draft}
+	f := filler{volumes: v, draft: draft, share: math.MaxInt64}
+	defer func() { _ = f.top.Close() }()
 	if err := f.open(ctx); err != nil {
 		return expected, err
 	}
-	defer func() { _ = f.top.Close() }()
 	expected, err := archive.Unpack(ctx, func(bytes, inodes int64) (*os.File, error) {
 		err := f.reserve(ctx, bytes, inodes)
 		return f.top, err
@@ -86,8 +86,8 @@ type filler struct {
 	top       *os.File
 	watchDisk archive.Room
 
-	asked, size int64 // the image's size at first, and now; 0 for a folder
-	written     int64
+	asked, size    int64 // the image's size at first, and now; 0 for a folder
+	share, written int64
 }
 
 func (f *filler) open(ctx context.Context) error {
@@ -108,13 +108,17 @@ func (f *filler) open(ctx context.Context) error {
 	if f.watchDisk = f.volumes.watchDisk(f.top); f.volumes.config.Reserve {
 		f.watchDisk = func(int64) error { return nil }
 	}
-	_ = releaseReserve(f.top) // without the reserve, the image grows a little sooner
-	return nil
+	// If this fails, the image grows a little sooner.
+	_ = setReserve(int(f.top.Fd()), func(fs unix.Statfs_t) uint64 { return ownReserve(fs.Blocks) / 4 }) //nolint:gosec // a descriptor
+	f.share, err = f.volumes.wholeShare(attribute(f.draft, maker))
+	return err
 }
 
 // reserve makes room for more bytes and inodes.
 func (f *filler) reserve(ctx context.Context, bytes, inodes int64) error {
-	f.written += bytes
+	if f.written += bytes; f.written > f.share {
+		return fmt.Errorf("the files are more than the team's team_share of this machine's disk, which is %d MiB", f.share>>20)
+	}
 	for f.size > 0 {
 		var fs unix.Statfs_t
 		if err := unix.Fstatfs(int(f.top.Fd()), &fs); err != nil { //nolint:gosec // a descriptor
@@ -146,18 +150,13 @@ func (f *filler) enlarge(ctx context.Context) error {
 	return f.open(ctx)
 }
 
-// releaseReserve lets files use three quarters of the blocks that ext4 keeps for finishing writes, until it's unmounted.
-func releaseReserve(top *os.File) error {
-	var folder unix.Stat_t
-	var fs unix.Statfs_t
-	fd := int(top.Fd()) //nolint:gosec // a descriptor
-	if err := errors.Join(unix.Fstat(fd, &folder), unix.Fstatfs(fd, &fs)); err != nil {
-		return err
+// wholeShare returns the most data that team_share lets one volume of a payer have. The payer's other volumes don't count,
+// because a copy usually replaces one of them.
+func (v *Volumes) wholeShare(payer string) (int64, error) {
+	if v.config.TeamShare == 0 {
+		return math.MaxInt64, nil
 	}
-	device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(folder.Dev), unix.Minor(folder.Dev)))
-	if err != nil {
-		return err
-	}
-	kept := min(fs.Blocks/50, 4096) / 4
-	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "reserved_clusters"), strconv.AppendUint(nil, kept, 10), 0)
+	all, data, err := v.accounts()
+	disk, _, spaceErr := space(v.folder)
+	return v.config.shareOf(disk, data-cmp.Or(all[payer], &account{}).data), cmp.Or(err, spaceErr)
 }

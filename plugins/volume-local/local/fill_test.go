@@ -97,3 +97,11 @@ func TestRefusedRepackKeepsTheVolume(t *testing.T) {
 		t.Error("the volume has changed")
 	}
 }
+
+func TestImportStaysWithinTheShare(t *testing.T) {
+	m := newMachine(t, Config{TeamShare: 0.1})
+	files := shell(t, t.TempDir(), "yes | head -c 60M >table; tar -c .")
+	_, err := m.ImportVolume(t.Context(), volume.Target{Volume: "data", Principal: "web"}, bytes.NewReader(files))
+	m.expectRefusal(err, sdk.FailedPrecondition, "more than the team's team_share")
+	m.expectOnly("")
+}

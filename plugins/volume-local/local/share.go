@@ -215,19 +215,25 @@ func (c *claim) withhold() error {
 		return nil //nolint:nilerr // the volume isn't mounted, so there's nothing to limit
 	}
 	defer unix.Close(top) //nolint:errcheck // an O_PATH handle, held only so that the loop device isn't reused for another volume
+	return setReserve(top, func(fs unix.Statfs_t) uint64 {
+		if c.given >= c.wanted {
+			return ownReserve(fs.Blocks)
+		}
+		allowed := uint64(c.given / int64(fs.Bsize)) //nolint:gosec,unconvert // never negative; the type depends on the architecture
+		return max(ownReserve(fs.Blocks), fs.Bfree-min(allowed, fs.Bfree))
+	})
+}
+
+// setReserve sets how many blocks ext4 keeps from the files of a mounted image. The first argument is an open folder in it.
+func setReserve(top int, blocks func(unix.Statfs_t) uint64) error {
 	var folder unix.Stat_t
 	var fs unix.Statfs_t
 	if err := cmp.Or(unix.Fstat(top, &folder), unix.Fstatfs(top, &fs)); err != nil {
-		return fmt.Errorf("measure %s: %w", c.at, err)
+		return fmt.Errorf("measure a volume: %w", err)
 	}
 	device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(folder.Dev), unix.Minor(folder.Dev)))
 	if err != nil {
 		return err
 	}
-	blocks := ownReserve(fs.Blocks)
-	if c.given < c.wanted {
-		allowed := uint64(c.given / int64(fs.Bsize)) //nolint:gosec,unconvert // never negative; the type depends on the architecture
-		blocks = max(blocks, fs.Bfree-min(allowed, fs.Bfree))
-	}
-	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "reserved_clusters"), strconv.AppendUint(nil, blocks, 10), 0)
+	return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(device), "reserved_clusters"), strconv.AppendUint(nil, blocks(fs), 10), 0)
 }

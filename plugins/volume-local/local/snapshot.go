@@ -107,7 +107,8 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	// With the reserve setting, don't use reflinks, because a shared block needs new space when it's overwritten.
 	// Otherwise, clone the first block to find out whether reflinks work.
 	reflinks := !v.config.Reserve && unix.IoctlFileCloneRange(target, &unix.FileCloneRange{Src_fd: int64(source), Src_length: 64 << 10}) == nil
-	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+overhead(file.Size)); err != nil {
+	disk, _, _ := space(v.folder) // if this fails, so does checkShare
+	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+v.config.charge(file.Size, disk)); err != nil {
 		return nil, err // without this check, the copy could take space that the original needs
 	}
 	if err := v.claimRoom(from.Name(), to, file.Size); err != nil {
