@@ -36,8 +36,8 @@ func AgentCommands(o *Options) []*cobra.Command {
 			Use: "gone AGENT", Short: "Remove an agent permanently",
 			Long: `Tells the master that an agent will never come back, for example because its machine is broken.
 Frameworks learn immediately that its tasks have ended. If the agent is still running, it kills its
-tasks and exits. To use the machine again, run 'mezzo cluster leave' on it, and join again.
-If you set the agent up by hand, delete agent.db in its work_dir. Either way, it keeps its local volumes.`,
+tasks and exits. To use the machine again, see docs/maintenance.md#start-over-as-a-new-agent.
+Keep the agent's work_dir, which has the volumes.`,
 			Example: "  mezzo agent gone web-3.example\n  mezzo agent gone S7",
 		}, "is gone for good", func(id *mesos.AgentID) *operator.Call {
 			return &operator.Call{Type: operator.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &operator.Call_MarkAgentGone{AgentId: id}}

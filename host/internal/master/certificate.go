@@ -3,7 +3,8 @@ package master
 import "fmt"
 
 // startAnew says how an agent gets a new ID. The rest of its work_dir must stay, because it has the volumes.
-const startAnew = "delete agent.db in its work_dir to get a new ID"
+// The new agent can't find the old one's containers, so only the restart keeps them from writing to those volumes.
+const startAnew = "get a new ID by deleting agent.db and run in its work_dir, and restarting the machine"
 
 // certificateOf returns the name in the certificate that an agent registered with, or empty.
 func (m *Master) certificateOf(agent string) string {

@@ -107,7 +107,7 @@ func Open(workDir string) (*Store, error) {
 	}
 	path := filepath.Join(workDir, fileName)
 	if err := bolt.Check(path); err != nil {
-		return nil, fmt.Errorf("%w: restore a backup of it, or delete only that file; see docs/maintenance.md#start-over-as-a-new-agent", err)
+		return nil, fmt.Errorf("%w: restore a backup of it, or see docs/maintenance.md#start-over-as-a-new-agent", err)
 	}
 	var file *os.File
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockWait, OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
