@@ -127,7 +127,7 @@ func (a *app) followOperation(ctx context.Context, r job.VolumeRequest, o job.Op
 		return failureOf(r.Volume, o)
 	}
 	a.tell("%s: %s", r.Volume, withMessage(fmt.Sprintf("the %s is done", o.Kind), o))
-	if o.Kind.Replaces() {
+	if o.Kind.Replaces() || o.Kind == job.GrowVolume {
 		a.reportReplacement(ctx, o)
 	}
 	return nil
@@ -180,7 +180,7 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	var jobs []string
 	for _, v := range all {
 		switch {
-		case v.State == job.VolumeRetiring && wasReplacedBy(v, o):
+		case v.State == job.VolumeRetiring && o.Kind.Replaces() && wasReplacedBy(v, o):
 			a.tell("The replaced copy stays on %s. Once that machine has set it aside, `mezzo job volume list` shows it as retired.", v.Host)
 		case v.State == job.VolumeRetired && wasReplacedBy(v, o):
 			a.tell("The replaced copy stays on %s. When you no longer need it: mezzo job volume delete %s --yes", v.Host, v.Name)
@@ -260,6 +260,8 @@ func describeStep(o job.Operation) string {
 		return "pausing its writers for a copy of one moment"
 	case job.StepCopying:
 		return copying
+	case job.StepGrowing:
+		return "growing it"
 	case job.StepStopping:
 		return "stopping its jobs"
 	case job.StepMoving:
