@@ -160,7 +160,7 @@ faults: programs ## kill agents and plugins at 500 steps of launches (SEED=2 for
 	$(GOTEST) ./test/network -run 'TestFaults$$' -count 1 -timeout 90m -v -faults 500 -seed $(or $(SEED),1)
 
 nemesis: programs ## break a whole cluster at random, and check docs/guarantees.md (SECONDS=600, SEED=2, REPORTS=folder; needs root)
-	@scripts/deps release
+	@scripts/deps release restic
 	$(GOTEST) ./test/nemesis -run 'TestNemesis$$' -count 1 -timeout 0 -v \
 		-seconds $(or $(SECONDS),600) -seed $(or $(SEED),1) -reports '$(abspath $(REPORTS))'
 
