@@ -88,7 +88,7 @@ type VolumeRequest struct {
 	Snapshot string `json:"snapshot,omitempty"`
 	// From makes a restore take a backup of that volume, which stays as it is. `on` is then the machine of that volume.
 	From string `json:"from,omitempty"`
-	// Size is the size of a resized, imported or restored volume, as in "20GiB". By default, the volume keeps its size.
+	// Size is the size of a resized, moved, imported or restored volume, as in "20GiB". By default, the volume keeps its size.
 	Size string `json:"size,omitempty"`
 	// Live exports the files while they change, without pausing the writers.
 	Live bool `json:"live,omitempty"`

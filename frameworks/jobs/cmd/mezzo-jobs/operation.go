@@ -52,6 +52,7 @@ func (a *app) newVolumeMove() *cobra.Command {
 	c := a.operationCommand(r, "Move a volume and its jobs to another machine", "mezzo job volume move web_db --to agent2")
 	c.Long = c.Short + ". The jobs are down while the files are copied.\nTheir other local volumes move too. The old copy is kept, as NAME.retired-TIME."
 	c.Flags().StringVar(&r.To, "to", "", "the `MACHINE` to move to (required)")
+	c.Flags().StringVar(&r.Size, "size", "", "the moved volume's `SIZE`, as in 20GiB (default: the size that it has)")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if r.To == "" {
 			return errors.New("name the machine to move to with --to MACHINE; `mezzo agents` lists them")

@@ -202,6 +202,9 @@ func (run *Run) readsInPlace(r *job.LocalVolume) bool {
 
 // sizeOf returns the size for a new copy of a volume, or "" for the default.
 func (ts *Transfers) sizeOf(r *job.LocalVolume, request job.VolumeRequest) string {
+	if r.Name != request.Volume { // a volume that only moves along keeps its size
+		request.Size = ""
+	}
 	if request.Size == "" && r.Size > 0 {
 		return fmt.Sprintf("%dKiB", (r.Size+1023)/1024)
 	}
