@@ -1,0 +1,38 @@
+//go:build linux
+
+package apps
+
+import (
+	_ "embed"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/filetree"
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+var firstTree = flag.Uint64("tree", 1, "the seed of the first random tree in TestRandomTreesSurviveEveryCopy")
+
+//go:embed testdata/copies.sh
+var copiesScript string
+
+// Each tree's holes are larger than its volume, so a copy that fills them fails.
+func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	trees, seeds := t.TempDir(), []uint64{*firstTree, *firstTree + 1}
+	folder := func(seed uint64, step string) string { return filepath.Join(trees, fmt.Sprint(seed), step) }
+	for _, seed := range seeds {
+		check(t, os.MkdirAll(folder(seed, "original"), 0o700))
+		check(t, filetree.Generate(folder(seed, "original"), seed, 200))
+	}
+	lan.RunMachines(t, withRestic(t), fmt.Sprintf("trees=%q; cluster 2; teams shop", trees)+volumesPrelude+copiesScript)
+	for _, seed := range seeds {
+		for _, step := range []string{"move", "export", "import", "restore"} {
+			if err := filetree.Compare(folder(seed, "original"), folder(seed, step)); err != nil {
+				t.Errorf("the tree with the seed %d, after the %s: %v", seed, step, err)
+			}
+		}
+	}
+}
