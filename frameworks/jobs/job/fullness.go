@@ -24,7 +24,7 @@ func (v *LocalVolume) RoomProblem() string {
 		return ""
 	}
 	if v.Size == 0 {
-		return fmt.Sprintf("it's %d%% full, and the team's share of the disk is used up; delete files or other volumes, "+
+		return fmt.Sprintf("it's %d%% full, and the team's share of the disk is running out; delete files or other volumes, "+
 			"or run: mezzo job volume move %s --to MACHINE", v.Fullness, v.Name)
 	}
 	return fmt.Sprintf("it's %d%% full; delete files, or run: mezzo job volume grow %s %dMiB", v.Fullness, v.Name, v.Size>>19)

@@ -33,7 +33,7 @@ func (o *operation) grow(ctx context.Context) error {
 	room := upload.MiB(int64(stored.Capacity)) //nolint:gosec // no disk has that much
 	switch {
 	case !hasRoom(stored, uint64(size)):
-		return fmt.Errorf("the volume's files can take only %s, because the team's share of the disk on %s is used up; "+
+		return fmt.Errorf("the volume's files can take only %s, because too little of the team's share of the disk on %s is left; "+
 			"delete files or other volumes, or use `mezzo job volume move`", room, o.Copies[0].At.Host)
 	case stored.Grows():
 		o.result.Note = "it has no size, and grows by itself; its files can take " + room

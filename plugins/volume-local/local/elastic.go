@@ -31,7 +31,7 @@ func (c Config) elasticSize(disk int64) int64 {
 	return max(size&^(1<<20-1), leastSize)
 }
 
-// isElastic reports whether an image of the given size is large enough for an elastic volume. It allows for disks whose size varies, as on ZFS.
+// isElastic reports whether an image is large enough for an elastic volume. It allows for disks whose size varies, as on ZFS.
 func (c Config) isElastic(size, disk int64) bool {
 	return c.elastic() && size >= c.elasticSize(disk)/16*15
 }

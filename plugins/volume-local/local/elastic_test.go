@@ -123,3 +123,17 @@ func TestLargeVolumeGetsMoreOfTheRoom(t *testing.T) {
 		t.Errorf("got %v MiB", got)
 	}
 }
+
+func TestGrownVolumeShowsItsRoomBesideOneWithoutSize(t *testing.T) {
+	m := newSharedMachine(t, 0.8)
+	m.must(store(m.use("elastic", ""), "file", 40*mib))
+	m.use("data", "16MiB")
+	m.release("data")
+	m.must(m.GrowVolume(t.Context(), volume.GrowVolumeRequest{Instance: "i", Volume: "data", SizeBytes: 70 * mib}))
+	promised := m.listed("data")
+	m.use("data", "16MiB")
+	got := m.listed("data")
+	if got.CapacityBytes < 58*mib || promised.CapacityBytes > got.CapacityBytes+mib || promised.UsedBytes > mib {
+		t.Errorf("unmounted, it's listed as %+v, and mounted as %+v", promised, got)
+	}
+}

@@ -3,6 +3,7 @@
 package local
 
 import (
+	"context"
 	"encoding/binary"
 	"os"
 
@@ -33,6 +34,13 @@ func fullness(image, at string) (used, available uint64) {
 func used(image, at string) uint64 {
 	bytes, _ := fullness(image, at)
 	return bytes
+}
+
+// recount mounts an image for a moment. After resize2fs, the superblock lacks the file system's overhead until the kernel has counted it.
+func (v *Volumes) recount(ctx context.Context, image string) {
+	if top, err := v.open(ctx, image); err == nil { // otherwise, the overhead counts as used until the next mount
+		_ = top.Close()
+	}
 }
 
 // ownReserve returns how many of a file system's blocks ext4 keeps for itself, so that it can finish writes.

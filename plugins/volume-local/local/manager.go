@@ -26,7 +26,7 @@ func (v *Volumes) ListVolumes(_ context.Context, r volume.ListVolumesRequest) (a
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	}
-	roomOf := v.roomLeft()
+	forecast := v.forecast()
 	for _, e := range entries {
 		name := e.Name()
 		path := filepath.Join(v.folder, name)
@@ -36,17 +36,24 @@ func (v *Volumes) ListVolumes(_ context.Context, r volume.ListVolumesRequest) (a
 		}
 		one := volume.Info{Volume: name, ID: idOf(path, info)}
 		if info.Mode().IsRegular() {
-			at := filepath.Join(v.mounts, r.Instance, name)
-			used, available := fullness(path, at)
-			if !mounted(at) && !v.config.Reserve {
-				available = min(available, roomOf(attribute(path, maker)))
-			}
-			one.SizeBytes = uint64(sizeOf(path, info)) //nolint:gosec // never negative
-			one.UsedBytes, one.CapacityBytes, one.Grows = used, used+available, v.grows(path, info)
+			v.measure(&one, info, filepath.Join(v.mounts, r.Instance, name), forecast)
 		}
 		all = append(all, one)
 	}
 	return all, nil
+}
+
+// measure fills in the size and the use of a volume that is an image.
+//
+//nolint:gosec // sizes are never negative, and fit in an int64
+func (v *Volumes) measure(one *volume.Info, info os.FileInfo, at string, forecast func(string, *claim) int64) {
+	image := filepath.Join(v.folder, one.Volume)
+	used, available := fullness(image, at)
+	one.SizeBytes, one.UsedBytes, one.Grows = uint64(sizeOf(image, info)), used, v.grows(image, info)
+	if !mounted(at) {
+		available = uint64(forecast(attribute(image, maker), newClaim(at, int64(available), int64(used), one.Grows)))
+	}
+	one.CapacityBytes = used + available
 }
 
 // GrowVolume makes an image larger.
@@ -71,7 +78,9 @@ func (v *Volumes) GrowVolume(ctx context.Context, r volume.GrowVolumeRequest) er
 	case size < info.Size():
 		err = fmt.Errorf("it already has %d MiB, and volumes don't shrink", info.Size()>>20)
 	default:
-		err = v.grow(ctx, path, filepath.Join(v.mounts, r.Instance, r.Volume), size)
+		if err = v.grow(ctx, path, filepath.Join(v.mounts, r.Instance, r.Volume), size); err == nil {
+			v.recount(ctx, path)
+		}
 		_ = v.ration() // keepRationing reports the error
 	}
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,7 +49,15 @@ type account struct {
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
-	data          int64 // the bytes that a volume has; see divide
+	sized         int64 // how much of wanted is for volumes with a size
+	data          int64 // the bytes that a volume has
+}
+
+func newClaim(at string, wanted, data int64, elastic bool) *claim {
+	if elastic {
+		return &claim{at: at, wanted: wanted, data: data}
+	}
+	return &claim{at: at, wanted: wanted, sized: wanted, data: data}
 }
 
 // accounts returns the accounts by payer, and the total of their data.
@@ -73,7 +80,7 @@ func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 		data += max(onDisk, inFiles)
 		a.unwritten += max(inFiles-onDisk, 0)
 		if at != "" && onDisk < file.Size { // a reserved volume already has all its space
-			a.mounts = append(a.mounts, &claim{at: at, wanted: max(file.Size-inFiles, 0), data: inFiles})
+			a.mounts = append(a.mounts, newClaim(at, max(file.Size-inFiles, 0), inFiles, v.config.isElastic(file.Size, disk)))
 		}
 	}
 	return all, data, err
@@ -124,10 +131,10 @@ func (v *Volumes) checkShare(payer string, more int64) error {
 	return nil
 }
 
-// roomLeft returns a function that says how many more bytes team_share allows a payer's volumes.
-func (v *Volumes) roomLeft() func(payer string) uint64 {
-	unlimited := func(string) uint64 { return math.MaxUint64 }
-	if v.config.TeamShare == 0 {
+// forecast returns a function that estimates how much of a claim an unmounted volume of a payer would be given.
+func (v *Volumes) forecast() func(payer string, c *claim) int64 {
+	unlimited := func(_ string, c *claim) int64 { return c.wanted }
+	if v.config.TeamShare == 0 || v.config.Reserve {
 		return unlimited
 	}
 	all, data, err := v.accounts()
@@ -135,9 +142,10 @@ func (v *Volumes) roomLeft() func(payer string) uint64 {
 	if cmp.Or(err, spaceErr) != nil {
 		return unlimited
 	}
-	return func(payer string) uint64 {
+	return func(payer string, c *claim) int64 {
 		a := cmp.Or(all[payer], &account{})
-		return uint64(max(min(v.config.shareOf(disk, data-a.data)-a.taken, free-leftFree(disk)), 0))
+		divide(min(v.config.shareOf(disk, data-a.data)-a.taken, free-leftFree(disk)), append(slices.Clone(a.mounts), c))
+		return c.given
 	}
 }
 
@@ -170,11 +178,11 @@ func (v *Volumes) ration() error {
 	var payers []*claim
 	claims := map[*account]*claim{}
 	for _, a := range all {
-		var wanted int64
+		var wanted, sized int64
 		for _, m := range a.mounts {
-			wanted += m.wanted
+			wanted, sized = wanted+m.wanted, sized+m.sized
 		}
-		claims[a] = &claim{wanted: max(min(wanted, v.config.shareOf(disk, data-a.data)-a.taken, room-a.unwritten), 0)}
+		claims[a] = &claim{sized: sized, wanted: max(min(wanted, v.config.shareOf(disk, data-a.data)-a.taken, room-a.unwritten), 0)}
 		payers = append(payers, claims[a])
 	}
 	divide(room, payers)
@@ -187,24 +195,37 @@ func (v *Volumes) ration() error {
 	return err
 }
 
-// divide splits room among the claims: half of it evenly, and half by their data, so that a large volume doesn't look full only
-// because its team has many small ones. If a claim wants less than its part, the others share what's left over.
+// divide splits room among the claims. Volumes with a size come first, for up to three quarters of the room, so that df shows
+// what they have asked for. The rest goes half evenly and half by the claims' data, so that a large volume doesn't look full only
+// because its team has many small ones.
 func divide(room int64, claims []*claim) {
-	var data, weights int64
+	var data int64
 	for _, c := range claims {
-		data += c.data
+		data, c.given = data+c.data, 0
 	}
-	weight := func(c *claim) int64 { return c.data + data/int64(len(claims)) + 1 }
+	room -= distribute(room/4*3, claims, func(c *claim) (wanted, weight int64) { return min(c.sized, c.wanted), 1 })
+	distribute(room, claims, func(c *claim) (wanted, weight int64) { return c.wanted - c.given, c.data + data/int64(len(claims)) + 1 })
+}
+
+// distribute adds room to the claims by weighted max-min fairness: if a claim wants less than its part, the others share
+// what's left over. It returns how much it has given.
+func distribute(room int64, claims []*claim, demand func(*claim) (wanted, weight int64)) (given int64) {
+	var weights int64
 	for _, c := range claims {
-		weights += weight(c)
+		_, weight := demand(c)
+		weights += weight
 	}
-	slices.SortFunc(claims, func(a, b *claim) int {
-		return cmp.Compare(float64(a.wanted)/float64(weight(a)), float64(b.wanted)/float64(weight(b)))
-	})
+	perWeight := func(c *claim) float64 {
+		wanted, weight := demand(c)
+		return float64(wanted) / float64(weight)
+	}
+	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(perWeight(a), perWeight(b)) })
 	for _, c := range claims {
-		c.given = min(c.wanted, int64(float64(max(room, 0))*float64(weight(c))/float64(weights)))
-		room, weights = room-c.given, weights-weight(c)
+		wanted, weight := demand(c)
+		part := min(wanted, int64(float64(max(room-given, 0))*float64(weight)/float64(weights)))
+		c.given, given, weights = c.given+part, given+part, weights-weight
 	}
+	return given
 }
 
 // withhold limits a volume's free space to c.given bytes by having ext4 reserve the rest. Not even root can use the

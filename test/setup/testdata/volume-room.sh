@@ -12,5 +12,5 @@ echo grown
 
 batch web free "$(with web_free '' 'head -c 100M /dev/zero >data/file && sync data/file')"
 echo grew by itself
-refused 'share of the disk on .* is used up' volume grow web_free 350MiB
-refused 'share of the disk on .* is used up' volume grow web_db 340MiB
+refused 'share of the disk on .* is left' volume grow web_free 350MiB
+refused 'share of the disk on .* is left' volume grow web_db 340MiB

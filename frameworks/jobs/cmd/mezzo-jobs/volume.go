@@ -14,7 +14,8 @@ import (
 )
 
 func (a *app) newVolume() *cobra.Command {
-	c := group("volume", "List, back up, restore, grow and move the team's local volumes", a.newVolumeList(), a.newVolumeBackup(), a.newVolumeRestore(),
+	c := group("volume", "List, back up, restore, grow and move the team's local volumes",
+		a.newVolumeList(), a.newVolumeBackup(), a.newVolumeRestore(),
 		a.newVolumeMove(), a.newVolumeExport(), a.newVolumeImport(), newVolumeAdopt(a), newVolumeGrow(a),
 		a.newVolumeCancel(), a.newVolumeDelete())
 	c.Example = "  mezzo job volume list\n  mezzo job volume backup web_db\n  mezzo job volume move web_db --to agent2"
