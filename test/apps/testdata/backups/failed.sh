@@ -50,7 +50,7 @@ exec 3>input
 eventually locked
 lock=$(ls repositories/shop/locks)
 volume backup --detach
-eventually '[ $(dev job logs volume-backup/$(about .operation.id) | grep -c "waiting for a lock") -ge 2 ]'
+eventually '[ $(dev logs volume-backup/$(about .operation.id) | grep -c "waiting for a lock") -ge 2 ]'
 eventually "about '.operation.step == \"queued\"'"
 [ -e repositories/shop/locks/$lock ]
 echo data >&3; exec 3>&-; wait $outsider
