@@ -32,7 +32,7 @@ round_trip() {
 	volume export before.tar
 	used=$(inside 'du -sk . | cut -f 1')
 	volume backup
-	inside 'echo later >later'
+	inside 'rm tool'
 	volume restore "$@"
 	volume export after.tar
 	cmp before.tar after.tar
@@ -48,7 +48,7 @@ round_trip
 echo the oldest restic
 inside 'rm pages link pipe'; image=old-restic db; round_trip
 echo a full volume; db
-inside 'if cat /dev/urandom >bulk 2>/dev/null; then exit 1; fi; truncate -s -16384 bulk'
+inside 'if cat /dev/urandom >bulk 2>/dev/null; then exit 1; fi'
 round_trip
 echo a larger size
 volume restore --size 64MiB
