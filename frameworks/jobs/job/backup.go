@@ -29,7 +29,8 @@ type Backup struct {
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
 	// Live backs up the files without pausing the writers. A database might fail to start from such a backup.
 	Live bool `json:"live,omitempty" hcl:"live,optional"`
-	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell with its usual tools. By default, it's restic's own image.
+	// Image is the image that runs the backups. It needs restic 0.14 or newer, and a shell with its usual tools.
+	// By default, it's restic's own image.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
 	// CPUs is how many CPUs restic gets on the volume's machine. By default, it's 0.25.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
