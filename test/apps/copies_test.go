@@ -36,3 +36,11 @@ func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it
 		}
 	}
 }
+
+//go:embed testdata/cutoff.sh
+var cutOffScript string
+
+func TestCopiesFailWithoutTheirPeer(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	lan.RunMachines(t, t.TempDir(), "cluster 2; teams shop"+volumesPrelude+notesJob+cutOffScript,
+		`export of shop_notes broke off: no answer for 30s`, `^copy shop_notes to m1: no answer for 30s$`)
+}

@@ -20,18 +20,40 @@ restore() {
 	exit 1
 }
 
+# restic's listing has this character in place of each byte of a name that isn't UTF-8.
+unknown=$(printf '\357\277\275')
+
+# print_path prints the path of a symbolic link or FIFO from restic's listing, and a slash that protects white space at its end.
+print_path() {
+	case $1 in
+	*"$unknown"*)
+		pattern=$(printf %s/ "$1" | LC_ALL=C sed "s/[][*?\\\\]/\\\\&/g; s/$unknown/?/g")
+		LC_ALL=C find /volume -path "${pattern%/}" ! -type d ! -type f -exec printf %s/ {} \; -quit
+		;;
+	*) printf %s/ "$1" ;;
+	esac
+}
+
+# link_again links the second name to the first, unless they differ: a live backup can see an inode's number twice.
+link_again() {
+	from=$(print_path "$1") && to=$(print_path "$2") && from=${from%/} to=${to%/} || exit
+	[ "$from" != "$to" ] && [ "$(stat -c '%F %y' "$from")" = "$(stat -c '%F %y' "$to")" ] || return 0
+	touch -r "${to%/*}" folder-time && rm "$to" && ln "$from" "$to" && touch -r folder-time "${to%/*}" || exit
+}
+
 # restic keeps hard links only between regular files. This restores those between symbolic links, and between FIFOs.
 relink() {
 	restic ls --no-lock --json "$backup" >nodes || exit
 	sed -nE 's/.*,"type":"(symlink|fifo)","path":"(.*)","uid":.*,"inode":([0-9]+).*/\3 \2/p' nodes |
-		sed 's/\\\\/\\0134/g; s/\\"/"/g; s/\\u0026/\&/g; s/\\u003c/</g; s/\\u003e/>/g; s,$,/,' | sort >inodes
+		sed 's/\\\\/\\0134/g; s/\\"/"/g; s/\\u0026/\&/g; s/\\u003c/</g; s/\\u003e/>/g; s,$,/,' |
+		sed "s/\\\\u202[89]/$unknown$unknown$unknown/g; s/\\\\u[0-9a-f]\{4\}/$unknown/g" | sort >inodes
 	previous=
 	while read -r inode name; do
 		name=$(printf %b "$name") && name=${name%/} # the slash has protected white space at the end
 		if [ "$inode" != "$previous" ]; then
 			previous=$inode original=$name
-		elif [ "$(stat -c '%F %y' "$original")" = "$(stat -c '%F %y' "$name")" ]; then # a live backup can see an inode's number twice
-			touch -r "${name%/*}" folder-time && rm "$name" && ln "$original" "$name" && touch -r folder-time "${name%/*}" || exit
+		else
+			link_again "$original" "$name"
 		fi
 	done <inodes
 }

@@ -60,6 +60,9 @@ func (s *session) carry(ctx context.Context, run transfer.Run, work func(context
 	if err := work(working, o); err != nil {
 		o.result.Err = cmp.Or(context.Cause(working), err)
 	}
+	if streams := run.Kind == job.ExportVolume || run.Kind == job.ImportVolume; streams && errors.Is(o.result.Err, context.Canceled) {
+		o.result.Err = errors.New("the client has hung up, or can't be reached")
+	}
 	var ended job.Operation
 	err := o.tell(context.WithoutCancel(ctx), func(ts *transfer.Transfers) error {
 		ended = ts.Finish(run.ID, o.result)

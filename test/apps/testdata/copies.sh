@@ -42,7 +42,11 @@ for tree in $trees/*; do
 	empty
 	in_volume "cp -a $tree/original/. ."
 	if [ $tree = $last ]; then
-		in_volume 'for size in 1M 64K 1K; do while head -c $size /dev/urandom >filler$((n++)); do :; done 2>/dev/null; sync -f .; done'
+		in_volume 'for size in 1M 64K 1K; do
+			for n in $(seq 999); do head -c $size /dev/urandom >filler-$size-$n || break; done 2>/dev/null
+			sync -f .
+		done
+		[ $(df --output=avail . | tail -n 1) -le 2 ]'
 		rm -r $tree/original
 		keep original
 	fi
