@@ -29,7 +29,7 @@ import (
 // Config is the plugin's config block.
 type Config struct {
 	Path           string     `config:"path" doc:"Absolute path of the folder that has the volumes; by default, plugins/volume-local/volumes in the agent's work_dir."`
-	Size           *sdk.Bytes `config:"size" doc:"The size of a new volume whose task asks for none; by default, such a volume grows up to team_share. Without team_share, or with reserve, max_total_size or max_size_per_user, the default is a tenth of the file system, or less to fit the limits. With 0, such volumes are folders, and nothing limits them."`
+	Size           *sdk.Bytes `config:"size" doc:"Default size of volumes; 0 makes folders. Unset, they grow up to team_share, if set."`
 	Reserve        bool       `config:"reserve" default:"false" doc:"Take a volume's whole size from the disk when it's made or grown, so that it still works when the disk is full. fstrim undoes this. ZFS, Btrfs and some network file systems can't keep space reserved: there, give path its own file system."`
 	MaxSize        sdk.Bytes  `config:"max_size" doc:"The largest size that a volume can get; by default, that of the file system."`
 	MaxTotalSize   sdk.Bytes  `config:"max_total_size" doc:"The most that the sizes of all volumes can add up to; by default, there is no limit."`
