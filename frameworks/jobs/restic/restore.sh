@@ -1,8 +1,9 @@
 find_backup() {
 	if [ "$MEZZO_SNAPSHOT" = latest ]; then
 		tagged "$MEZZO_VOLUME" --latest 1 >found || exit
-	else
-		snapshots "$MEZZO_SNAPSHOT" >found || exit
+	elif ! snapshots "$MEZZO_SNAPSHOT" >found 2>errors && ! grep -q 'no matching ID' errors; then
+		cat errors >&2
+		exit 1
 	fi
 	grep -q '"/volume"' found ||
 		fail "the repository has no backup $MEZZO_SNAPSHOT for $MEZZO_VOLUME under the host name $MEZZO_SERIES; to restore another one, find its ID with 'restic snapshots', and pass --snapshot"
