@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/archive"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
-	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/archive"
 )
 
 // spareBlocks is how many blocks a write may need beside its data: for a name, attributes, and the trees that find them.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/archive"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
