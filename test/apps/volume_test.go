@@ -355,11 +355,13 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) { //nolint:paralleltest // i
 		has v3
 
 		on 2 mezzo cluster leave --dir $dir --yes >/dev/null
+		eventually 'dev job status app/db | grep "mezzo job abandon app/db m2"'
+		[ -z "$(stored 1)" ]
+		dev job abandon app/db m2
 		eventually '[ $(host app/db) = m1 ]'
 		has v3
-		dev job status app/db
 
 		printf 'job "plain" {\n task {\n image = "rows"\n command = "sleep 1000"\n }\n}\n' | dev job run -
 		dev job status plain`,
-		`^Volume: instance 0 started again with EMPTY volumes at /cache and /rows`, `^Volume: /rows isn't kept`)
+		`^Volume: /rows isn't kept`)
 }

@@ -89,7 +89,8 @@ var otherCalls = strings.Fields(`
 	GET_RESOURCE_PROVIDERS ADD_RESOURCE_PROVIDER_CONFIG UPDATE_RESOURCE_PROVIDER_CONFIG REMOVE_RESOURCE_PROVIDER_CONFIG MARK_RESOURCE_PROVIDER_GONE
 	/api/v1 /api/v1/events /api/v1/executor /api/v1/resource_provider /containerizer/debug /debug/pprof /flags /forward /health /help /logging/toggle
 	/memory-profiler /metrics /metrics/snapshot /plugins /plugins/reload /profiler/start /profiler/stop /system/stats.json /version
-	/plugins/version /volumes /volumes/delete /volumes/grow /volumes/export /volumes/import /volumes/rename /volumes/snapshot
+	/plugins/version /volumes /volumes/capture
+	/volumes/delete /volumes/grow /volumes/export /volumes/import /volumes/rename /volumes/snapshot
 	/volumes/digest /volumes/repack`)
 
 // Every kind of caller makes every call about every kind of container, at the agent and through the master.

@@ -186,6 +186,9 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 		}
 	}
 	r, err := commit(ctx, t, func(state *job.State) []step { return t.stepsOf(state, ch) }, func(ctx context.Context) (job.Receipt, error) {
+		if err := t.team.CheckCovered(ctx, ch.Submission); err != nil {
+			return job.Receipt{}, err
+		}
 		return t.team.SubmitNormalized(ctx, ch.Submission)
 	})
 	return t.censor(ctx, r), err

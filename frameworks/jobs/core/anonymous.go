@@ -42,6 +42,7 @@ func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 	case s.GetState() == mesos.TaskState_TASK_FAILED && i.Started.IsZero() && len(paths) > 0 && e.VersionOf(i).Spec.KeepsImageVolumes():
 		if more := volumesFor(&e.VersionOf(i).Spec, paths); len(more) > 0 {
 			c.cache.AddVolumes(e, i.Revision, more)
+			c.beginHandovers(c.findCovered([]*job.Version{e.Current()}), false)
 		}
 		// Excuse the failure only if the launch came before the volumes were added. Otherwise, the scheduler would retry in a tight loop.
 		if !i.Launched.After(e.Amended) && !i.Dismissed {
@@ -92,19 +93,6 @@ func canInherit(s *job.Spec, old job.Volume) bool {
 	moved := t.HasVolume(func(v job.Volume) bool { return v.Name == old.Name })
 	mountable := (t.Image != "" || !path.IsAbs(old.Path)) && (len(t.Containers) == 0 || t.HasCompanions())
 	return s.Type == job.Service && mountable && !moved && !t.Mounts(old.Path) && len(t.Volumes) < job.MaxVolumes
-}
-
-// leftBehind returns a warning if a spec replaces an anonymous volume with a named volume, which won't have the old files.
-func leftBehind(s, stored *job.Spec) string {
-	for _, old := range stored.Task.Volumes {
-		for _, v := range s.Task.Volumes {
-			if old.Anonymous && !v.Anonymous && v.Local() && path.Clean(v.Path) == path.Clean(old.Path) {
-				return fmt.Sprintf("the files that %s had at %.200s are NOT in the volume %.100s; they stay in %.150s until the job is purged, "+
-					"and `mezzo job volume export` and `import` bring them over", s.Name, old.Path, v.Name, old.NameFor(0))
-			}
-		}
-	}
-	return ""
 }
 
 // checkAnonymous returns an error if two jobs would share an anonymous volume. It also rejects a new version of a job

@@ -43,6 +43,8 @@ type Output struct {
 	// Visits are the agents to ask about their volumes; call Visited for each. Operations are those on volumes that have begun.
 	Visits     []volume.Visit
 	Operations []transfer.Run
+	// Attempts are the handovers to ask agents about; call Attempted for each.
+	Attempts []Attempt
 }
 
 // Core is the state machine. It's not safe for concurrent use.
@@ -58,6 +60,7 @@ type Core struct {
 	volumes   *volume.Volumes
 	placers   *placement.Placers
 	cache     *cache.Cache
+	attempts  attempts
 	// failedParts has the statuses that wait for the status of a holder, by holder; see noteHolders.
 	failedParts map[string][]*mesos.TaskStatus
 
@@ -70,6 +73,7 @@ type Core struct {
 // New continues from a stored state. The seed makes IDs unique, so it must differ every time.
 func New(s *job.State, seed string) *Core {
 	c := &Core{State: &step.State{Seed: seed}, failedParts: map[string][]*mesos.TaskStatus{}}
+	c.attempts = attempts{map[string]bool{}, map[string]time.Time{}}
 	c.Fleet = fleet.New(c.State, s.Clones)
 	c.volumes = volume.New(c.State, c.Fleet, s.Homes, s.Volumes)
 	c.placers = placement.New(c.State, c.Fleet, c.volumes)
@@ -118,6 +122,7 @@ func (c *Core) Step() Output {
 		wanting, borrowing = wanting || e.Wanting(), borrowing || mayBorrow(e)
 		c.WakeAt(e.Wake)
 	}
+	attempts := c.reviewHandovers()
 	visits := c.volumes.Records.Visits()
 	c.wakeWaiters()
 	if c.cache.Backlog() > 0 || !done {
@@ -125,7 +130,7 @@ func (c *Core) Step() Output {
 	}
 	c.cache.Collect()
 	c.Out.Added += recordSize * (len(c.Out.Change.Jobs) + len(c.Out.Change.Instances))
-	out := Output{c.Out, answers, wanting, request, borrowing, pulling, visits, operations}
+	out := Output{c.Out, answers, wanting, request, borrowing, pulling, visits, operations, attempts}
 	c.Out = step.Effects{}
 	return out
 }
@@ -195,7 +200,8 @@ func (c *Core) reviewStopped(e *cache.Entry) {
 	}
 	c.Rollouts.SetPhase(e, job.Succeeded, "stopped")
 	c.cache.NoteStopped(e)
-	if e.Purge {
+	copying := func(h *job.Handover) bool { return h.Job == e.Name && h.Failure == "" }
+	if e.Purge && c.volumes.Records.FindAwaiting(copying) == nil { // otherwise, the copy would arrive after its volume was deleted
 		c.cache.Remove(e)
 	}
 }

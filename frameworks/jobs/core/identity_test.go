@@ -275,10 +275,6 @@ func TestImageVolumes(t *testing.T) {
 	run("db:1", "v1", false)
 	w.contains(w.state.VolumeNotes(w.state.Job("db"), w.time), "/rows isn't kept")
 	run("db:1", "v1", true)
-	w.equal(w.launches, "2") // no relaunch, because restarting the running instances would lose their data
-
-	w.crash("db")
-	w.pass(10)
 	w.crash("db")
 	w.pass(10)
 	before := w.launches
@@ -287,7 +283,8 @@ func TestImageVolumes(t *testing.T) {
 	run("db:2", "v2", true)
 	j := w.state.Job("db")
 	name := j.Spec().Task.Volumes[0].Name
-	w.wantVolumes(map[string][]string{"a0/" + name + ".anonymous-0": {"v1", "v1", "v2"}, "a0/" + name + ".anonymous-1": {"v1", "v1", "v2"}})
+	writes := []string{"files of v1", "v1", "v1", "v2"}
+	w.wantVolumes(map[string][]string{"a0/" + name + ".anonymous-0": writes, "a0/" + name + ".anonymous-1": writes})
 	w.equal(w.state.VolumeNotes(j, w.time), "[]")
 	w.checkStore()
 	w.checkCommitted()
@@ -349,12 +346,12 @@ func TestPurgeEndsBeforeTheNextRun(t *testing.T) {
 	w.contains(err, "still being purged")
 }
 
-func TestNamingAnAnonymousVolumeWarns(t *testing.T) {
+func TestLeavingAnAnonymousVolumeBehindWarns(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", anonymousVolume, "")
-	named := service("db", 1, "v2", `volume "/data" { name = "data" }`, "")
+	named := service("db", 1, "v2", `volume "/data" { name = "data"; read_only = true }`, "")
 	const want = "are NOT in the volume data; they stay in own.anonymous-0"
-	w.contains(w.planOf(named).Notes, want)
+	w.contains(w.planOf(named).Notes, "run needs --force")
 	r, err := w.Submit(w.parse(named))
 	w.done(r, err)
 	w.contains(r.Note, want)

@@ -34,12 +34,13 @@ func (c *Core) Planner() Planner {
 		if err != nil {
 			return nil, err
 		}
-		sites, room := trial.placers.Vacancies(), maxListedChanges
+		sites, room, covered := trial.placers.Vacancies(), maxListedChanges, trial.findCovered(versions)
 		for _, v := range versions {
 			trial.volumes.AssumeUser(state.Job(v.Spec.Name), v)
 		}
 		for _, v := range versions {
 			plan := trial.plan(v, sites)
+			plan.Notes = append(plan.Notes, notesOnCovered(covered, plan.Job)...)
 			if left := len(plan.Changes) - room; left > 0 {
 				plan.Changes = append(plan.Changes[:room:room], fmt.Sprintf("(changes not shown: %d)", left))
 			}
@@ -64,9 +65,6 @@ func (c *Core) plan(v *job.Version, sites []*placement.Site) job.Plan {
 	var kept, old []*job.Instance
 	if e != nil {
 		plan.Version, plan.Changes = e.Current().Number, job.Diff(e.Current(), v)
-		if left := leftBehind(s, e.Spec()); left != "" {
-			plan.Notes = append(plan.Notes, left)
-		}
 		alive, _ := job.Split(e.Instances, job.Live)
 		kept, old = job.Split(alive, func(i *job.Instance) bool { return i.Revision == v.Revision && s.Type != job.Batch })
 		if batch.Resumes(e, v) {

@@ -44,14 +44,12 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	for _, id := range s.Wipe {
 		c.wipe(id)
 	}
+	covered := c.findCovered(versions)
 	for n, v := range versions {
 		e := cmp.Or(c.cache.Jobs[v.Spec.Name], &cache.Entry{Job: job.Job{Name: v.Spec.Name}})
 		if s.Restart || !has(e, v) || c.cache.HeldByRollback(e) {
 			resumes := !s.Restart && n < len(s.Jobs) && (batch.Resumes(e, v) || batch.Reprioritizes(e, v))
-			var left string
-			if len(e.Versions) > 0 {
-				left = leftBehind(&v.Spec, e.Spec())
-			}
+			left := leftBehind(covered, e.Name)
 			c.Rollouts.ScaleStable(e, v)
 			c.Rollouts.Deploy(e, v, r.Deployment)
 			e.Emptied, r.Note = left, cmp.Or(r.Note, left)
@@ -64,6 +62,8 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 		}
 		r.Versions[e.Name] = e.Current().Number
 	}
+	c.retryHandovers(s)
+	c.beginHandovers(covered, s.Force)
 	c.scale(s, r)
 	for _, name := range s.Stop {
 		c.stop(c.cache.Jobs[name], s.Purge && (s.Volumes || !guardsVolumes(c.cache.Jobs[name])), r.Deployment)
@@ -151,6 +151,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 			stored = &e.Job
 			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 			inheritVolumes(&v.Spec, e.Spec())
+			if n < len(s.Jobs) {
+				keepUnkept(&v.Spec, e)
+			}
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)
 		c.prepareResident(&v.Spec)
@@ -275,10 +278,11 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	if err := c.checkVersions([]*job.Version{&v}, job.Submission{}); err != nil {
 		return job.Receipt{}, err
 	}
-	id := c.NewID()
+	id, covered := c.NewID(), c.findCovered([]*job.Version{&v})
 	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
 		c.Runs.Start(e)
 	}
+	c.beginHandovers(covered, false)
 	c.releaseWorkers(e)
 	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
 	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note}, nil

@@ -34,6 +34,7 @@ type world struct {
 	// full agents refuse all tasks.
 	full map[string]bool
 	agentVolumes
+	captures
 	registry registry
 	launches int
 	restarts int
@@ -154,7 +155,10 @@ func (w *world) step() {
 		for _, v := range w.last.Visits {
 			w.Visited(v, w.visit(v))
 		}
-		if w.always(); len(w.last.Visits) > 0 {
+		for _, a := range w.last.Attempts {
+			w.Attempted(a, w.attempt(a))
+		}
+		if w.always(); len(w.last.Visits)+len(w.last.Attempts) > 0 {
 			continue
 		}
 		if w.last.Wake.IsZero() || w.last.Wake.After(w.time) {

@@ -328,6 +328,8 @@ type Submission struct {
 	Purge bool     `json:"purge,omitempty"`
 	// Volumes lets Purge delete the named volumes of a preview. Without it, the preview's jobs that have such volumes only stop.
 	Volumes bool `json:"volumes,omitempty"`
+	// Force lets new volumes cover files that can't be copied into them. Without it, such a submission is refused.
+	Force bool `json:"force,omitempty"`
 	// Scale sets the counts of jobs that autoscale, by name. It makes no new versions.
 	Scale map[string]int `json:"scale,omitempty"`
 	// Kill names instances to end. They are replaced, unless Jobs lowers their count.

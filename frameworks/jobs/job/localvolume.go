@@ -35,6 +35,8 @@ type LocalVolume struct {
 	Fullness int `json:"fullness,omitempty"`
 	// Staged is the copy's temporary name on its machine while the state is VolumeArriving.
 	Staged string `json:"staged,omitempty"`
+	// Handover brings a new volume the files that were at its path; see Awaited.
+	Handover *Handover `json:"handover,omitempty"`
 	// Operation is the volume's latest operation, or nil.
 	Operation *Operation `json:"operation,omitempty"`
 	Backups   Backups    `json:"backups,omitzero"`

@@ -156,6 +156,7 @@ func (c *call) commit(ch *change) (any, error) {
 		c.status = http.StatusOK
 		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
+	ch.Force = c.flag("force")
 	r, err := c.guard.Submit(c.request.Context(), ch.Change)
 	if err != nil {
 		return nil, err

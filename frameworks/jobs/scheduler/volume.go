@@ -99,6 +99,13 @@ func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 			s.post(func() { s.core.Visited(v, found) })
 		})
 	}
+	for _, a := range out.Attempts {
+		s.background.Go(func() {
+			defer s.catchPanic(new(error))
+			result := s.handOver(ctx, a)
+			s.post(func() { s.core.Attempted(a, result) })
+		})
+	}
 	for _, run := range out.Operations {
 		work := map[job.OperationKind]func(*operation, context.Context) error{
 			job.BackUpVolume: (*operation).backUp, job.RestoreVolume: (*operation).restore, job.MoveVolume: (*operation).move,

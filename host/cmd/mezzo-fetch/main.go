@@ -3,6 +3,7 @@
 // user, sees no other sandbox, and is limited in its memory. With a third argument, it works on container images instead, as
 // package image describes. As `mezzo-fetch plugin`, it moves published plugins, as package artifact describes.
 // As `mezzo-fetch probe`, it's the program in mezzo doctor's container, as package probe describes.
+// As `mezzo-fetch folder`, it reads a container's folder for a new volume.
 package main
 
 import (
@@ -21,6 +22,7 @@ import (
 
 func main() {
 	serveDoctor(os.Args[1:])
+	serveFolder(os.Args[1:])
 	if len(os.Args) > 2 {
 		serveImage(os.Args[2])
 		return

@@ -61,9 +61,11 @@ func walk(ctx context.Context, top *os.File, visit func(entry) error) error {
 }
 
 type walker struct {
-	visit  func(entry) error
-	linked map[uint64]string // the first path of each inode with several hard links
-	buffer []byte
+	visit func(entry) error
+	// skipsMounts leaves out the mounts in the tree. Otherwise, they are an error.
+	skipsMounts bool
+	linked      map[uint64]string // the first path of each inode with several hard links
+	buffer      []byte
 }
 
 func newWalker(visit func(entry) error) *walker {
@@ -77,8 +79,8 @@ func (w *walker) walk(ctx context.Context, folder *os.File, name, path string) e
 	}
 	// With O_PATH, opening a FIFO doesn't block. All further steps use this file descriptor, so a task can't swap the file.
 	handle, err := openBelow(folder, name, unix.O_PATH)
-	if errors.Is(err, unix.ENOENT) {
-		return nil // a task has just deleted it
+	if errors.Is(err, unix.ENOENT) || w.skipsMounts && errors.Is(err, unix.EXDEV) {
+		return nil // a task has just deleted it, or it's a mount
 	} else if err != nil {
 		return fmt.Errorf("open %.200q: %w", path, err)
 	}

@@ -38,6 +38,17 @@ func Write(ctx context.Context, to io.Writer, top *os.File) error {
 	return w.end()
 }
 
+// WriteOwn is like Write, for a folder of a container. It leaves out what is mounted in the folder, such as secrets.
+func WriteOwn(ctx context.Context, to io.Writer, top *os.File) error {
+	w := writer{to: to, buffer: make([]byte, bufferSize)}
+	tree := newWalker(func(e entry) error { return w.add(ctx, e) })
+	tree.skipsMounts = true
+	if err := tree.walk(ctx, top, ".", "."); err != nil {
+		return err
+	}
+	return w.end()
+}
+
 type writer struct {
 	to     io.Writer
 	buffer []byte

@@ -106,6 +106,7 @@ func (a *app) newRun() *cobra.Command {
 			if err := guardOthersRuns(ctx, a, s, force); err != nil {
 				return err
 			}
+			s.Force = force
 			if err := a.submit(ctx, s); err != nil {
 				return err
 			}
@@ -116,7 +117,8 @@ func (a *app) newRun() *cobra.Command {
 			return nil
 		})
 	c.Long = c.Short + ". Waits until services are deployed and batch jobs have ended,\nand exits with 1 if one fails. Jobs that haven't changed stay as they are.\n\n" + sourceHelp
-	c.Flags().BoolVar(&force, "force", false, "replace a batch job even if another person's run of it hasn't ended")
+	c.Flags().BoolVar(&force, "force", false,
+		"go on even if that ends another person's run of a batch job, or loses files that can't be copied into a new volume")
 	return a.waiting(d.addFlags(c))
 }
 

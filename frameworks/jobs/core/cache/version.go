@@ -43,13 +43,21 @@ func (e *Entry) remember(v *job.Version) {
 
 // AddVolumes adds volumes to every version that has the given revision.
 func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
+	c.EditVolumes(e, func(v *job.Version) []job.Volume {
+		if v.Revision != revision {
+			return v.Spec.Task.Volumes
+		}
+		return slices.Concat(v.Spec.Task.Volumes, more)
+	})
+}
+
+// EditVolumes gives each of a job's versions the volumes that a function returns for it.
+func (c *Cache) EditVolumes(e *Entry, volumesOf func(*job.Version) []job.Volume) {
 	c.unlink(e)
 	versions := make([]*job.Version, len(e.Versions))
 	for n, old := range e.Versions {
 		v := *old // copy even unchanged versions: the store appends each copy, so copying only some would reorder the list
-		if v.Revision == revision {
-			v.Spec.Task.Volumes = slices.Concat(v.Spec.Task.Volumes, more)
-		}
+		v.Spec.Task.Volumes = volumesOf(old)
 		versions[n] = &v
 	}
 	e.Versions, e.Size, e.Amended = versions, SizeOf(versions), c.Now

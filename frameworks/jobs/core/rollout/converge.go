@@ -203,11 +203,14 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 	slices.SortStableFunc(old, func(a, b *job.Instance) int { return step.Rank(replaced[a.Index]) - step.Rank(replaced[b.Index]) })
 	serving := job.Count(old, (*job.Instance).Serving)
 	for _, i := range slices.Backward(old) {
-		early := e.Spec().Update.MaxUnavailable == 0 && serving == needed && (excludesReplacement(e, i, g) || crowds(i))
+		early := e.Spec().Update.MaxUnavailable == 0 && serving == needed && (excludesReplacement(e, i, g) || ro.volumes.Records.HandsOver(i) || crowds(i))
 		if i.Serving() && serving <= needed && !early || !replaced[i.Index] && ro.awaitedPeer(e, i) >= 0 {
 			continue
 		}
 		wanted := i.Index < g.first+g.count || g.version.Spec.Type == job.System
+		if ro.awaitsSpare(e, i) {
+			continue
+		}
 		if wanted && !replaced[i.Index] && !p.FitsInPlaceOf(i) {
 			e.Stall(p.ExplainOnce(i.Index))
 			continue
@@ -229,6 +232,9 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 // stopFirst dismisses an old instance whose replacement isn't running yet. If the old instance is running, it's kept
 // until the replacement's agent has pulled the new images. The "staying" argument lists the new version's instances.
 func (ro *Rollouts) stopFirst(e *cache.Entry, i *job.Instance, g goal, staying []*job.Instance) {
+	if ro.awaitsSpare(e, i) {
+		return
+	}
 	var tasks []*job.Task
 	if i.Phase == job.Running && i.Revision != g.version.Revision && !g.mixed {
 		tasks = withNewImages(e.TaskOf(i), &g.version.Spec.Task)
@@ -236,6 +242,15 @@ func (ro *Rollouts) stopFirst(e *cache.Entry, i *job.Instance, g goal, staying [
 	if len(tasks) == 0 || ro.queue.Pulls.Ensure(e, g.version, tasks, ro.nextAgent(e, i, g, staying)) {
 		ro.cache.Dismiss(i, ro.outdated(e, i, g))
 	}
+}
+
+// awaitsSpare reports whether an instance must keep running, because its agent isn't ready to hand over its files yet.
+func (ro *Rollouts) awaitsSpare(e *cache.Entry, i *job.Instance) bool {
+	r := ro.volumes.Records.Unsecured(i)
+	if r != nil {
+		e.Stall(r.HandoverStatus())
+	}
+	return r != nil
 }
 
 // withNewImages returns the tasks in the next version that use a new image, or that force a pull.

@@ -184,10 +184,13 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	if healthy > d.Healthy {
 		d.Healthy, d.Progress = healthy, ro.Now
 	}
+	uncopied := ro.volumes.Records.FindAwaiting(func(h *job.Handover) bool { return h.Job == e.Name && h.Failure != "" })
 	var why string
 	switch {
 	case d.Phase != job.Running:
 		return
+	case uncopied != nil && !d.Rollback:
+		why = uncopied.HandoverStatus()
 	case e.GivenUp() != "":
 		why = e.GivenUp()
 	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:

@@ -21,7 +21,8 @@ func (ro *Rollouts) TrialSize(s *job.Spec) int {
 // InPlace reports whether trial instances must replace old instances, because old and new instances need the same volumes or names.
 func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	stable := e.Version(e.Stable)
-	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
+	handsOver := ro.volumes.Records.FindAwaiting(func(h *job.Handover) bool { return h.Job == e.Name }) != nil
+	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers() || handsOver) && ro.HeldFromTrial(stable, e.Current()) == nil
 }
 
 // HeldFromTrial returns a volume that an update's trial instances (such as canaries) can't use, because old instances

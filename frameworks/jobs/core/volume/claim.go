@@ -76,6 +76,9 @@ func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool)
 		if volume.Local() {
 			vs.findHindrances(cl, vacated)
 		}
+		if volume.Local() && !vacated {
+			vs.findHandovers(cl)
+		}
 		if volume.Written() {
 			vs.findWriters(cl, v, staying, vacated)
 			vs.findHolders(cl, v)

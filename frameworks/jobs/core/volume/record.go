@@ -25,6 +25,8 @@ type Records struct {
 	// byKey mirrors job.State.Volumes. byStem and byName index the same records by job.Volume.Stem and by volume name.
 	byKey          map[string]*job.LocalVolume
 	byStem, byName map[string]map[string]*job.LocalVolume
+	// awaiting has the records that wait for a handover, by key.
+	awaiting map[string]*job.LocalVolume
 	// changed is set when a waiting instance may now be able to start.
 	changed bool
 
@@ -36,7 +38,7 @@ type Records struct {
 
 func newRecords(s *step.State, fl *fleet.Fleet, stored map[string]*job.LocalVolume) *Records {
 	rs := &Records{
-		State: s, fleet: fl, inventory: newInventory(),
+		State: s, fleet: fl, inventory: newInventory(), awaiting: map[string]*job.LocalVolume{},
 		byKey: map[string]*job.LocalVolume{}, byStem: map[string]map[string]*job.LocalVolume{}, byName: map[string]map[string]*job.LocalVolume{},
 	}
 	for _, r := range stored {
@@ -49,6 +51,9 @@ func (rs *Records) index(r *job.LocalVolume) {
 	stem, _ := job.SplitVolumeName(r.Name)
 	rs.unexpected += step.Rank(r.Unexpected) - step.Rank(cmp.Or(rs.byKey[r.Key], &job.LocalVolume{}).Unexpected)
 	rs.byKey[r.Key] = r
+	if delete(rs.awaiting, r.Key); r.Awaited() != nil {
+		rs.awaiting[r.Key] = r
+	}
 	rs.byStem[stem] = step.Union(rs.byStem[stem], map[string]*job.LocalVolume{r.Key: r})
 	rs.byName[r.Name] = step.Union(rs.byName[r.Name], map[string]*job.LocalVolume{r.Key: r})
 }
@@ -103,6 +108,7 @@ func (rs *Records) Drop(r *job.LocalVolume) {
 	stem, _ := job.SplitVolumeName(r.Name)
 	rs.unexpected -= step.Rank(r.Unexpected)
 	delete(rs.byKey, r.Key)
+	delete(rs.awaiting, r.Key)
 	delete(rs.sightings, r.Key)
 	delete(rs.byStem[stem], r.Key)
 	if len(rs.byStem[stem]) == 0 {

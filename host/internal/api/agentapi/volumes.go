@@ -29,6 +29,7 @@ func (e *Endpoints) volumeRoutes() []endpoint.Route {
 		{Path: volumesPath + "/snapshot", Methods: post, Realm: RealmWrite, Class: streams, Handler: e.snapshotVolume},
 		{Path: volumesPath + "/repack", Methods: post, Realm: RealmWrite, Class: streams, Handler: e.repackVolume},
 		{Path: volumesPath + "/digest", Methods: get, Realm: RealmWrite, Class: streams, Handler: e.digestVolume},
+		{Path: volumesPath + "/capture", Methods: post, Realm: RealmWrite, Class: streams, Handler: e.captureVolume},
 		{Path: volumesPath + "/export", Methods: get, Realm: RealmWrite, Class: streams, Handler: e.exportVolume},
 		{Path: volumesPath + "/import", Methods: put, Realm: RealmWrite, Class: streams, Body: endpoint.MessageOrStream, Handler: e.importVolume},
 	}

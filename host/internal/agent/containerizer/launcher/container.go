@@ -50,6 +50,8 @@ type container struct {
 	changing     sync.Mutex // keeps the isolators' Update and Cleanup from overlapping
 	placing      turn.Lines // see inSandbox
 	vacated      bool       // the runtime has said that no process is left; set before the cleanup begins
+	// readers counts the captures that need the container's files. It only grows in the phase running, while holding mu.
+	readers sync.WaitGroup
 	// isolating is closed when the isolators are asked for their plans, and isolated is closed once they have confined the first process. The
 	// channels stay open if the launch fails earlier, or if the container was recovered.
 	isolating, isolated chan struct{}

@@ -124,6 +124,7 @@ func (l *Launcher) releaseImages(c *container) error {
 	if r := c.recorded(); l.images == nil || r.Image == nil && len(r.VolumeImages) == 0 {
 		return nil
 	}
+	c.readers.Wait()
 	err := l.blocked.Do(l.ctx, c.tenant, blockedAtOnce, func() error { // each removal keeps one of the plugin's threads busy
 		return l.images.ReleaseImages(l.ctx, isolator.ReleaseImagesRequest{Container: c.id})
 	})

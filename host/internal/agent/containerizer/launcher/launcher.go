@@ -33,6 +33,7 @@ type Launcher struct {
 	isolators []*isolatorState
 	builtIn   *isolatorState // see Config.Runtime
 	volumes   *volumes
+	captures  sync.Map // by the containerizer.VolumeRef that each makes
 	shippers  shippers
 	images    isolator.ImageStore // nil if containers can't have images
 	devices   []isolator.Device

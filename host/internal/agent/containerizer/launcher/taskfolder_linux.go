@@ -1,0 +1,90 @@
+package launcher
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// taskFolder is a folder of a container, which mezzo-fetch reads. It stays readable after the container's processes have ended.
+type taskFolder struct {
+	program string
+	root    *os.File // the container's root, or its sandbox
+	path    string
+	began   uint64 // see proc.Process.Start
+	// firstID is the ID that the root's files show on the machine if they belong to the container's root user.
+	firstID int
+}
+
+// openTaskFolder returns nil if the container's first process has ended.
+func openTaskFolder(program string, r *record, path string) (f *taskFolder, err error) {
+	first, err := proc.Find(r.Pid, r.Start, "")
+	if first == nil {
+		return nil, err
+	}
+	defer first.Close()
+	f = &taskFolder{program: program, path: path, began: r.Start}
+	root := r.Heritage.Sandbox
+	if filepath.IsAbs(path) {
+		if r.Image == nil || r.Heritage.Mapped && r.Heritage.FirstID == 0 {
+			return nil, sdk.Errorf(sdk.InvalidArgument, "the task has no image, or a release before 0.2.0 has started it in a user namespace")
+		}
+		root, f.firstID = "/proc/"+strconv.Itoa(r.Pid)+"/root", int(r.Heritage.FirstID)
+	}
+	f.root, err = os.Open(root)
+	switch {
+	case first.Ended(): // its PID may belong to another process by now
+		f.close()
+		return nil, nil //nolint:nilnil // see above
+	case err != nil:
+		return nil, fmt.Errorf("open the task's files: %w", err)
+	}
+	return f, nil
+}
+
+func (f *taskFolder) close() { _ = f.root.Close() }
+
+// look reports whether the task has written a file in the folder.
+func (f *taskFolder) look(ctx context.Context) (jobproto.Capture, error) {
+	var state strings.Builder
+	err := f.run(ctx, "look", &state)
+	return jobproto.Capture{State: jobproto.CaptureState(state.String())}, err
+}
+
+// pack writes the folder as a tar archive.
+func (f *taskFolder) pack(ctx context.Context, to io.Writer) error { return f.run(ctx, "pack", to) }
+
+// run starts mezzo-fetch with the container's map of IDs, so that it sees the owners that the task sees, and that volumes store.
+func (f *taskFolder) run(ctx context.Context, command string, output io.Writer) error {
+	program, err := os.Open(f.program) // the container's users may be unable to reach its path
+	if err != nil {
+		return err
+	}
+	defer program.Close()
+	var complaint strings.Builder
+	cmd := exec.CommandContext(ctx, "/proc/self/fd/4", "folder", command, f.path, strconv.FormatUint(f.began, 10)) //nolint:gosec // our own program
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = "/", []string{}, output, &complaint, []*os.File{f.root, program}
+	if f.firstID != 0 {
+		ids := []syscall.SysProcIDMap{{HostID: f.firstID, Size: math.MaxUint16 + 1}}
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids, GidMappingsEnableSetgroups: true,
+			Credential: &syscall.Credential{},
+		}
+	}
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("read the task's %.300s: %.500s", f.path, cmp.Or(strings.TrimSpace(complaint.String()), err.Error()))
+	}
+	return nil
+}
