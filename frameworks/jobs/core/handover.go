@@ -262,8 +262,8 @@ func (c *Core) retireAnonymous(e *cache.Entry, h *job.Handover) {
 func leftBehind(all []Covered, name string) (note string) {
 	for _, f := range all {
 		if f.Job == name && f.From != "" && f.Obstacle != "" {
-			note = cmp.Or(note, fmt.Sprintf("the files that %s had at %.200s are NOT in the volume %.100s; they stay in %.150s until the job is purged, "+
-				"and `mezzo job volume export` and `import` bring them over", name, f.Volume.Path, f.Name(), f.From))
+			note = cmp.Or(note, fmt.Sprintf("the files that %s had at %.200s are NOT in the volume %.100s; they stay in %.150s "+
+				"until the job is purged, and `mezzo job volume export` and `import` bring them over", name, f.Volume.Path, f.Name(), f.From))
 		}
 	}
 	return note

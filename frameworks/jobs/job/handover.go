@@ -41,7 +41,8 @@ func (v *LocalVolume) HandoverStatus() string {
 		return fmt.Sprintf("the files at %.200s are being copied into the volume %.100q on %.200s", h.Volume.Path, v.Name, v.At.Host)
 	case h.Secured:
 		return fmt.Sprintf("can't copy the files at %.200s into the volume %.100q: %s; the volume %.150s has them as they were before the "+
-			"instance stopped, and `mezzo job volume export` and `import` bring them over; to start with an EMPTY volume, run: mezzo job abandon %s %.200s",
+			"instance stopped, and `mezzo job volume export` and `import` bring them over; "+
+			"to start with an EMPTY volume, run: mezzo job abandon %s %.200s",
 			h.Volume.Path, v.Name, h.Failure, h.Spare, h.Job, v.At.Host)
 	}
 	return fmt.Sprintf("can't copy the files at %.200s into the volume %.100q: %s; to go on WITHOUT them, run the job with --force",

@@ -203,7 +203,8 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 	slices.SortStableFunc(old, func(a, b *job.Instance) int { return step.Rank(replaced[a.Index]) - step.Rank(replaced[b.Index]) })
 	serving := job.Count(old, (*job.Instance).Serving)
 	for _, i := range slices.Backward(old) {
-		early := e.Spec().Update.MaxUnavailable == 0 && serving == needed && (excludesReplacement(e, i, g) || ro.volumes.Records.HandsOver(i) || crowds(i))
+		excludes := excludesReplacement(e, i, g) || ro.volumes.Records.HandsOver(i)
+		early := e.Spec().Update.MaxUnavailable == 0 && serving == needed && (excludes || crowds(i))
 		if i.Serving() && serving <= needed && !early || !replaced[i.Index] && ro.awaitedPeer(e, i) >= 0 {
 			continue
 		}

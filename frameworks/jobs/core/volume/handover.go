@@ -23,7 +23,10 @@ func (rs *Records) FindAwaiting(match func(*job.Handover) bool) (found *job.Loca
 
 // HandsOver reports whether a volume waits for an instance's files, so that the instance must end before its replacement starts.
 func (rs *Records) HandsOver(i *job.Instance) bool {
-	return rs.FindAwaiting(func(h *job.Handover) bool { return h.Job == i.Job && h.Index == i.Index && h.From != "" || h.Instance == i.ID }) != nil
+	isSource := func(h *job.Handover) bool {
+		return h.Instance == i.ID || h.From != "" && h.Job == i.Job && h.Index == i.Index
+	}
+	return rs.FindAwaiting(isSource) != nil
 }
 
 // Unsecured returns the record of a volume that would miss an instance's files if the instance stopped now, or nil.

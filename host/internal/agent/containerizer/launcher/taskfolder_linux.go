@@ -74,7 +74,8 @@ func (f *taskFolder) run(ctx context.Context, command string, output io.Writer) 
 	}
 	defer program.Close()
 	var complaint strings.Builder
-	cmd := exec.CommandContext(ctx, "/proc/self/fd/4", "folder", command, f.path, strconv.FormatUint(f.began, 10)) //nolint:gosec // our own program
+	args := []string{"folder", command, f.path, strconv.FormatUint(f.began, 10)}
+	cmd := exec.CommandContext(ctx, "/proc/self/fd/4", args...) //nolint:gosec // our own program
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = "/", []string{}, output, &complaint, []*os.File{f.root, program}
 	if f.firstID != 0 {
 		ids := []syscall.SysProcIDMap{{HostID: f.firstID, Size: math.MaxUint16 + 1}}
