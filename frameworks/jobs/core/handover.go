@@ -207,7 +207,7 @@ func (c *Core) mountInOldVersions(h *job.Handover) {
 	c.cache.AddVolumes(e, h.Revision, []job.Volume{h.Volume})
 	for _, i := range e.Instances {
 		if i.Revision == h.Revision && i.Phase.Active() {
-			c.volumes.AddWriter(i, e.VersionOf(i))
+			c.volumes.NoteAmended(&e.Job, i)
 		}
 	}
 }

@@ -34,6 +34,13 @@ func (rs *Records) Unsecured(i *job.Instance) *job.LocalVolume {
 	return rs.FindAwaiting(func(h *job.Handover) bool { return h.Instance == i.ID && !h.Secured })
 }
 
+// NoteAmended records that an instance's version has got a volume, as a new leader would when it loads the job.
+func (vs *Volumes) NoteAmended(j *job.Job, i *job.Instance) {
+	j.Settled = true
+	vs.AddWriter(i, j.VersionOf(i))
+	vs.hold(j, j.TaskOf(i))
+}
+
 // findHandovers keeps launches off the volumes that wait for files, and off those whose files are being handed over.
 func (vs *Volumes) findHandovers(cl *Claim) {
 	vs.Look(len(vs.Records.awaiting))

@@ -68,7 +68,7 @@ var described = map[string]string{
 	"/usage":                 "Returns the resource-hours that frameworks have used. Parameters: since, until, step.",
 	"/version":               "Returns the version.",
 	"/volumes":               "Lists the local volumes.",
-	"/volumes/capture":       "Makes a volume from a task's folder. Parameters in the query: driver, name, spare, size, framework, task, path.",
+	"/volumes/capture":       "Makes a volume from a task's folder. In the query: driver, name, spare, size, framework, task, path.",
 	"/volumes/delete":        "Deletes a local volume and its data. Parameters in the query: driver, name, id.",
 	"/volumes/digest":        "Returns a digest of a local volume's files. Parameters in the query: driver, name, id.",
 	"/volumes/repack":        "Replaces a local volume by a copy of another size. Parameters in the query: driver, name, id, size.",
