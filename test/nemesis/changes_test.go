@@ -109,7 +109,7 @@ func (c *changes) writeFramework(ctx context.Context) error {
 func (c *changes) subscribe(ctx context.Context, call []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	resp, err := c.admin.send(ctx, http.MethodPost, "https://"+anyMaster()+cluster.SchedulerPath, leader.Protobuf, call)
+	resp, err := c.admin.send(ctx, http.MethodPost, "https://"+c.anyMaster()+cluster.SchedulerPath, leader.Protobuf, call)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (c *changes) subscribe(ctx context.Context, call []byte) error {
 func (c *changes) readFrameworks(ctx context.Context) error {
 	from := c.now()
 	var backup hosttest.RegistrySnapshot
-	if err := c.admin.call(ctx, http.MethodPost, "https://"+anyMaster()+"/registry/backup", nil, &backup); err != nil {
+	if err := c.admin.call(ctx, http.MethodPost, "https://"+c.anyMaster()+"/registry/backup", nil, &backup); err != nil {
 		return err
 	}
 	for _, name := range frameworkRegisters {
@@ -149,7 +149,7 @@ func valueIn(text string) (value int64) {
 // replaced may answer it with stale data. The same goes for shared documents.
 func (c *changes) swapJob(ctx context.Context) error {
 	var file api.JobFile
-	if err := c.members[lab].get(ctx, anyScheduler(), "/v1/file/note", &file); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
+	if err := c.members[lab].get(ctx, c.anyScheduler(), "/v1/file/note", &file); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
 		return err
 	}
 	value := c.newValue()
@@ -168,7 +168,7 @@ func (c *changes) changeSecret(ctx context.Context) error {
 	}
 	value := c.newValue()
 	err := c.attempt("secret", write(c.unanswered(), value), func() error {
-		return c.members[lab].post(ctx, anyScheduler(), "/v1/jobs", job.Submission{Secrets: map[string][]byte{"token": fmt.Append(nil, "value-", value)}})
+		return c.members[lab].post(ctx, c.anyScheduler(), "/v1/jobs", job.Submission{Secrets: map[string][]byte{"token": fmt.Append(nil, "value-", value)}})
 	})
 	c.secretSet = err == nil
 	return err
@@ -192,7 +192,7 @@ func (c *changes) readSecret(ctx context.Context) error {
 // swapDocument changes a shared document, unless it has changed since it was read. edit returns the old value and the new data.
 func (c *changes) swapDocument(ctx context.Context, name string, key document.Key, edit func(data []byte, value int64) (int64, []byte, error)) (int64, error) {
 	var d document.Document
-	if err := c.admin.get(ctx, anyMaster(), replica.Path+"/"+key.String(), &d); err != nil {
+	if err := c.admin.get(ctx, c.anyMaster(), replica.Path+"/"+key.String(), &d); err != nil {
 		return 0, err
 	}
 	value := c.newValue()
@@ -202,7 +202,7 @@ func (c *changes) swapDocument(ctx context.Context, name string, key document.Ke
 	}
 	change := document.Change{Key: key, Replaces: d.Version, Audience: d.Audience, Data: data}
 	return old, c.attempt(name, swap(c.unanswered(), old, value), func() error {
-		return c.admin.post(ctx, anyMaster(), replica.Path, map[string]any{"changes": []document.Change{change}})
+		return c.admin.post(ctx, c.anyMaster(), replica.Path, map[string]any{"changes": []document.Change{change}})
 	})
 }
 
@@ -219,7 +219,7 @@ func (c *changes) swapUser(ctx context.Context) error {
 			return 0, nil, err
 		}
 		old := valueIn(string(data))
-		signedIn = old != 0 && c.newLogin(guest(old)).get(ctx, anyScheduler(), "/v1/teams", new(any)) == nil
+		signedIn = old != 0 && c.newLogin(guest(old)).get(ctx, c.anyScheduler(), "/v1/teams", new(any)) == nil
 		oldName, _ := guest(old)
 		delete(logins.Users, oldName)
 		name, secret := guest(value)
@@ -275,7 +275,7 @@ func (c *changes) finish(ctx context.Context) error {
 		return errors.New("no user was removed")
 	}
 	removed := c.newLogin(guest(c.removed.Load()))
-	for n := 1; n <= masters; n++ {
+	for _, n := range c.masterMachines() {
 		for port, path := range map[int]string{masterPort: "/state", schedulerPort: "/v1/teams"} {
 			if err := removed.get(ctx, address(n, port), path, nil); !leader.IsStatus(err, http.StatusUnauthorized) {
 				return fmt.Errorf("%s doesn't refuse a removed user: %v", address(n, port), err)

@@ -40,11 +40,11 @@ func (d *daemons) whole(ctx context.Context, _ time.Duration) error {
 // mastersWhole returns an error unless all masters are healthy, and have caught up with the leader's registry.
 func (d *daemons) mastersWhole(ctx context.Context) error {
 	var before, after []hosttest.RaftMember
-	if err := d.admin.get(ctx, anyMaster(), "/masters", &before); err != nil {
+	if err := d.admin.get(ctx, d.anyMaster(), "/masters", &before); err != nil {
 		return err
 	}
 	time.Sleep(300 * time.Millisecond) // followers learn a little later what is committed
-	if err := d.admin.get(ctx, anyMaster(), "/masters", &after); err != nil {
+	if err := d.admin.get(ctx, d.anyMaster(), "/masters", &after); err != nil {
 		return err
 	}
 	weak := func(m hosttest.RaftMember) bool {
@@ -59,7 +59,7 @@ func (d *daemons) mastersWhole(ctx context.Context) error {
 
 func (d *daemons) schedulersWhole(ctx context.Context) error {
 	var members []group.Member
-	if err := d.admin.get(ctx, anyScheduler(), "/v1/members", &members); err != nil {
+	if err := d.admin.get(ctx, d.anyScheduler(), "/v1/members", &members); err != nil {
 		return err
 	}
 	weak := func(m group.Member) bool { return m.Role != "leader" && m.Role != "follower" }

@@ -49,13 +49,14 @@ func (f fault) sickens(m *machine) int {
 	return m.number
 }
 
-// The faults that the planted bugs need, and the upgrade.
+// The faults that the planted bugs need, and those with which a game begins or ends.
 var (
 	powerLoss   = fault{name: "power loss", cause: func(g *game, m *machine, _ int) func() { return g.cutPower(m) }}
 	blackout    = fault{name: "power loss on all machines", cause: (*game).blackOut, reach: severalMachines, order: alone, instant: true}
 	wrongVolume = fault{name: "reboot with another volume of the same name", cause: (*game).swapVolume, order: alone}
 	killAgent   = fault{name: "kill the agent", cause: kill("agent"), instant: true}
 	upgrade     = fault{name: "upgrade from the release", cause: (*game).upgrade, reach: noMachine, order: alone}
+	replacement = fault{name: "replace a master", cause: (*game).replaceMaster, reach: severalMachines, order: alone, needsMaster: true}
 )
 
 func faults() []fault {
@@ -241,19 +242,47 @@ func (g *game) drain(m *machine, _ int) func() {
 
 // leave takes a machine out of the cluster. The repair lets it join again, in the same role.
 func (g *game) leave(m *machine, _ int) func() {
+	g.takeOut(m)
+	return func() { g.rejoin(m) }
+}
+
+func (g *game) takeOut(m *machine) {
 	g.harm(m)
 	g.absences = append(g.absences, sickness{period{g.now(), forever}, m.number})
 	m.member = false
 	if _, err := m.try("mezzo cluster leave --dir $dir --yes"); err != nil {
 		g.t.Fatalf("a machine can't leave a healthy cluster: %v", err)
 	}
+}
+
+func (g *game) rejoin(m *machine) {
+	cluster.Within(g.t, recoveryTime, m.name+" joins again", func() error {
+		time.Sleep(time.Second)
+		if err := g.invite(m); err != nil {
+			return err
+		}
+		return m.awaitReport()
+	})
+}
+
+// replaceMaster removes the machine of a dead master. The machine that had only an agent becomes the new master, so that one has
+// another address. The repair brings the old machine back as an agent, with its volumes.
+func (g *game) replaceMaster(m *machine, _ int) func() {
+	successor := g.machines[int(g.masterless.Load())]
+	g.takeOut(successor)
+	g.absences = append(g.absences, sickness{period{g.now(), forever}, m.number})
+	m.member = false
+	restorePower := g.cutPower(m)
+	g.masterless.Store(int32(m.number))
+	cluster.Within(g.t, recoveryTime, "the dead "+m.name+" is removed", func() error {
+		time.Sleep(time.Second)
+		_, err := g.admin.mezzo(g.t.Context(), "cluster", "leave", m.name, "--yes")
+		return err
+	})
+	g.rejoin(successor)
 	return func() {
-		cluster.Within(g.t, recoveryTime, m.name+" joins again", func() error {
-			time.Sleep(time.Second)
-			if err := g.invite(m); err != nil {
-				return err
-			}
-			return m.awaitReport()
-		})
+		restorePower()
+		g.takeOut(m)
+		g.rejoin(m)
 	}
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -56,8 +55,7 @@ func (f *launcher) start() {
 	f.tasks, f.ran = map[string]*task{}, cluster.Write(f.t, f.t.TempDir(), "ran", "")
 	f.info = cluster.NewFramework(f.t, &cluster.Cluster{}).Info
 	f.info.Principal, f.info.FailoverTimeout = &f.admin.name, proto.Float64(leastValue)
-	c, err := leader.New(leader.Config{Masters: allMasters(), Principal: f.admin.name, Secret: f.admin.secret, TLS: f.admin.transport.TLSClientConfig.Clone()})
-	must(f.t, err)
+	c := f.admin.connect()
 	f.client(func(ctx context.Context) {
 		defer c.Close()
 		for backoff.Sleep(ctx, 300*time.Millisecond) == nil {

@@ -18,6 +18,7 @@ type rule string
 const (
 	changesLast    rule = "no acknowledged change is lost or undone"
 	rowsLast       rule = "no committed row is lost, and a volume never has two writers or starts empty"
+	copiesExact    rule = "a volume's files come through each move, backup and restore, and a pushed image runs as it was sent"
 	runsCount      rule = "nothing runs more often than it should, and every index of an array succeeds"
 	teamsApart     rule = "no team reaches the other's containers"
 	clientsServed  rule = "with one machine sick, clients are served again within 20 s"
@@ -87,8 +88,7 @@ func newGame(t *testing.T, bin, reports string) *game {
 	g.database = &database{game: g}
 	g.workloads = []workload{
 		g.database, &web{game: g}, &probers{game: g}, &cron{game: g}, &arrays{game: g}, &gang{game: g},
-		&changes{game: g}, &launcher{game: g}, &daemons{game: g},
-		&afterUpgrade{game: g, workload: &proxies{game: g}}, &afterUpgrade{game: g, workload: &etcd{game: g}},
+		&changes{game: g}, &launcher{game: g}, &daemons{game: g}, &proxies{game: g}, &etcd{game: g},
 	}
 	newServer(t, recordsPort, g.records).Start()
 	return g

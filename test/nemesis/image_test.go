@@ -27,6 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/restic"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -43,13 +44,7 @@ func serveImage(t *testing.T, dir string) (trusted string) {
 	server := newServer(t, registryPort, registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
 	server.StartTLS()
-	box, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{Env: []string{"PATH=/bin", "records=http://" + address(outside, recordsPort)}},
-	})
-	must(t, err)
-	box, err = mutate.AppendLayers(box, static.NewLayer(layer(t), types.DockerUncompressedLayer))
-	must(t, err)
+	box := imageOf(t, servers(t))
 	must(t, remote.Write(name.MustParseReference(image), box, remote.WithTransport(server.Client().Transport)))
 	return filepath.Join(files, "ca.pem")
 }
@@ -64,7 +59,8 @@ func newServer(t *testing.T, port int, handler http.Handler) *httptest.Server {
 	return server
 }
 
-func layer(t *testing.T) []byte {
+// servers returns the contents of the servers' programs and libraries, by their paths.
+func servers(t *testing.T) map[string][]byte {
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	must(t, err)
@@ -72,7 +68,7 @@ func layer(t *testing.T) []byte {
 	redis := filepath.Join(cache, "mezzo-test/redis-tools/usr/bin/redis-check-rdb") // acts as redis-server when run by that name
 	nginx := filepath.Join(cache, "mezzo-test/nginx/usr/sbin/nginx")
 	sources := map[string]string{
-		"/bin/busybox": "/bin/busybox", "/bin/haproxy": haproxy, "/bin/redis-server": redis, "/bin/nginx": nginx,
+		"/bin/haproxy": haproxy, "/bin/redis-server": redis, "/bin/nginx": nginx,
 		"/bin/etcd": filepath.Join(cache, "mezzo-test/etcd-server/usr/bin/etcd"),
 		// Include the loader's cache, because a library may be outside the loader's default search path.
 		"/etc/ld.so.cache": "/etc/ld.so.cache",
@@ -81,17 +77,43 @@ func layer(t *testing.T) []byte {
 	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(libraries, -1) {
 		sources[path] = path
 	}
+	files := map[string][]byte{}
+	for path, source := range sources {
+		files[path] = content(t, source)
+	}
+	return files
+}
+
+// resticImage returns an image with the release of restic that backups use by default.
+func resticImage(t *testing.T) v1.Image {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	_, release, _ := strings.Cut(restic.DefaultImage, ":")
+	return imageOf(t, map[string][]byte{"/bin/restic": content(t, filepath.Join(cache, "mezzo-test", "restic-"+release, "bin/restic"))})
+}
+
+// imageOf returns an image with busybox and the given files, by their paths.
+func imageOf(t *testing.T, files map[string][]byte) v1.Image {
+	t.Helper()
+	files["/bin/busybox"] = content(t, "/bin/busybox")
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
-	for path, source := range sources {
-		data := content(t, source)
+	for path, data := range files {
 		must(t, w.WriteHeader(&tar.Header{Name: path[1:], Mode: 0o755, Size: int64(len(data))}))
-		_, err = w.Write(data)
+		_, err := w.Write(data)
 		must(t, err)
 	}
-	for _, applet := range strings.Fields("sh awk cat cp cut dirname grep head httpd ip mkdir mktemp mv nc rm sleep timeout touch wc wget") {
+	for applet := range strings.FieldsSeq(shell(t, "/bin/busybox --list | grep -vx busybox")) {
 		must(t, w.WriteHeader(&tar.Header{Name: "bin/" + applet, Typeflag: tar.TypeSymlink, Linkname: "busybox", Mode: 0o777}))
 	}
 	must(t, w.Close())
-	return archive.Bytes()
+	made, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"},
+		Config: v1.Config{Env: []string{"PATH=/bin", "records=http://" + address(outside, recordsPort)}},
+	})
+	must(t, err)
+	made, err = mutate.AppendLayers(made, static.NewLayer(archive.Bytes(), types.DockerUncompressedLayer))
+	must(t, err)
+	return made
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -45,14 +44,13 @@ func (w *world) newLogin(name, secret string) *login {
 	return &login{world: w, name: name, secret: secret, transport: transport}
 }
 
-func anyMaster() string    { return address(1+rand.IntN(masters), masterPort) }
-func anyScheduler() string { return address(1+rand.IntN(masters), schedulerPort) }
-
-func allMasters() (all []string) {
-	for n := 1; n <= masters; n++ {
-		all = append(all, address(n, masterPort))
-	}
-	return all
+// connect returns a client that finds the leading master, and repeats requests as Mezzo's commands do.
+func (l *login) connect() *leader.Client {
+	c, err := leader.New(leader.Config{
+		Masters: l.world.allMasters(), Principal: l.name, Secret: l.secret, TLS: l.transport.TLSClientConfig.Clone(),
+	})
+	must(l.world.t, err)
+	return c
 }
 
 // RoundTrip adds the secret, which http.Client would drop at a redirect.
@@ -100,7 +98,7 @@ func (l *login) post(ctx context.Context, daemon, path string, body any) error {
 }
 
 func (l *login) status(ctx context.Context, name string) (s api.Status, err error) {
-	err = l.get(ctx, anyScheduler(), "/v1/jobs/"+name, &s)
+	err = l.get(ctx, l.world.anyScheduler(), "/v1/jobs/"+name, &s)
 	return s, err
 }
 
@@ -114,7 +112,7 @@ func (l *login) submit(ctx context.Context, name string, value int64, s job.Subm
 	if err != nil {
 		return err
 	}
-	return l.post(ctx, anyScheduler(), "/v1/jobs", s)
+	return l.post(ctx, l.world.anyScheduler(), "/v1/jobs", s)
 }
 
 func jobPath(name string) string { return filepath.Join("testdata", name+".hcl") }
@@ -126,13 +124,18 @@ func (l *login) start(name string, flags ...string) {
 
 // mezzo runs a command, and returns its standard output.
 func (l *login) mezzo(ctx context.Context, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	return l.mezzoWithin(ctx, commandTime, args...)
+}
+
+// mezzoWithin is like mezzo, with another time limit.
+func (l *login) mezzoWithin(ctx context.Context, limit time.Duration, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	dir := l.world.dir
 	cmd := exec.CommandContext(ctx, filepath.Join(*l.world.bin.Load(), "mezzo"), args...)
 	cmd.Env = []string{
-		"HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(allMasters(), ","), "MEZZO_CA_FILE=" + filepath.Join(dir, "ca.pem"),
-		"MEZZO_PRINCIPAL=" + l.name, "MEZZO_SECRET_FILE=" + filepath.Join(dir, l.name),
+		"HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(l.world.allMasters(), ","),
+		"MEZZO_CA_FILE=" + filepath.Join(dir, "ca.pem"), "MEZZO_PRINCIPAL=" + l.name, "MEZZO_SECRET_FILE=" + filepath.Join(dir, l.name),
 	}
 	var complaint strings.Builder
 	cmd.Stderr = &complaint

@@ -30,6 +30,8 @@ type machine struct {
 	network *network
 	// disk is the file that holds the machine's file system. trusted is the path of the certificates that the machine trusts.
 	disk, trusted string
+	// share is a folder that all machines have at /srv, like a network file system.
+	share string
 	// logs is a folder outside the machine's disk, so that a fault can't lose a log.
 	logs string
 	// bin is the folder with the installed programs.
@@ -47,6 +49,7 @@ mount -t proc proc /proc
 mount -t tmpfs -o mode=755 tmpfs /run
 mount -o loop,noauto_da_alloc "$disk" /var/lib
 mount --bind "$bin" /mnt
+mount --bind "$share" /srv
 mount --bind "$trusted" /etc/ssl/certs/ca-certificates.crt
 echo "$name" >/proc/sys/kernel/hostname
 cat /proc/sys/kernel/random/uuid >/run/boot_id
@@ -59,7 +62,7 @@ while :; do sleep infinity & wait; done
 // powerOn boots the machine, without any daemon.
 func (m *machine) powerOn() {
 	first := exec.Command("bash", "-ec", bootScript)
-	first.Env = append(cluster.Environment(), "disk="+m.disk, "bin="+m.bin, "trusted="+m.trusted, "name="+m.name)
+	first.Env = append(cluster.Environment(), "disk="+m.disk, "bin="+m.bin, "trusted="+m.trusted, "share="+m.share, "name="+m.name)
 	first.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS, Unshareflags: syscall.CLONE_NEWNS,
 	}

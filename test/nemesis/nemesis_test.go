@@ -23,6 +23,10 @@ var (
 	reports = flag.String("reports", "", "a `folder` for the timeline and the daemons' logs; without it, only a failure keeps them")
 )
 
+// longGame is the least length of a game that also pushes images, copies a volume, and ends by replacing a master. That takes minutes,
+// and needs restic.
+const longGame = 30 * time.Second
+
 func TestMain(m *testing.M) {
 	leak.OwnNetwork()
 	cluster.Main(m)
@@ -35,6 +39,9 @@ func TestNemesis(t *testing.T) {
 		bin = recorded.Programs(t, recorded.Release)
 	}
 	g := newReportedGame(t, fmt.Sprint("seed-", *seed), bin)
+	if d.replacement = d.length >= longGame; d.replacement {
+		g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: &files{game: g}}, &afterUpgrade{game: g, workload: &pushes{game: g}})
+	}
 	g.play(d.deal)
 	for r, breaches := range g.broken {
 		t.Errorf("seed %d broke the rule that %s: %s", *seed, r, breaches[0])
@@ -78,6 +85,8 @@ type deck struct {
 	length time.Duration
 	// upgrade makes the first round an upgrade. The release has known bugs, so other faults wait until then.
 	upgrade bool
+	// replacement adds a last round, which replaces a master.
+	replacement bool
 
 	end  time.Time
 	left []fault
@@ -89,6 +98,10 @@ func (d *deck) deal() round {
 		d.end = time.Now().Add(d.length)
 	}
 	left := time.Until(d.end).Round(time.Second)
+	if left <= 0 && d.replacement {
+		d.replacement = false
+		return round{{fault: replacement, target: leadingScheduler, dice: d.Int()}}
+	}
 	if left <= 0 {
 		return nil
 	}

@@ -8,41 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
 const proxyPort = 31080
-
-// afterUpgrade wraps a workload that the previous release can't run. If the cluster starts on that release, the workload
-// waits until the cluster has been upgraded.
-type afterUpgrade struct {
-	workload
-
-	game    *game
-	started bool
-}
-
-func (a *afterUpgrade) start() {
-	if !a.started && *a.game.bin.Load() == cluster.Suite.Bin {
-		a.started = true
-		a.workload.start()
-	}
-}
-
-func (a *afterUpgrade) whole(ctx context.Context, since time.Duration) error {
-	if a.start(); !a.started {
-		return nil
-	}
-	return a.workload.whole(ctx, since)
-}
-
-func (a *afterUpgrade) finish(ctx context.Context) error {
-	if !a.started {
-		return nil
-	}
-	return a.workload.finish(ctx)
-}
 
 // proxies runs an nginx on each machine, in front of the web service. Each nginx looks up the service's addresses only at
 // startup. It keeps using those addresses while the service's instances crash, move and are updated.

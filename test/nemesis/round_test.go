@@ -75,7 +75,7 @@ func (g *game) strike(r round) {
 // the fault needs a master and the target doesn't run one. In those cases, it's the next suitable machine.
 func (g *game) choose(b blow, struck []int) *machine {
 	n := b.target.find(g, b.dice)
-	for slices.Contains(struck, n) || b.fault.needsMaster && n > masters {
+	for slices.Contains(struck, n) || b.fault.needsMaster && !g.hasMaster(n) {
 		n = n%machines + 1
 	}
 	return g.machines[n]

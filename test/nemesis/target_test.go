@@ -38,25 +38,25 @@ func machineNamed(host string) (n int) {
 // leadingMaster returns the leading master's machine. If an earlier fault keeps it from finding the leader, it picks any master.
 func (g *game) leadingMaster(dice int) int {
 	var members []hosttest.RaftMember
-	_ = g.admin.get(g.t.Context(), anyMaster(), "/masters", &members)
+	_ = g.admin.get(g.t.Context(), g.anyMaster(), "/masters", &members)
 	for _, m := range members {
 		if m.Role == "leader" {
 			return machineAt(m.HTTP)
 		}
 	}
-	return 1 + dice%masters
+	return g.masterMachines()[dice%masters]
 }
 
 // leadingScheduler is like leadingMaster, but for the job schedulers.
 func (g *game) leadingScheduler(dice int) int {
 	var members []group.Member
-	_ = g.admin.get(g.t.Context(), anyScheduler(), "/v1/members", &members)
+	_ = g.admin.get(g.t.Context(), g.anyScheduler(), "/v1/members", &members)
 	for _, m := range members {
 		if m.Role == "leader" {
 			return machineAt(m.Address)
 		}
 	}
-	return 1 + dice%masters
+	return g.masterMachines()[dice%masters]
 }
 
 // webMachine returns the machine of one of the web service's instances, or else any machine.

@@ -3,6 +3,7 @@
 package nemesis
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"time"
@@ -62,4 +63,34 @@ func (g *game) restart(m *machine, daemon string) {
 		}
 		return nil
 	})
+}
+
+// afterUpgrade wraps a workload that the previous release can't run. If the cluster starts on that release, the workload
+// waits until the cluster has been upgraded.
+type afterUpgrade struct {
+	workload
+
+	game    *game
+	started bool
+}
+
+func (a *afterUpgrade) start() {
+	if !a.started && *a.game.bin.Load() == cluster.Suite.Bin {
+		a.started = true
+		a.workload.start()
+	}
+}
+
+func (a *afterUpgrade) whole(ctx context.Context, since time.Duration) error {
+	if a.start(); !a.started {
+		return nil
+	}
+	return a.workload.whole(ctx, since)
+}
+
+func (a *afterUpgrade) finish(ctx context.Context) error {
+	if !a.started {
+		return nil
+	}
+	return a.workload.finish(ctx)
 }

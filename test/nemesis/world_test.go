@@ -5,6 +5,7 @@ package nemesis
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The machines are numbered from 1. The first three run a master and a job scheduler, and all run an agent.
+// The machines are numbered from 1. All run an agent, and three run a master and a job scheduler: at first, machines 1 to 3.
 const (
 	masters  = 3
 	machines = 4
@@ -36,6 +37,8 @@ type world struct {
 	dir      string
 	network  *network
 	machines map[int]*machine
+	// masterless is the number of the machine that has only an agent.
+	masterless atomic.Int32
 	// bin has the programs that people use. An upgrade changes it.
 	bin atomic.Pointer[string]
 	// admin and the members are logins.
@@ -48,12 +51,15 @@ func newWorld(t *testing.T, bin, reports string) *world {
 	t.Helper()
 	w := &world{t: t, dir: memoryFolder(t), network: newNetwork(t), machines: map[int]*machine{}, members: map[string]*login{}}
 	w.bin.Store(&bin)
+	w.masterless.Store(machines)
+	share := filepath.Join(w.dir, "share")
+	shell(t, "mkdir -m 1777 %q", share)
 	trusted := serveImage(t, w.dir)
 	t.Cleanup(func() { removeCgroups("mezzo") })
 	for n := 1; n <= machines; n++ {
 		name := fmt.Sprint("m", n)
 		m := &machine{
-			t: t, number: n, name: name, network: w.network, bin: bin, trusted: trusted,
+			t: t, number: n, name: name, network: w.network, bin: bin, trusted: trusted, share: share,
 			disk: filepath.Join(w.dir, name+".disk"), logs: filepath.Join(reports, name),
 		}
 		shell(t, "mkdir %q; truncate -s 1G %q; mkfs.ext4 -q -m 0 -b 4096 -J size=8 -N 20000 %[2]q", m.logs, m.disk)
@@ -64,6 +70,34 @@ func newWorld(t *testing.T, bin, reports string) *world {
 	w.found()
 	w.addTeams()
 	return w
+}
+
+func (w *world) hasMaster(machine int) bool { return machine != int(w.masterless.Load()) }
+
+// masterMachines returns the numbers of the machines with a master and a job scheduler.
+func (w *world) masterMachines() (all []int) {
+	masterless := int(w.masterless.Load())
+	for n := 1; n <= machines; n++ {
+		if n != masterless {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+func (w *world) anyMaster() string {
+	return address(w.masterMachines()[rand.IntN(masters)], masterPort)
+}
+
+func (w *world) anyScheduler() string {
+	return address(w.masterMachines()[rand.IntN(masters)], schedulerPort)
+}
+
+func (w *world) allMasters() (all []string) {
+	for _, n := range w.masterMachines() {
+		all = append(all, address(n, masterPort))
+	}
+	return all
 }
 
 // memoryFolder returns a temporary folder in memory. The machines' disks are there, so that their syncs don't wait for a real one.
@@ -92,7 +126,7 @@ func (w *world) found() {
 
 // invite starts to join a machine with a new token.
 func (w *world) invite(m *machine) error {
-	token, err := w.admin.mezzo(w.t.Context(), "cluster", "token", fmt.Sprint("--master=", m.number <= masters))
+	token, err := w.admin.mezzo(w.t.Context(), "cluster", "token", fmt.Sprint("--master=", w.hasMaster(m.number)))
 	if err == nil {
 		m.launch("join " + strings.TrimSpace(token))
 	}

@@ -4,5 +4,6 @@ team "shop" {
 }
 
 team "lab" {
-  members = ["lab-dev"]
+  members    = ["lab-dev"]
+  host_paths = ["/srv"]
 }
