@@ -17,7 +17,7 @@ import (
 )
 
 // format is the version of records. Raise it if an older release would misread them.
-const format = 6
+const format = 7
 
 // A snapshot is taken after snapshotBytes. Small entries count smallWeight times, because the database keeps them mapped.
 const snapshotBytes, smallWeight = 64 << 20, 8
