@@ -16,8 +16,8 @@ const (
 	// block is the unit in which archives and digests tell data from holes. It's part of the digest's definition.
 	block      = 4096
 	bufferSize = 64 * block
-	// maxExtents limits the memory for the map of one sparse file.
-	maxExtents = 1 << 21
+	// maxExtents limits the map of one sparse file to 4 MiB of memory, which is what the agent charges for an import or export.
+	maxExtents = 1 << 18
 )
 
 func roundDown(offset int64) int64 { return offset &^ (block - 1) }

@@ -25,7 +25,7 @@ const (
 	numberSize                       = 12
 )
 
-var errSparseMap = errors.New("the map of a sparse file is invalid")
+var errSparseMap = errors.New("the map of a sparse file is invalid, or has too many holes")
 
 // reader reads a tar archive. Package tar would expand holes into zeros, which takes minutes for a terabyte, and it refuses
 // files with many holes. So package tar only parses the headers, and reader finds the contents.

@@ -4,6 +4,9 @@ package archive
 
 import (
 	"archive/tar"
+	"bufio"
+	"bytes"
+	"errors"
 	"io"
 	"os"
 	"strings"
@@ -76,6 +79,15 @@ func TestFileWithManyHoles(t *testing.T) {
 	must(t, unpack(t, to, archive))
 	if info, err := os.Stat(to + "/f"); err != nil || info.Size() != count<<20 {
 		t.Errorf("got %v, %v", info, err)
+	}
+}
+
+// A compressed archive of a few KiB could otherwise make each import hold 64 MiB.
+func TestVastSparseMapIsRefused(t *testing.T) {
+	t.Parallel()
+	r := reader{from: bufio.NewReader(bytes.NewReader(encodeSparseMap(make([]extent, 1<<20), 0)))}
+	if numbers, err := r.readTextMap(); !errors.Is(err, errSparseMap) {
+		t.Errorf("got %d numbers, and the error %v", len(numbers), err)
 	}
 }
 
