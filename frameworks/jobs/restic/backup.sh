@@ -10,22 +10,23 @@ remove_dead_locks() {
 		restic unlock >/dev/null 2>&1
 		return
 	fi
-	dead=0
+	dead=
 	limit=$(date -d "@$(($(date +%s) - 600))" +%Y%m%d%H%M%S)
 	for lock in $(restic list locks --no-lock --quiet); do
 		restic cat lock --no-lock --quiet "$lock" >lock 2>/dev/null || return # it was just renewed
 		renewed=$(sed -nE 's/.*"time": *"(.{19})[.0-9]*Z".*/\1/p' lock | sed 's/[^0-9]//g')
 		if [ -n "$renewed" ] && [ "$renewed" -lt "$limit" ]; then
-			dead=$((dead + 1))
+			dead=true
 		elif grep -qF "\"$(uname -n)\"" lock; then
 			return
 		elif [ -z "$renewed" ]; then # it's from another time zone, so let restic decide
-			dead=$((dead + 1))
+			dead=true
 		fi
 	done
-	[ $dead != 0 ] || return
-	removed=$(restic unlock 2>&1 | sed 's/[^0-9]//g')
-	[ "${removed:-0}" -le $dead ] || MEZZO_KEEP=0 # another backup has just begun, and lost its lock: don't prune its data
+	[ -n "$dead" ] || return
+	case $(restic unlock 2>&1) in
+	*removed\ [1-9]*) MEZZO_KEEP=0 ;; # another backup may have just begun, and lost its lock: don't prune its data
+	esac
 }
 
 # in_turn COMMAND... repeats a command while the repository is locked, for up to two hours. Its errors go to the file "errors".
