@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -88,6 +89,17 @@ func TestVastSparseMapIsRefused(t *testing.T) {
 	r := reader{from: bufio.NewReader(bytes.NewReader(encodeSparseMap(make([]extent, 1<<20), 0)))}
 	if numbers, err := r.readTextMap(); !errors.Is(err, errSparseMap) {
 		t.Errorf("got %d numbers, and the error %v", len(numbers), err)
+	}
+}
+
+func TestJoinedExtentsCoverTheHoleBetweenThem(t *testing.T) {
+	t.Parallel()
+	var got []extent
+	for _, x := range []extent{{0, 10}, {15, 10}, {35, 1}} {
+		got = appendExtent(got, x, 10)
+	}
+	if want := []extent{{0, 25}, {35, 1}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
