@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -98,7 +99,7 @@ func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 		return c.Submit(job.Submission{Notes: map[string]string{image.TagNote(): image.Digest}})
 	})
 	if err == nil && image.Digest == "" {
-		t.Uploads.Release(t.Name, state.Notes[image.TagNote()])
+		t.Uploads.Release(t.Name, state.Notes[image.TagNote()], time.Now())
 	}
 	return err
 }

@@ -58,7 +58,7 @@ type Group struct {
 // Run keeps track of the other schedulers' addresses, and deletes unused uploads, until ctx ends.
 func (g *Group) Run(ctx context.Context) error {
 	var swept time.Time
-	var tags map[string]map[string]string
+	var tags tagSnapshot
 	for {
 		g.survey(ctx)
 		// Sweep only when caught up with a leader, because a stale state could make a used upload look unused.

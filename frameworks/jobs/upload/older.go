@@ -22,12 +22,8 @@ type collector struct {
 // It copies those that only other schedulers have.
 func (c *collector) ofAllVersions(ctx context.Context, team string, state *job.State) (all []reference) {
 	uploads := map[string]bool{}
-	for _, j := range state.Jobs() {
-		for _, v := range j.Versions {
-			for _, u := range v.Spec.Task.AllUploads() {
-				uploads[u.Digest] = true
-			}
-		}
+	for _, former := range state.FormerUploads() {
+		uploads[former.Digest] = true
 	}
 	for _, u := range referencesTo(team, uploads) {
 		if job.ValidDigest(u.digest) && c.has(ctx, u) {

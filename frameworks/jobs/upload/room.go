@@ -141,7 +141,8 @@ func (f *Folder) fits(team string, size int64) bool {
 func (f *Folder) taken(team string) int64 { return f.deleteUnused(team, nil, time.Time{}) }
 
 // Release deletes an image whose tag was removed, without a grace period. It keeps the parts that another tag or a stored version uses.
-func (f *Folder) Release(team, digest string) {
+// It also keeps those that were sent or offered after the tag was last seen, because another push needs them.
+func (f *Folder) Release(team, digest string, seen time.Time) {
 	images := ImagesOf(team)
 	defer f.lock(images).Unlock()
 	parts, _ := f.withBlobs(images, map[string]bool{digest: true}) // Sweep finds what this misses
@@ -151,21 +152,28 @@ func (f *Folder) Release(team, digest string) {
 		return
 	}
 	for part := range parts {
-		if !kept[part] {
-			_ = os.Remove(f.path(images, part))
+		path := f.path(images, part)
+		if info, err := os.Stat(path); err == nil && !kept[part] && info.ModTime().Before(seen) {
+			_ = os.Remove(path)
 		}
 	}
 }
 
+// tagSnapshot has the tags that each team had at a time.
+type tagSnapshot struct {
+	at     time.Time
+	byTeam map[string]map[string]string
+}
+
 // releaseUntagged releases the images whose tags were removed since the previous call, which is how followers learn of that.
-// It takes the tags that the previous call has returned, by team.
-func (g *Group) releaseUntagged(before map[string]map[string]string) map[string]map[string]string {
-	now := map[string]map[string]string{}
+// It takes the result of the previous call.
+func (g *Group) releaseUntagged(before tagSnapshot) tagSnapshot {
+	now := tagSnapshot{time.Now(), map[string]map[string]string{}}
 	for team, state := range g.Store.States() {
-		now[team] = state.ImageTags()
-		for tag, digest := range before[team] {
-			if now[team][tag] == "" {
-				g.Release(team, digest)
+		now.byTeam[team] = state.ImageTags()
+		for tag, digest := range before.byTeam[team] {
+			if now.byTeam[team][tag] == "" {
+				g.Release(team, digest, before.at)
 			}
 		}
 	}

@@ -116,11 +116,24 @@ func TestRemovedImageIsFreedAtOnce(t *testing.T) {
 	r, base := newRegistry(t, nil), randomImage(t, 100)
 	stays, goes := r.push("ml", withLayer(t, base)), r.push("ml", withLayer(t, base))
 	must(t, r.commit("ml", job.Change{Notes: map[string]string{"image:a:1": stays.Digest, "image:b:1": goes.Digest}}))
-	tags := r.releaseUntagged(nil)
+	tags := r.releaseUntagged(tagSnapshot{})
 	must(t, r.commit("ml", job.Change{Notes: map[string]string{"image:b:1": ""}}))
 	r.releaseUntagged(tags)
 	if got := r.Limits(ImagesOf("ml")).Used; got != 4*minCharge {
 		t.Errorf("%d files are left, want the two layers, the config and the manifest of one image", got/minCharge)
 	}
 	must(t, r.SpreadImage(t.Context(), stays.ClusterImage))
+}
+
+// People remove a tag to make room for a push, which often has some of the same layers.
+func TestRemovedTagSparesTheNextPush(t *testing.T) {
+	t.Parallel()
+	r, base := newRegistry(t, nil), randomImage(t, 100)
+	goes := r.push("ml", withLayer(t, base))
+	must(t, r.commit("ml", job.Change{Notes: map[string]string{"image:a:1": goes.Digest}}))
+	tags := r.releaseUntagged(tagSnapshot{})
+	must(t, r.commit("ml", job.Change{Notes: map[string]string{"image:a:1": ""}}))
+	next := r.push("ml", withLayer(t, base))
+	r.releaseUntagged(tags)
+	must(t, r.SpreadImage(t.Context(), next.ClusterImage))
 }
