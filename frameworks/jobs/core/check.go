@@ -196,7 +196,7 @@ func (c *Core) most(s *job.Spec) int {
 		return s.AtOnce()
 	}
 	if s.Type != job.System {
-		return mostOf(s)
+		return s.MostInstances()
 	}
 	if e := c.cache.Jobs[s.Name]; e != nil && !c.Fleet.Listed {
 		return e.Wanted
@@ -268,12 +268,4 @@ func checkStored[T string | []byte](what string, all map[string]T) error {
 		return fmt.Errorf("%w: a team can have %d %s, with %d MiB in total", job.ErrConflict, maxEntries, what, maxStored>>20)
 	}
 	return nil
-}
-
-// mostOf returns the highest count that a spec allows.
-func mostOf(s *job.Spec) int {
-	if s.Autoscale != nil {
-		return s.Autoscale.Max
-	}
-	return *s.Count
 }

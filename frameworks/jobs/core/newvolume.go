@@ -50,7 +50,7 @@ func (c *Core) findCovered(versions []*job.Version) (all []Covered) {
 		s := &v.Spec
 		for _, f := range c.coveredBy(s) {
 			to := target{name: f.Name()}
-			if s.HasSeparate(f.Volume) && (*s.Count > 1 || s.Type == job.System) {
+			if s.HasSeparate(f.Volume) && (s.MostInstances() > 1 || s.Type == job.System) {
 				to.machine = c.Fleet.Locate(f.At)
 			}
 			f.Obstacle = c.obstacleTo(s, &f)

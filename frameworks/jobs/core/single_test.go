@@ -119,3 +119,21 @@ func TestReaderOfASplitVolumeWaits(t *testing.T) {
 		t.Errorf("the reader still waits: %s", sum.Waiting)
 	}
 }
+
+func TestAutoscaledServiceStillSpreads(t *testing.T) {
+	const autoscale = `autoscale { min = 1; max = 3; cpu = 50 };`
+	for name, jobs := range map[string]string{
+		"one per machine": service("w", 1, "w", readResults, autoscale+`constraint "hostname" { max_per = 1 }`),
+		"static port":     service("w", 1, "w", readResults+`; no_port_check = true; port "http" { static = 80 }`, autoscale),
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := guarded(t)
+			w.submit("%s", jobs)
+			w.pass(20)
+			w.done(w.Submit(job.Submission{Scale: map[string]int{"w": 3}}))
+			w.pass(20)
+			wantSame(w, w.serving("w")["w"], 3)
+			wantSame(w, len(w.state.VolumeNotes(w.state.Job("w"), w.time)), 0)
+		})
+	}
+}

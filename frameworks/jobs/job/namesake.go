@@ -13,15 +13,24 @@ func (s *Spec) HasSeparate(v Volume) bool {
 	if v.Anonymous || s.Type == System {
 		return true
 	}
-	spreads := slices.ContainsFunc(s.Constraints, func(c Constraint) bool { return c.GroupBy > 1 || c.MaxPer > 0 && c.MaxPer < *s.Count })
-	collides := *s.Count > 1 && slices.ContainsFunc(s.Task.Ports, func(p Port) bool { return p.Static != 0 })
+	most := s.MostInstances()
+	spreads := slices.ContainsFunc(s.Constraints, func(c Constraint) bool { return c.GroupBy > 1 || c.MaxPer > 0 && c.MaxPer < most })
+	collides := most > 1 && slices.ContainsFunc(s.Task.Ports, func(p Port) bool { return p.Static != 0 })
 	return (s.Type == Service || s.Gang) && (v.Exclusive() || spreads || collides)
+}
+
+// MostInstances returns the highest count that a job can have without an update.
+func (s *Spec) MostInstances() int {
+	if s.Autoscale != nil {
+		return s.Autoscale.Max
+	}
+	return *s.Count
 }
 
 // namesakeNotes warns of each volume name that means different data on several machines, unless the job has asked for that.
 func (s *State) namesakeNotes(spec *Spec) (notes []string) {
 	for _, v := range spec.Task.Volumes {
-		if !v.Local() || v.Anonymous || spec.Type == System || spec.HasSeparate(v) && *spec.Count > 1 {
+		if !v.Local() || v.Anonymous || spec.Type == System || spec.HasSeparate(v) && spec.MostInstances() > 1 {
 			continue
 		}
 		var hosts []string

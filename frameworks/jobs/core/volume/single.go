@@ -49,5 +49,5 @@ func isSystem(s *job.Spec, _ job.Volume) bool { return s.Type == job.System }
 
 // keepsSeparate reports whether a service has a volume for each of several instances, as a replicated database does.
 func keepsSeparate(s *job.Spec, v job.Volume) bool {
-	return s.Type == job.Service && *s.Count > 1 && s.HasSeparate(v)
+	return s.Type == job.Service && s.MostInstances() > 1 && s.HasSeparate(v)
 }
