@@ -7,6 +7,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -171,6 +172,7 @@ func (c *Core) review(e *cache.Entry) {
 		c.Rollouts.Review(e)
 	}
 	c.volumes.ReviewHolds(&e.Job, e.Wanted == 0 && len(e.Instances) == 0)
+	c.volumes.RegainHolds(&e.Job, e.Instances)
 	c.releaseWorkers(e)
 	c.Scalers.KeepCount(e)
 	c.Rollouts.ReviewReplacements(e)
@@ -201,7 +203,11 @@ func (c *Core) reviewStopped(e *cache.Entry) {
 	c.Rollouts.SetPhase(e, job.Succeeded, "stopped")
 	c.cache.NoteStopped(e)
 	copying := func(h *job.Handover) bool { return h.Job == e.Name && h.Failure == "" }
-	if e.Purge && c.volumes.Records.FindAwaiting(copying) == nil { // otherwise, the copy would arrive after its volume was deleted
+	switch r := c.volumes.Records.FindAwaiting(copying); {
+	case !e.Purge:
+	case r != nil: // the copy must not arrive after its volume was deleted
+		e.Waiting = fmt.Sprintf("%s; if that machine is lost, run: mezzo job abandon %s %.200s", r.HandoverStatus(), e.Name, r.At.Host)
+	default:
 		c.cache.Remove(e)
 	}
 }

@@ -161,6 +161,9 @@ func (c *Core) Attempted(a Attempt, result jobproto.Capture) {
 		return
 	}
 	h, failure := r.Handover, job.Shorten(result.Error)
+	if result.State == jobproto.CaptureUnknown && c.mayLoseFiles(h) {
+		result.State = "" // ask again, until the instance is reported as ended, or the update misses its deadline
+	}
 	switch result.State {
 	case jobproto.CaptureDone:
 		c.completeHandover(r, a, result.ID)
@@ -184,6 +187,13 @@ func (c *Core) Attempted(a Attempt, result jobproto.Capture) {
 		c.editHandover(r, func(h *job.Handover) { h.Secured, h.Failure = h.Secured || secured, failure })
 	}
 	c.attempts.next[a.Key] = c.Now.Add(c.pauseAfter(h, result.State, failure))
+}
+
+// mayLoseFiles reports whether dropping a handover would let an update stop a running instance whose files aren't secured.
+func (c *Core) mayLoseFiles(h *job.Handover) bool {
+	_, wanted := c.blockFor(h)
+	i := c.cache.Instances[h.Instance]
+	return wanted && !h.Secured && !h.Forced && i != nil && job.Live(i)
 }
 
 func (c *Core) pauseAfter(h *job.Handover, state jobproto.CaptureState, failure string) time.Duration {

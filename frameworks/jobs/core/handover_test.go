@@ -15,6 +15,8 @@ type captures struct {
 	// copyError makes copies fail. With slowCopies, they don't end.
 	copyError  string
 	slowCopies bool
+	// hiddenTasks keeps the agents from finding the tasks that they run.
+	hiddenTasks bool
 }
 
 // attempt answers as the scheduler and an agent would. A task's files count as one write, "files of COMMAND". The command "idle" has none.
@@ -28,7 +30,7 @@ func (w *world) attempt(a Attempt) jobproto.Capture {
 		w.Fatalf("%s is copied while it's in use", a.From)
 	case a.From != "":
 		return jobproto.Capture{State: jobproto.CaptureDone, ID: w.create(host, a.Scratch, w.stored[host][a.From].writes...).id}
-	case !held && p == nil:
+	case !held && (p == nil || w.hiddenTasks):
 		return jobproto.Capture{State: jobproto.CaptureUnknown}
 	case !held:
 		w.held = job.Merge(w.held, map[string]string{a.Scratch: p.Version.Spec.Task.Command})
@@ -128,6 +130,31 @@ func TestFailedSpareCopyLeavesTheInstanceRunning(t *testing.T) {
 	w.wantDeployment(job.Succeeded)
 }
 
+func TestInstanceKeepsRunningIfItsAgentCannotFindIt(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", withImage, "")
+	w.hiddenTasks = true
+	w.db(1, "v2", namedAtData, "")
+	w.pass(700) // past the update's deadline
+	if w.launches != 1 || w.serving("db")["v1"] != 1 || len(w.state.Volumes) > 0 {
+		t.Fatalf("%d launches, %v serve, records %v; want the first instance, and no volume", w.launches, w.serving("db"), w.state.Volumes)
+	}
+}
+
+func TestPurgeSaysThatItWaitsForACopy(t *testing.T) {
+	w := guarded(t)
+	w.stopForHandover()
+	w.cutOff(0)
+	w.done(w.Submit(job.Submission{Stop: []string{"db"}, Purge: true}))
+	w.pass(60)
+	w.contains(w.state.Job("db").Waiting, "mezzo job abandon db a0")
+	w.done(w.Abandon("db", "a0"))
+	w.pass(5)
+	if j := w.state.Job("db"); j != nil {
+		t.Errorf("the job is still there, and says %q", j.Waiting)
+	}
+}
+
 // stopForHandover deploys a version with a volume, and returns when the old instance has ended, but its files aren't copied yet.
 func (w *world) stopForHandover() {
 	w.db(1, "v1", withImage, "")
@@ -193,6 +220,21 @@ func TestNamedVolumeGetsTheFilesOfAnAnonymousOne(t *testing.T) {
 	w.wantVolumes(map[string][]string{"a0/own.anonymous-0.retired": {"v1", "v1"}, "a0/data": {"v1", "v1", "v2", "v1"}})
 	w.checkStore()
 	w.checkCommitted()
+}
+
+func TestHandoverNeverTakesAnIndexFromItsVolume(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", namedAtData, `constraint "rack" { is = "a" }`)
+	w.db(1, "v2", withImage, `constraint "rack" { is = "b" }`)
+	w.db(2, "v3", namedAtData, "")
+	for _, i := range w.state.Instances("db") {
+		if i.Index == 0 {
+			wantSame(w, i.Host, "a0")
+		}
+	}
+	if got, want := w.stored["a0"]["data"].writes, []string{"v1", "v3"}; !slices.Equal(got, want) {
+		t.Errorf("the volume of index 0 has %v, want %v", got, want)
+	}
 }
 
 func TestObstaclesToHandovers(t *testing.T) {

@@ -55,7 +55,10 @@ func (vs *Volumes) findHandovers(cl *Claim) {
 
 // HasData reports whether a handover into v, for an index on the machine at h, would meet an existing volume or make a second one.
 func (vs *Volumes) HasData(s *job.Spec, v job.Volume, index int, h job.Home) bool {
-	separate := s.Type == job.System || s.HasSeparate(v) && *s.Count > 1 && !v.Anonymous
+	if s.Type != job.System && vs.HomeOf(User{s.Name, index}, v) != (job.Home{}) { // the index has had the volume before
+		return true
+	}
+	separate := s.Type == job.System || s.HasSeparate(v) && s.MostInstances() > 1 && !v.Anonymous
 	return slices.ContainsFunc(vs.Records.Named(v.NameFor(index)), func(r *job.LocalVolume) bool {
 		return vs.fleet.Locate(r.At) == vs.fleet.Locate(h) || !separate && r.InService()
 	})

@@ -17,6 +17,14 @@ func (vs *Volumes) LoadHolds(j *job.Job, instances []*job.Instance) {
 	for _, h := range j.Holds {
 		vs.addHolder(j, h)
 	}
+	vs.RegainHolds(j, instances)
+}
+
+// RegainHolds gives a job without holds those of its live instances. A rollback can keep an instance whose hold was released.
+func (vs *Volumes) RegainHolds(j *job.Job, instances []*job.Instance) {
+	if !slices.ContainsFunc(j.Versions, func(v *job.Version) bool { return v.Spec.Task.HasVolume(job.Volume.Written) }) {
+		return
+	}
 	for _, i := range instances {
 		if job.Live(i) && len(j.Holds) == 0 {
 			vs.hold(j, j.TaskOf(i))
