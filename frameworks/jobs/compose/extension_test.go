@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,6 +47,20 @@ volumes: {data: , cache: }
 		t.Fatalf("got %v:\n%s", err, converted)
 	}
 	wantIn(t, string(converted), `"shop.example.com"`, `"canary"`, "autoscale {", `"0 6 * * *"`)
+}
+
+// A backup block below a volume would otherwise look as if the volume had backups.
+func TestMisplacedExtension(t *testing.T) {
+	t.Parallel()
+	text := web("volumes: ['data:/data']") + "volumes: {data: {x-mezzo: {backup: {secret: backups}}, x-other: 1}}\n"
+	p, err := load(t, files{"compose.yaml": text}, compose.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	warnings := slices.DeleteFunc(p.Notes, func(n compose.Note) bool { return n.Kind != compose.Warning })
+	if len(warnings) != 1 || !strings.Contains(warnings[0].String(), "x-mezzo has no effect: put it directly below the service") {
+		t.Errorf("got the warnings %v", warnings)
+	}
 }
 
 func TestExtensionRefusals(t *testing.T) {

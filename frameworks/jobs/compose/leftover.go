@@ -37,6 +37,7 @@ var reasons = map[string]string{
 	"internal": oneNetwork, "enable_ipv6": oneNetwork, "external": oneNetwork,
 	"pids": "set pids_limit of the plugin isolator-cgroups", "pids_limit": "set pids_limit of the plugin isolator-cgroups",
 	"post_start": noHooks, "pre_stop": noHooks,
+	extensionKey:      "put it directly below the service that it's for",
 	"develop":         "run the file again to send changes",
 	"device_ids":      "the agent chooses which GPUs a task gets",
 	"expose":          "services can always reach all of each other's ports",
@@ -90,7 +91,11 @@ func (r *report) walkFields(k key, v reflect.Value) {
 		switch {
 		case field.Anonymous:
 			r.walkFields(k, value)
-		case !field.IsExported() || name == "-" || name == "#extensions" || isUnset(value): // x-* keys are for other tools
+		case !field.IsExported() || name == "-" || isUnset(value):
+		case name == "#extensions": // the other x-* keys are for other tools
+			if isService := len(k) == 2 && k[0] == "services"; !isService && value.MapIndex(reflect.ValueOf(extensionKey)).IsValid() {
+				r.noEffect(k.with(extensionKey))
+			}
 		case slices.Contains(sections, name):
 			r.walk(k.with(name), value)
 		default:
