@@ -100,7 +100,8 @@ func (o *operation) snapshot(ctx context.Context) (name, id string, _ error) {
 	}
 	made, err := o.agent(c.From).snapshot(ctx, c.Volume, c.Scratch)
 	if leader.IsStatus(err, http.StatusConflict) {
-		err = fmt.Errorf("%w; a live copy needs no room and no pause, but a database may not start from it", err)
+		err = fmt.Errorf("%w; to read the files in place, set live = true in the backup block, or export with --live, "+
+			"but a database may not start from such a copy", err)
 	}
 	if err != nil {
 		return "", "", fmt.Errorf("copy the volume on %s: %w", c.At.Host, err)
