@@ -53,6 +53,8 @@ type game struct {
 	sicknesses, harms, absences []sickness
 	// tunnelCuts has the times at which a machine lost only its tunnel.
 	tunnelCuts []time.Duration
+	// outdated is set while the cluster runs the latest release, before its upgrade.
+	outdated bool
 	// wanted is a rule that ends the game early if it's broken. It may be empty.
 	wanted rule
 	// stopping is closed when clients should stop starting new work. done is closed when they must exit.
@@ -92,6 +94,13 @@ func newGame(t *testing.T, bin, reports string) *game {
 	}
 	newServer(t, recordsPort, g.records).Start()
 	return g
+}
+
+// addCopies adds the workloads for the rule copiesExact. Short games leave them out.
+func (g *game) addCopies() {
+	for _, w := range []workload{&files{game: g}, &pushes{game: g}} {
+		g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: w})
+	}
 }
 
 // breach reports that a rule was broken. The same report counts only once.

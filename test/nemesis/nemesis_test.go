@@ -39,8 +39,9 @@ func TestNemesis(t *testing.T) {
 		bin = recorded.Programs(t, recorded.Release)
 	}
 	g := newReportedGame(t, fmt.Sprint("seed-", *seed), bin)
+	g.outdated = d.upgrade
 	if d.replacement = d.length >= longGame; d.replacement {
-		g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: &files{game: g}}, &afterUpgrade{game: g, workload: &pushes{game: g}})
+		g.addCopies()
 	}
 	g.play(d.deal)
 	for r, breaches := range g.broken {

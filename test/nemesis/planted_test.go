@@ -67,6 +67,12 @@ func plantedBugs() []planted {
 		},
 		rounds: []round{{{fault: powerLoss, target: webMachine, hold: time.Minute}}},
 		breaks: clientsServed,
+	}, {
+		name: "archives and digests leave out setuid and setgid",
+		edits: []edit{
+			{"plugins/volume-local", "internal/encoding/archive/walk.go", `s.Mode & 0o7777`, `s.Mode & 0o777`},
+		},
+		breaks: copiesExact,
 	}}
 }
 
@@ -83,7 +89,9 @@ func TestPlantedBugs(t *testing.T) {
 	for _, bug := range plantedBugs() {
 		t.Run(bug.name, func(t *testing.T) {
 			g := newReportedGame(t, "planted", bug.build(t))
-			g.wanted = bug.breaks
+			if g.wanted = bug.breaks; g.wanted == copiesExact {
+				g.addCopies()
+			}
 			g.play(inOrder(bug.rounds))
 			if len(g.broken[bug.breaks]) == 0 {
 				t.Errorf("the bug hasn't broken the rule that %s", bug.breaks)

@@ -51,7 +51,7 @@ func (g *game) play(next func() round) {
 		endPeriods(g.absences, g.now())
 	}
 	close(g.stopping)
-	g.await("all work ends", repaired, func(w workload) error { return w.finish(g.t.Context()) })
+	g.await("all work ends", g.now(), func(w workload) error { return w.finish(g.t.Context()) })
 }
 
 // strike causes a round's faults, and then repairs them in the opposite order.

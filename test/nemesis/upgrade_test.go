@@ -25,6 +25,7 @@ func (g *game) upgrade(*machine, int) func() {
 		g.restart(g.machines[m], "jobs")
 	}
 	g.bin.Store(&cluster.Suite.Bin)
+	g.outdated = false
 	return nothing
 }
 
@@ -65,7 +66,7 @@ func (g *game) restart(m *machine, daemon string) {
 	})
 }
 
-// afterUpgrade wraps a workload that the previous release can't run. If the cluster starts on that release, the workload
+// afterUpgrade wraps a workload whose rules the latest release breaks. If the cluster starts on that release, the workload
 // waits until the cluster has been upgraded.
 type afterUpgrade struct {
 	workload
@@ -75,7 +76,7 @@ type afterUpgrade struct {
 }
 
 func (a *afterUpgrade) start() {
-	if !a.started && *a.game.bin.Load() == cluster.Suite.Bin {
+	if !a.started && !a.game.outdated {
 		a.started = true
 		a.workload.start()
 	}
