@@ -112,6 +112,8 @@ func checkCopier(b *bench) {
 		b.errorf("the exports of a volume and its snapshot differ")
 	}
 	p.checkImport(archive)
+	p.checkDigest(name, renamed)
+	p.checkRepack(name, archive)
 	p.remove("of an exported volume", name, codes.OK)
 	p.remove("of a snapshot", renamed, codes.OK)
 }
@@ -127,4 +129,55 @@ func (p copyPlugin) checkImport(archive []byte) {
 		p.bench.errorf("ImportVolume of an export returns the hash %q, want %q", hash, want)
 	}
 	p.remove("of an imported volume", name, codes.OK)
+}
+
+func (p copyPlugin) digest(name string) (string, error) {
+	ctx, cancel := p.bench.call()
+	defer cancel()
+	stream, err := p.copier.DigestVolume(ctx, &volumev1.DigestVolumeRequest{Instance: p.instance, Volume: name})
+	if err != nil {
+		return "", err
+	}
+	response, err := stream.Recv()
+	return response.GetDigest(), err
+}
+
+// checkDigest checks the optional DigestVolume, given two volumes with equal files. It changes the second.
+func (p copyPlugin) checkDigest(name, copied string) {
+	original, err := p.digest(name)
+	if status.Code(err) == codes.Unimplemented {
+		return
+	}
+	p.expect("DigestVolume", err, codes.OK)
+	if same, err := p.digest(copied); err != nil || same != original {
+		p.bench.errorf("DigestVolume of a snapshot returns %q and the error %v, want %q", same, err, original)
+	}
+	if err := os.Chmod(filepath.Join(p.mount(copied), "kit"), 0o400); err != nil {
+		p.bench.fatalf("change a file's mode: %v", err)
+	}
+	p.unmount(copied)
+	if changed, err := p.digest(copied); err != nil || changed == original {
+		p.bench.errorf("after a file's mode has changed, DigestVolume returns %q and the error %v, want another digest", changed, err)
+	}
+}
+
+// checkRepack checks the optional RepackVolume, given a volume's export.
+func (p copyPlugin) checkRepack(name string, archive []byte) {
+	ctx, cancel := p.bench.call()
+	defer cancel()
+	var response *volumev1.RepackVolumeResponse
+	stream, err := p.copier.RepackVolume(ctx, &volumev1.RepackVolumeRequest{Target: &volumev1.Target{Instance: p.instance, Volume: name}})
+	if err == nil {
+		response, err = stream.Recv()
+	}
+	if status.Code(err) == codes.Unimplemented {
+		return
+	}
+	p.expect("RepackVolume", err, codes.OK)
+	if id := p.find(name).GetId(); id != response.GetId() {
+		p.bench.errorf("RepackVolume returns the ID %q, but the volume has %q", response.GetId(), id)
+	}
+	if !slices.Equal(archive, p.export(name)) {
+		p.bench.errorf("RepackVolume has changed the volume's files")
+	}
 }
