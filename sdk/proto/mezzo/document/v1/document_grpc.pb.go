@@ -31,7 +31,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // DocumentService is called only if Describe lists it, and ConfigureRequest.documents was set. A plugin gets the documents whose owner
-// is ConfigureRequest.instance. An authorizer also gets the document "teams" of the owner "mezzo".
+// is ConfigureRequest.instance. Of the owner "mezzo", an authorizer also gets the document "teams", and a runtime
+// that resolves names gets "masters".
 type DocumentServiceClient interface {
 	// Update passes one update, in one or more messages. The plugin answers when the stream has ended and the update is in effect. It
 	// must not use any part of an update whose stream breaks.
@@ -84,7 +85,8 @@ type DocumentService_WritesClient = grpc.BidiStreamingClient[WritesRequest, Writ
 // for forward compatibility.
 //
 // DocumentService is called only if Describe lists it, and ConfigureRequest.documents was set. A plugin gets the documents whose owner
-// is ConfigureRequest.instance. An authorizer also gets the document "teams" of the owner "mezzo".
+// is ConfigureRequest.instance. Of the owner "mezzo", an authorizer also gets the document "teams", and a runtime
+// that resolves names gets "masters".
 type DocumentServiceServer interface {
 	// Update passes one update, in one or more messages. The plugin answers when the stream has ended and the update is in effect. It
 	// must not use any part of an update whose stream breaks.
