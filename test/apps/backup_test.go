@@ -27,7 +27,7 @@ import (
 
 // withRestic returns a new folder for lan.RunMachines, with the program restic and an image of that name. Like restic's official
 // image, that has busybox, ssh, and the release that is the default.
-func withRestic(t *testing.T) string {
+func withRestic(t testing.TB) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	check(t, err)
@@ -46,7 +46,7 @@ func withRestic(t *testing.T) string {
 	return shared
 }
 
-func resticLayer(t *testing.T, program []byte) v1.Layer {
+func resticLayer(t testing.TB, program []byte) v1.Layer {
 	t.Helper()
 	files := map[string][]byte{"/bin/restic": program, "/etc/passwd": []byte("root:x:0:0::/root:/bin/sh\n")}
 	libraries, err := exec.CommandContext(t.Context(), "ldd", "/usr/bin/ssh").Output()

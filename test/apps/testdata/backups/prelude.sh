@@ -9,7 +9,7 @@ db() {
 	    networks     = ["${network:-cluster}"]
 	    volume "/data" {
 	      name = "shop_db"
-	      size = "32MiB"
+	      size = "${size:-32MiB}"
 	      backup {
 	        secret = "backups"
 	        image  = "${image:-restic}"
