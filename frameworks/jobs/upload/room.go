@@ -126,17 +126,6 @@ func (r *diskReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// fits reports whether a team can add an upload without dropping another.
-func (f *Folder) fits(team string, size int64) bool {
-	if f.Disk != nil {
-		if free, margin := f.Disk(); margin > 0 && free-size < floorFor(size, margin) {
-			return false
-		}
-	}
-	limits := f.Limits(team)
-	return limits.Used+size <= limits.Quota
-}
-
 // taken returns how much of its quota a team has used. The caller holds the team's lock.
 func (f *Folder) taken(team string) int64 { return f.deleteUnused(team, nil, time.Time{}) }
 

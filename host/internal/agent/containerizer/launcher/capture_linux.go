@@ -175,7 +175,7 @@ func (cp *capture) copyTo(ctx context.Context, to containerizer.VolumeRef) (_ jo
 	made, err := cp.launcher.ImportVolume(ctx, to, size, archive)
 	if err != nil {
 		archive.CloseWithError(err)
-		<-packed
+		<-packed //nolint:errcheck // packing fails because the import has
 		return "", "", err
 	}
 	_, _ = io.Copy(io.Discard, archive) // the archive's padding
