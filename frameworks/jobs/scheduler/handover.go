@@ -63,6 +63,9 @@ func (a volumeAgent) endangers(ctx context.Context, framework string, f core.Cov
 	if err != nil {
 		return cmp.Or(f.Obstacle, fmt.Sprintf("%s can't read them (%s)", f.At.Host, job.OneLine(err.Error())))
 	}
+	if found.State == jobproto.CaptureFile {
+		return "that path is a file, and a volume is a folder"
+	}
 	if found.State != jobproto.CaptureChanged {
 		return ""
 	}

@@ -19,7 +19,8 @@ const (
 	CaptureReady     CaptureState = "ready"     // the agent waits for the task to end
 	CaptureCopying   CaptureState = "copying"   // the task has ended; after a failure, the next request starts another attempt
 	CaptureDone      CaptureState = "done"      // the volume has the files, and the spare copy is deleted
-	CaptureUnchanged CaptureState = "unchanged" // the task has written no file in the folder, so no volume is made
-	CaptureChanged   CaptureState = "changed"   // only for a dry run: the task has written a file in the folder
+	CaptureUnchanged CaptureState = "unchanged" // the task has changed nothing in the folder, so no volume is made
+	CaptureChanged   CaptureState = "changed"   // only for a dry run: the task has changed something in the folder
+	CaptureFile      CaptureState = "file"      // only for a dry run: the path is a file that the task has written, which can't be copied
 	CaptureUnknown   CaptureState = "unknown"   // the task isn't running, and the agent doesn't have its files
 )

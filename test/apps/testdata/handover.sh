@@ -46,6 +46,22 @@ inside "$(instance web | tail -1)" 'echo picture >/data/upload'
 refused 'of web would start without its files at /data' run web 2 "$(block shop_web 'shared = true')"
 run web 2 "$(block shop_web 'shared = true')" --force
 
+echo 'Mount points are no reason to refuse, but a deleted file, a new folder or a mode is.'
+at() { printf 'volume "%s" {\n name = "%s"\n %s\n}\n' "$@"; }
+run few 1 ''
+inside few 'echo precious >/state.db; rm /etc/skel/.bashrc; chmod 700 /etc/default; mkdir /usr/lib/new'
+for path in /etc/skel /etc/default /usr/lib; do
+	refused "would start without its files at $path" run few 1 "$(at $path shop_db 'read_only = true')"
+done
+run idle 2 ''
+run idle 2 "$(block shop_idle 'shared = true')"
+
+echo 'A file cannot become a volume.'
+refused 'that path is a file' run few 1 "$(at /state.db shop_state '')"
+[ "$(inside few 'cat /state.db')" = precious ]
+run few 1 "$(at /state.db shop_state ''; at /etc/skel shop_skel ''; at /etc/default shop_default '')" --force
+inside few 'test -d /state.db; test ! -e /etc/skel/.bashrc; test "$(stat -c %a /etc/default)" = 700'
+
 echo 'An image VOLUME that is kept from now on has its files.'
 printf 'job "pg" {\n task {\n image = "rows"\n command = "exec sleep 1000"\n kill_timeout = "1s"\n }\n}\n' >pg.hcl
 dev job run pg.hcl

@@ -79,6 +79,9 @@ func (l *Launcher) start(c *container, plan *merged) error {
 	if err != nil {
 		return cause(c, err)
 	}
+	c.mu.Lock()
+	c.record.SetUp = thisInstant().Uptime - c.record.Created.Uptime
+	c.mu.Unlock()
 	l.announce(c)
 	return nil
 }
@@ -102,6 +105,7 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged) erro
 	c.mu.Lock()
 	c.record.Networks, c.record.NetClass = plan.Networks, plan.NetClsClassID
 	c.record.JoinedNetwork = plan.joinedNetwork()
+	c.record.Created = thisInstant()
 	c.mu.Unlock()
 	if err := l.save(c); err != nil {
 		return err

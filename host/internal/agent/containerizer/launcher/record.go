@@ -26,6 +26,10 @@ type record struct {
 	Pid       int               `json:"pid,omitempty"` // of the first process; 0 before it was started
 	Start     uint64            `json:"start,omitempty"`
 	Handles   map[string]handle `json:"handles,omitempty"` // by the isolator's name
+	// Created is a time shortly before the command was released. It's zero if a release before 0.4.0 started the container.
+	Created instant `json:"created,omitzero"`
+	// SetUp is how long after Created the runtime had made all mounts. It isn't worth a checkpoint of its own, so a restart may lose it.
+	SetUp int64 `json:"set_up,omitempty"`
 	// Covers holds the cgroup paths of each isolator that set CoversNested, by the isolator's name. These isolators get no calls about nested
 	// containers that share the cgroups. A nested container has this map only if it shares them. The map never changes once the container is
 	// isolated.
@@ -72,6 +76,12 @@ type record struct {
 	// Heritage is empty if an older release started the container.
 	Heritage heritage `json:"heritage,omitzero"`
 	firstVersion
+}
+
+// instant is a time on two clocks, in nanoseconds: the one that files get their times from, and one that can't be set.
+type instant struct {
+	Wall   int64 `json:"wall"`
+	Uptime int64 `json:"uptime"`
 }
 
 // firstVersion has what the agent kept when it started containers itself. Only the built-in runtime understands it; see handOver.

@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
@@ -24,6 +27,8 @@ type taskFolder struct {
 	root    *os.File // the container's root, or its sandbox
 	path    string
 	began   uint64 // see proc.Process.Start
+	created instant
+	setUp   int64 // see record.SetUp
 	// firstID is the ID that the root's files show on the machine if they belong to the container's root user.
 	firstID int
 }
@@ -35,7 +40,7 @@ func openTaskFolder(program string, r *record, path string) (f *taskFolder, err 
 		return nil, err
 	}
 	defer first.Close()
-	f = &taskFolder{program: program, path: path, began: r.Start}
+	f = &taskFolder{program: program, path: path, began: r.Start, created: r.Created, setUp: r.SetUp}
 	root := r.Heritage.Sandbox
 	if filepath.IsAbs(path) {
 		if r.Image == nil || r.Heritage.Mapped && r.Heritage.FirstID == 0 {
@@ -56,7 +61,27 @@ func openTaskFolder(program string, r *record, path string) (f *taskFolder, err 
 
 func (f *taskFolder) close() { _ = f.root.Close() }
 
-// look reports whether the task has written a file in the folder.
+func thisInstant() instant {
+	var uptime unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime) // every kernel has that clock
+	return instant{Wall: time.Now().UnixNano(), Uptime: uptime.Nano()}
+}
+
+// cutoffs returns the times after which a change of a file, or of a folder, counts as the task's own. If the clock has been set
+// since the container was created, it returns the earlier of the two readings, so that a doubt leads to a copy.
+func (f *taskFolder) cutoffs(now instant) (files, folders int64) {
+	const tick = int64(10 * time.Millisecond) // the unit of a process's start, and the most by which the times of files lag
+	const longSetUp = int64(5 * time.Second)
+	boot := now.Wall - now.Uptime
+	if f.created == (instant{}) {
+		began := boot + int64(f.began)*tick //nolint:gosec // far below the limit
+		return began, began + longSetUp
+	}
+	created := min(f.created.Wall, boot+f.created.Uptime)
+	return created - tick, created + cmp.Or(f.setUp, longSetUp)
+}
+
+// look reports whether the task has changed anything in the folder.
 func (f *taskFolder) look(ctx context.Context) (jobproto.Capture, error) {
 	var state strings.Builder
 	err := f.run(ctx, "look", &state)
@@ -74,7 +99,8 @@ func (f *taskFolder) run(ctx context.Context, command string, output io.Writer) 
 	}
 	defer program.Close()
 	var complaint strings.Builder
-	args := []string{"folder", command, f.path, strconv.FormatUint(f.began, 10)}
+	files, folders := f.cutoffs(thisInstant())
+	args := []string{"folder", command, f.path, strconv.FormatInt(files, 10), strconv.FormatInt(folders, 10)}
 	cmd := exec.CommandContext(ctx, "/proc/self/fd/4", args...) //nolint:gosec // our own program
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = "/", []string{}, output, &complaint, []*os.File{f.root, program}
 	if f.firstID != 0 {
