@@ -15,17 +15,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// grow gives a volume a larger size, and then checks that its files can take that much.
+// grow gives a volume a larger size, or sets room aside for one without a size, and then checks that its files can take that much.
 func (o *operation) grow(ctx context.Context) error {
 	size, err := sdk.ParseBytes(o.Request.Size)
 	if err != nil {
 		return fmt.Errorf("read the size: %w", err)
 	}
 	stored, err := o.lookUp(ctx)
-	if err == nil && !stored.Grows() {
-		if err = o.resize(ctx, int64(size)); err == nil {
-			stored, err = o.lookUp(ctx)
-		}
+	if err == nil {
+		err = o.resize(ctx, int64(size))
+	}
+	if err == nil {
+		stored, err = o.lookUp(ctx)
 	}
 	if err != nil {
 		return err
@@ -33,8 +34,9 @@ func (o *operation) grow(ctx context.Context) error {
 	room := upload.MiB(int64(stored.Capacity)) //nolint:gosec // no disk has that much
 	switch {
 	case !hasRoom(stored, uint64(size)):
-		return fmt.Errorf("the volume's files can take only %s, because too little of the team's share of the disk on %s is left; "+
-			"delete files or other volumes, or use `mezzo job volume move`", room, o.Copies[0].At.Host)
+		return fmt.Errorf("the volume's files can take only %s, because too little of the team's share of the disk on %s is left "+
+			"beside what other volumes hold or have set aside; delete files or other volumes, or use `mezzo job volume move`",
+			room, o.Copies[0].At.Host)
 	case stored.Grows():
 		o.result.Note = "it has no size, and grows by itself; its files can take " + room
 	case stored.Capacity > 0:

@@ -3,9 +3,12 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,6 +19,12 @@ import (
 
 // sized is an extended attribute that is set once a task has asked for a size. It keeps tasks that name no size from lifting the limit.
 const sized = "trusted.mezzo.sized"
+
+// roomAsked is an extended attribute with the number of bytes that a user wants an elastic volume's files to be able to take.
+const roomAsked = "trusted.mezzo.room"
+
+// slack is set aside beyond the size that a user has asked for, so that one file of that size fits into an empty volume.
+const slack = 1 << 20
 
 // elastic reports whether volumes without a size grow by themselves. They do if team_share limits them, and no setting goes by their sizes.
 func (c Config) elastic() bool {
@@ -48,6 +57,39 @@ func (v *Volumes) noteSize(image string, info os.FileInfo, size int64) error {
 		return nil
 	}
 	return setAttribute(image, sized, size)
+}
+
+// askFor makes a claim ask for what its volume lacks to hold size bytes.
+func (c *claim) askFor(size int64) {
+	if c.asked = 0; size > c.data {
+		c.asked = min(size-c.data, c.wanted-slack) + slack
+	}
+}
+
+// setAside lets an elastic volume's files take size bytes, ahead of its payer's other volumes. It replaces the volume's earlier
+// request, and fails if the room isn't there, or is set aside for other volumes.
+func (v *Volumes) setAside(image, at string, size int64) error {
+	v.rationing.Lock()
+	defer v.rationing.Unlock()
+	all, data, err := v.accounts()
+	disk, free, spaceErr := space(v.folder)
+	info, statErr := os.Stat(image)
+	if err := cmp.Or(err, spaceErr, statErr); err != nil {
+		return err
+	}
+	a, inFiles := cmp.Or(all[attribute(image, maker)], &account{}), int64(used(image, at)) //nolint:gosec // it's less than the size
+	own := &claim{at: at, wanted: max(info.Size()-inFiles, 0), data: inFiles}
+	own.askFor(size)
+	a.mounts = append(slices.DeleteFunc(a.mounts, func(c *claim) bool { return c.at == at }), own)
+	left := cmp.Or(v.config.allot(all, data, disk, free)[a], &claim{}).given + own.asked
+	for _, c := range a.mounts {
+		left -= c.asked
+	}
+	if most := inFiles + max(min(left, own.wanted)-slack, 0); size > most {
+		return fmt.Errorf("its files can take at most %d MiB, because the rest of the team's share of the disk is in use, "+
+			"or set aside for other volumes; delete files or volumes, or move the volume", most>>20)
+	}
+	return setAttribute(image, roomAsked, size)
 }
 
 // forgetSize leaves it to the next task whether a volume has a size. A restore or a move gives its copy a size only to make the files fit.

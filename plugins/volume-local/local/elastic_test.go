@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -136,4 +137,48 @@ func TestGrownVolumeShowsItsRoomBesideOneWithoutSize(t *testing.T) {
 	if got.CapacityBytes < 58*mib || promised.CapacityBytes > got.CapacityBytes+mib || promised.UsedBytes > mib {
 		t.Errorf("unmounted, it's listed as %+v, and mounted as %+v", promised, got)
 	}
+}
+
+// newCrowdedMachine returns a machine on which four empty volumes without a size have a share of 160 MiB, and the path of "data".
+func newCrowdedMachine(t *testing.T) (m *machine, data string) {
+	t.Helper()
+	m = newSharedMachine(t, 0.8)
+	for _, name := range []string{"a", "b", "c", "data"} {
+		data = m.use(name, "")
+	}
+	return m, data
+}
+
+func TestGrowSetsRoomAsideForVolumeWithoutSize(t *testing.T) {
+	m, _ := newCrowdedMachine(t)
+	grow := func(name string, size uint64) error {
+		return m.GrowVolume(t.Context(), volume.GrowVolumeRequest{Instance: "i", Volume: name, SizeBytes: size})
+	}
+	m.must(grow("data", 100*mib))
+	if err := grow("a", 100*mib); err == nil {
+		t.Error("the same room was set aside twice")
+	}
+	var sum uint64
+	for _, name := range []string{"a", "b", "c", "data"} {
+		sum += m.listed(name).CapacityBytes
+	}
+	if other := m.listed("b").CapacityBytes; sum > 160*mib || other < 4*mib {
+		t.Errorf("the volumes can take %d MiB together, and another one %d MiB", sum/mib, other/mib)
+	}
+	m.release("data")
+	if got := m.listed("data"); got.CapacityBytes < 100*mib || !got.Grows {
+		t.Errorf("unmounted, it's listed as %+v", got)
+	}
+	m.must(store(m.use("data", ""), "file", 100*mib))
+}
+
+func TestRetryGetsMostOfTheRoom(t *testing.T) {
+	m, data := newCrowdedMachine(t)
+	if err := store(data, "file", 70*mib); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("got %v, want ENOSPC", err)
+	}
+	m.must(m.ration())
+	m.must(os.Remove(data + "/file"))
+	m.must(m.ration())
+	m.must(store(data, "file", 70*mib))
 }

@@ -50,7 +50,8 @@ type Volumes struct {
 	creating sync.Mutex // so that two volumes can't take the same room
 	waiting  turn.Lines // by user, so that only one request per user waits for the creating lock
 
-	rationing sync.Mutex // so that older figures can't replace newer ones
+	rationing sync.Mutex        // so that older figures can't replace newer ones
+	rationed  map[string]*claim // the latest claims, by mount point; guarded by rationing
 }
 
 // New returns the volumes of a configuration.

@@ -51,12 +51,12 @@ func (v *Volumes) measure(one *volume.Info, info os.FileInfo, at string, forecas
 	used, available := fullness(image, at)
 	one.SizeBytes, one.UsedBytes, one.Grows = uint64(sizeOf(image, info)), used, v.grows(image, info)
 	if !mounted(at) {
-		available = uint64(forecast(attribute(image, maker), newClaim(at, int64(available), int64(used), one.Grows)))
+		available = uint64(forecast(attribute(image, maker), newClaim(image, at, int64(available), int64(used), one.Grows)))
 	}
 	one.CapacityBytes = used + available
 }
 
-// GrowVolume makes an image larger.
+// GrowVolume makes an image larger. For a volume without a size, it sets room aside.
 func (v *Volumes) GrowVolume(ctx context.Context, r volume.GrowVolumeRequest) error {
 	unlock, err := v.lock(ctx, r.Volume)
 	if err != nil {
@@ -73,8 +73,9 @@ func (v *Volumes) GrowVolume(ctx context.Context, r volume.GrowVolumeRequest) er
 		err = errors.New("it's a folder without a limit")
 	case v.exports.of(r.Volume) != notExported:
 		err = errExported
-	case size < info.Size() && v.grows(path, info):
-		err = errors.New("it has no size, and grows by itself up to its team's share of the disk")
+	case v.grows(path, info):
+		err = v.setAside(path, filepath.Join(v.mounts, r.Instance, r.Volume), size)
+		_ = v.ration() // keepRationing reports the error
 	case size < info.Size():
 		err = fmt.Errorf("it already has %d MiB, and volumes don't shrink", info.Size()>>20)
 	default:

@@ -49,15 +49,20 @@ type account struct {
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
-	sized         int64 // how much of wanted is for volumes with a size
-	data          int64 // the bytes that a volume has
+	sized         int64     // how much of wanted is for volumes with a size
+	asked         int64     // how much of wanted a user has had set aside; see Volumes.setAside
+	data          int64     // the bytes that a volume has
+	rushUntil     time.Time // until when the volume gets most of the room, because it has just used up its part
 }
 
-func newClaim(at string, wanted, data int64, elastic bool) *claim {
-	if elastic {
-		return &claim{at: at, wanted: wanted, data: data}
+func newClaim(image, at string, wanted, data int64, elastic bool) *claim {
+	if !elastic {
+		return &claim{at: at, wanted: wanted, sized: wanted, data: data}
 	}
-	return &claim{at: at, wanted: wanted, sized: wanted, data: data}
+	c := &claim{at: at, wanted: wanted, data: data}
+	size, _ := strconv.ParseInt(attribute(image, roomAsked), 10, 64) // most volumes don't have the attribute
+	c.askFor(size)
+	return c
 }
 
 // accounts returns the accounts by payer, and the total of their data.
@@ -80,7 +85,7 @@ func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 		data += max(onDisk, inFiles)
 		a.unwritten += max(inFiles-onDisk, 0)
 		if at != "" && onDisk < file.Size { // a reserved volume already has all its space
-			a.mounts = append(a.mounts, newClaim(at, max(file.Size-inFiles, 0), inFiles, v.config.isElastic(file.Size, disk)))
+			a.mounts = append(a.mounts, newClaim(image, at, max(file.Size-inFiles, 0), inFiles, v.config.isElastic(file.Size, disk)))
 		}
 	}
 	return all, data, err
@@ -174,19 +179,8 @@ func (v *Volumes) ration() error {
 	if err := cmp.Or(err, spaceErr); err != nil {
 		return err
 	}
-	room := free - leftFree(disk)
-	var payers []*claim
-	claims := map[*account]*claim{}
-	for _, a := range all {
-		var wanted, sized int64
-		for _, m := range a.mounts {
-			wanted, sized = wanted+m.wanted, sized+m.sized
-		}
-		claims[a] = &claim{sized: sized, wanted: max(min(wanted, v.config.shareOf(disk, data-a.data)-a.taken, room-a.unwritten), 0)}
-		payers = append(payers, claims[a])
-	}
-	divide(room, payers)
-	for a, c := range claims {
+	v.noteRushes(all, time.Now())
+	for a, c := range v.config.allot(all, data, disk, free) {
 		divide(c.given, a.mounts)
 		for _, m := range a.mounts {
 			err = errors.Join(err, m.withhold())
@@ -195,15 +189,56 @@ func (v *Volumes) ration() error {
 	return err
 }
 
-// divide splits room among the claims. Volumes with a size come first, for up to three quarters of the room, so that df shows
-// what they have asked for. The rest goes half evenly and half by the claims' data, so that a large volume doesn't look full only
-// because its team has many small ones.
+// noteRushes finds the volumes that have used up most of their part since the last time. The caller holds v.rationing.
+func (v *Volumes) noteRushes(all map[string]*account, now time.Time) {
+	const rushTime = time.Minute // long enough for a retry, which may first delete what it has written
+	latest := map[string]*claim{}
+	for _, a := range all {
+		for _, m := range a.mounts {
+			if last := v.rationed[m.at]; last != nil && m.data-last.data > last.given/2 {
+				m.rushUntil = now.Add(rushTime)
+			} else if last != nil && now.Before(last.rushUntil) {
+				m.rushUntil = last.rushUntil
+			}
+			latest[m.at] = m
+		}
+	}
+	v.rationed = latest
+}
+
+// allot divides the free disk space among the payers. What one of them has set aside counts like a size, so it can't starve the others.
+func (c Config) allot(all map[string]*account, data, disk, free int64) map[*account]*claim {
+	room := free - leftFree(disk)
+	var payers []*claim
+	claims := map[*account]*claim{}
+	for _, a := range all {
+		var wanted, sized int64
+		for _, m := range a.mounts {
+			wanted, sized = wanted+m.wanted, sized+m.sized+m.asked
+		}
+		claims[a] = &claim{sized: sized, wanted: max(min(wanted, c.shareOf(disk, data-a.data)-a.taken, room-a.unwritten), 0)}
+		payers = append(payers, claims[a])
+	}
+	divide(room, payers)
+	return claims
+}
+
+// divide splits room among the claims. What users have set aside comes first. Volumes with a size follow, for up to three quarters
+// of the room, so that df shows what they have asked for, and then those in a rush, likewise. The rest goes half evenly and half by
+// the claims' data, so that a large volume doesn't look full only because its team has many small ones.
 func divide(room int64, claims []*claim) {
 	var data int64
 	for _, c := range claims {
 		data, c.given = data+c.data, 0
 	}
+	room -= distribute(room, claims, func(c *claim) (wanted, weight int64) { return c.asked, 1 })
 	room -= distribute(room/4*3, claims, func(c *claim) (wanted, weight int64) { return min(c.sized, c.wanted), 1 })
+	room -= distribute(room/4*3, claims, func(c *claim) (wanted, weight int64) {
+		if c.rushUntil.IsZero() {
+			return 0, 1
+		}
+		return c.wanted - c.given, 1
+	})
 	distribute(room, claims, func(c *claim) (wanted, weight int64) { return c.wanted - c.given, c.data + data/int64(len(claims)) + 1 })
 }
 

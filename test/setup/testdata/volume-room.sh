@@ -12,5 +12,6 @@ echo grown
 
 batch web free "$(with web_free '' 'head -c 100M /dev/zero >data/file && sync data/file')"
 echo grew by itself
-refused 'share of the disk on .* is left' volume grow web_free 350MiB
+volume grow web_free 120MiB
+refused 'can take at most .* share of the disk' volume grow web_free 350MiB
 refused 'share of the disk on .* is left' volume grow web_db 340MiB
