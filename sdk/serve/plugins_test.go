@@ -52,7 +52,7 @@ type cyclerConfig struct {
 
 type cycler struct{ config cyclerConfig }
 
-func newCycler(_ context.Context, h sdk.Host, c cyclerConfig) (*cycler, error) {
+func newCycler(ctx context.Context, h sdk.Host, c cyclerConfig) (*cycler, error) {
 	h.Logger.Info("made", "instance", h.Instance, "data_dir", h.DataDir, "every", fmt.Sprint(c.Rules))
 	var errs []error
 	for i, r := range c.Rules {
@@ -70,7 +70,7 @@ func newCycler(_ context.Context, h sdk.Host, c cyclerConfig) (*cycler, error) {
 	}
 	if c.Mode == "none" {
 		h.Warn(errors.New("nothing is offered"))
-		time.AfterFunc(10*time.Millisecond, func() { h.Warn(errors.New("still nothing"), "mode") })
+		context.AfterFunc(ctx, func() { h.Warn(errors.New("still nothing"), "mode") }) // once Configure has answered
 	}
 	return &cycler{c}, errors.Join(errs...)
 }
