@@ -172,7 +172,8 @@ var actions = []ActionInfo{
 	{GrowLocalVolume, LocalVolumeKind, "make a local volume larger: /volumes/grow"},
 	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
 	{ReadLocalVolume, LocalVolumeKind, "read a local volume's data: /volumes/export, /volumes/digest, and the original of /volumes/snapshot"},
-	{WriteLocalVolume, LocalVolumeKind, "make or rename a local volume: /volumes/import, /volumes/repack, the copy of /volumes/snapshot, and both names of /volumes/rename"},
+	{WriteLocalVolume, LocalVolumeKind, "make or rename a local volume: /volumes/import, /volumes/repack, " +
+		"the copy of /volumes/snapshot, and both names of /volumes/rename and /volumes/capture"},
 	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
 	{IssueIdentity, IdentityKind, "give a task a token for an audience; the subject is its framework's principal"},
 	{ExposePort, TaskKind, "open a task's ports to other principals; asked after run_task, if the task has the network label mezzo.expose"},

@@ -101,7 +101,8 @@ func normalizeACLs(h *tar.Header) error {
 	if _, err := binary.Decode(acl[min(versionSize, len(acl)):], binary.LittleEndian, entries); err != nil || len(entries) == 0 {
 		return err
 	}
-	shifts := map[uint16]int{aclTags["user"]: 6, aclTags["group"]: 3, aclTags["mask"]: 3, aclTags["other"]: 0} // the mask comes after the group
+	// The mask comes after the group, so its rights win.
+	shifts := map[uint16]int{aclTags["user"]: 6, aclTags["group"]: 3, aclTags["mask"]: 3, aclTags["other"]: 0}
 	for _, e := range entries {
 		if shift, inMode := shifts[e.Tag]; inMode {
 			h.Mode = h.Mode&^(7<<shift) | int64(e.Rights&7)<<shift

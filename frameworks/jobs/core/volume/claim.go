@@ -164,7 +164,8 @@ func (cl *Claim) placeOf(index int, m fleet.Machine) place {
 // Blocks reports whether an index must wait before it can use the volume on a machine.
 func (cl *Claim) Blocks(index int, m fleet.Machine) bool {
 	at := cl.placeOf(index, m)
-	return cl.Blocker(m) != nil || cl.busy[index] != nil || cmp.Or(cl.holder(m), cl.hindrances[at], cl.unchecked[at], cl.survey, cl.split) != ""
+	why := cmp.Or(cl.holder(m), cl.hindrances[at], cl.unchecked[at], cl.survey, cl.split)
+	return cl.Blocker(m) != nil || cl.busy[index] != nil || why != ""
 }
 
 // Explain says why Blocks is true.
