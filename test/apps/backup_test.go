@@ -5,6 +5,7 @@ package apps
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -75,8 +76,13 @@ func resticLayer(t testing.TB, program []byte) v1.Layer {
 // runBackups runs a script of testdata/backups on a cluster of one machine.
 func runBackups(t *testing.T, shared, script string) {
 	t.Helper()
+	runBackupsOn(t, 1, shared, script)
+}
+
+func runBackupsOn(t *testing.T, machines int, shared, script string) {
+	t.Helper()
 	read := func(name string) string { return string(content(t, filepath.Join("testdata", "backups", name))) }
-	lan.RunMachines(t, shared, "cluster 1; teams shop other"+volumesPrelude+read("prelude.sh")+read(script))
+	lan.RunMachines(t, shared, fmt.Sprintf("cluster %d; teams shop other", machines)+volumesPrelude+read("prelude.sh")+read(script))
 }
 
 // A restore brings back all that a volume had, also from a folder, with small holes, when full, and into another volume.
@@ -89,6 +95,11 @@ func TestRestoresAreExact(t *testing.T) { //nolint:paralleltest // it starts man
 // A backup that fails is never restored or kept. Only the locks of dead backups are removed.
 func TestFailedBackupsStayUnused(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	runBackups(t, withRestic(t), "failed.sh")
+}
+
+// A dead backup's lock holds up no machine, but that of a backup which may still run stays.
+func TestLocksOfOtherMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runBackupsOn(t, 2, withRestic(t), "locks.sh")
 }
 
 // restic gets the files that it needs for a private CA, for SFTP and for Google Cloud.

@@ -169,6 +169,48 @@ func TestImports(t *testing.T) {
 	w.wantVolumes(map[string][]string{"a1/data.retired": {"first", "v1"}, "a1/data": {"second", "v1"}})
 }
 
+func TestRecordOfAFailedImportCanBeDeleted(t *testing.T) {
+	w := guarded(t)
+	run := w.begin(job.VolumeRequest{Kind: job.ImportVolume, Volume: "data", To: "a1"})
+	if _, err := w.Transfers.Delete(job.VolumeRequest{Volume: "data"}); !errors.Is(err, job.ErrConflict) {
+		t.Fatalf("during the import: got %v, want a conflict", err)
+	}
+	w.Transfers.Finish(run.ID, transfer.Result{Err: errors.New("disk full")})
+	w.create("a1", "data", "foreign")
+	_, err := w.Transfers.Delete(job.VolumeRequest{Volume: "data"})
+	w.must(err)
+	w.pass(10)
+	if left := w.Transfers.List(); len(left) > 0 {
+		t.Errorf("got %+v, want no volumes", left)
+	}
+	w.wantVolumes(map[string][]string{"a1/data": {"foreign"}})
+}
+
+func TestMachineOfALostBackupIsSuspectUntilItAnswers(t *testing.T) {
+	w := guarded(t)
+	w.setRepository()
+	w.db(1, "v1", `volume "data" { name = "data"; backup { secret = "backups"; live = true } }`, "")
+	wantSuspect := func() {
+		t.Helper()
+		if got := w.Transfers.Suspects(); len(got) != 1 || got[0].At.Host != "a0" || got[0].Agent != "" {
+			t.Fatalf("got %+v, want a0 without an agent", got)
+		}
+	}
+	run := w.begin(job.VolumeRequest{Kind: job.BackUpVolume, Volume: "data"})
+	rejoin := w.lose("a0")
+	w.restart()
+	w.pass(5)
+	w.contains(w.Transfers.Check(run.ID), "canceled")
+	wantSuspect()
+	w.complete(w.begin(job.VolumeRequest{Kind: job.RestoreVolume, Volume: "data", To: "a2"}), "backup")
+	wantSuspect()
+	rejoin()
+	w.pass(10)
+	if got := w.Transfers.Suspects(); len(got) > 0 {
+		t.Errorf("got %+v, want none", got)
+	}
+}
+
 func TestScheduledBackups(t *testing.T) {
 	w := guarded(t)
 	_, err := w.Submit(w.parse(service("db", 1, "v1", backedVolume, "")))

@@ -15,6 +15,9 @@ var outOfMemory = regexp.MustCompile(`(?s)Memory limit exceeded: Requested: (\S+
 // RaiseMem is the suffix of the message for a task that has reached its memory limit.
 const RaiseMem = "raise the task's mem"
 
+// RaiseDisk is the advice in the message for a task that has used too much disk. The disk isolator gives it, too.
+const RaiseDisk = "raise the task's disk"
+
 // overDisk matches Mesos's message for a task that has written more than its disk resource.
 var overDisk = regexp.MustCompile(`Disk usage \(\w+\) exceeds quota \(\w+\)$`)
 
@@ -25,7 +28,7 @@ func OneLine(message string) string {
 	if at := outOfMemory.FindStringSubmatchIndex(head); at != nil {
 		message = head[:at[0]] + describeOutOfMemory(head[at[2]:at[3]])
 	} else if overDisk.MatchString(head) {
-		message = head + "; raise the task's disk"
+		message = head + "; " + RaiseDisk
 	} else if len(message) > 2*looked {
 		message = head + gap + message[len(message)-looked:]
 	}

@@ -49,7 +49,7 @@ type Operation struct {
 	Phase Phase `json:"phase"`
 	// Step is set while the operation runs. It's "queued", "freezing", "copying", "growing", "stopping", "moving" or "switching".
 	Step OperationStep `json:"step,omitempty"`
-	// Message says why the operation failed, or has remarks about its result.
+	// Message says why the operation failed, or has remarks about its result. While a backup waits for a lock, it says whose.
 	Message string `json:"message,omitempty"`
 	// Volumes lists the affected volumes. A move also includes the other volumes of the same instances.
 	Volumes []string `json:"volumes"`

@@ -29,6 +29,13 @@ remove_dead_locks() {
 	esac
 }
 
+# blocking_lock prints the lock that the file "errors" names, as one line of JSON.
+blocking_lock() {
+	short=$(sed -nE 's/.*storage ID ([0-9a-f]+).*/\1/p' errors)
+	lock=$(restic list locks --no-lock --quiet | grep "^$short") || return
+	restic cat lock --no-lock --quiet "$lock" | while read -r line; do printf %s "$line"; done
+}
+
 # in_turn COMMAND... repeats a command while the repository is locked, for up to two hours. Its errors go to the file "errors".
 in_turn() {
 	deadline=$(($(date +%s) + 7200)) pause=0
@@ -36,7 +43,7 @@ in_turn() {
 		"$@" 2>errors && return
 		status=$?
 		grep -q 'repository is already locked' errors && [ "$(date +%s)" -lt $deadline ] || return $status
-		echo "waiting for a lock" >&3
+		[ $pause = 0 ] || echo "waiting for a lock $(blocking_lock 2>/dev/null)" >&3 # the first round may remove it
 		sleep $pause
 		remove_dead_locks
 		[ $pause -ge 30 ] || pause=$((pause + 3))

@@ -7,9 +7,7 @@ package restic
 
 import (
 	"cmp"
-	"crypto/sha256"
 	_ "embed" // for the scripts
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -43,6 +41,8 @@ type Task struct {
 	Run        transfer.Run
 	Repository job.Repository
 
+	// Silent has the machines that don't answer, and on which an earlier backup may still run.
+	Silent []job.Home
 	// Taken is when a backup's data was captured.
 	Taken time.Time
 	// Digest describes the files of a backup, and HighestID is the highest of their user and group IDs. Both are optional.
@@ -62,7 +62,7 @@ func (t Task) Job() (job.Spec, error) {
 	}}
 	s.Person = series.Owner.Person // this job can read the volume, so restrict it to the same person as the job that owns the volume
 	s.Task.Env = map[string]string{
-		"MEZZO_SERIES": t.Team + "/" + series.Name, "MEZZO_VOLUME": series.Volume,
+		"MEZZO_SERIES": t.series(), "MEZZO_VOLUME": series.Volume,
 		"TZ": "UTC", "LC_ALL": "C", "GOMAXPROCS": strconv.Itoa(max(2, int(s.Task.Mem/memPerThread))),
 	}
 	if t.Run.Kind == job.BackUpVolume {
@@ -90,12 +90,8 @@ func (t Task) addBackup(task *job.Task) {
 	}
 }
 
-// hostname returns a name that only tasks have which never run at the same time. restic takes a lock with its own host name for
-// a dead one, so the next backup on the machine removes the lock of one that was killed, and never that of one that runs.
-func (t Task) hostname() string {
-	hash := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", t.Team, t.Run.Series.Secret, t.Run.Copies[0].At.Agent))
-	return fmt.Sprintf("mezzo-backup-%x", hash[:12])
-}
+// series returns the host name that restic records in the volume's backups.
+func (t Task) series() string { return t.Team + "/" + t.Run.Series.Name }
 
 func (t Task) addRestore(task *job.Task) {
 	task.Command = repositoryScript + restoreScript

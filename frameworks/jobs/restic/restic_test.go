@@ -1,6 +1,7 @@
 package restic
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
@@ -86,10 +87,72 @@ func TestThreadsFollowTheMemory(t *testing.T) {
 func TestOnlyBackupsThatTakeTurnsShareAHostname(t *testing.T) {
 	t.Parallel()
 	hostname := func(team, agent string) string { return jobFor(t, job.BackUpVolume, team, agent, "cluster").Hostname }
-	if own := hostname("web", "a"); own != hostname("web", "a") || own == hostname("ml", "a") || own == hostname("web", "b") {
+	if own := hostname("web", "a"); own != hostname("web", "a") || own == hostname("ml", "a") || own != hostname("web", "b") {
 		t.Errorf("got %q, %q for another team, and %q on another agent", own, hostname("ml", "a"), hostname("web", "b"))
 	}
 	if task := jobFor(t, job.BackUpVolume, "web", "a"); task.Env["MEZZO_OWN_HOSTNAME"] != "" {
 		t.Error("a task on the machine's network takes its host name for its own")
+	}
+}
+
+func TestBackupsOnSilentMachinesKeepTheirHostname(t *testing.T) {
+	t.Parallel()
+	hostname := func(silent ...job.Home) string {
+		return Task{Team: "web", Run: transfer.Run{Series: &transfer.Series{}}, Silent: silent}.hostname()
+	}
+	a, b := job.Home{Agent: "a", Host: "m1"}, job.Home{Agent: "b", Host: "m2"}
+	if hostname() == hostname(a) || hostname(a) == hostname(a, b) {
+		t.Error("a backup has the host name of one that may still run")
+	}
+}
+
+func TestDescribeWait(t *testing.T) {
+	t.Parallel()
+	const expiry = "; it expires at 2030-01-02 02:30 UTC unless it's renewed"
+	lockOf := func(host string) string {
+		return `{"time": "2030-01-02T03:00:00.5+01:00","pid": 7,"hostname": "` + host + `"}`
+	}
+	for lock, want := range map[string]string{
+		"":                       "waiting for a lock in the repository",
+		lockOf("laptop"):         "waiting for the lock of restic's process 7 on laptop" + expiry,
+		lockOf("mezzo-backup-1"): "waiting for the lock of another backup (mezzo-backup-1), perhaps on m3, which can't be reached" + expiry,
+	} {
+		stdout := "waiting for a lock " + lock + "\n"
+		if got := (Task{Silent: []job.Home{{Host: "m3"}}}).DescribeWait(*ReadOutput(stdout).Awaited); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if ReadOutput(stdout+`{"message_type":"status"}`).Awaited != nil {
+			t.Error("a backup that has gone on still waits")
+		}
+	}
+}
+
+func TestDescribeRestored(t *testing.T) {
+	t.Parallel()
+	task := Task{Team: "web", Run: transfer.Run{Series: &transfer.Series{Name: "f/0", Volume: "web_f"}}}
+	for fields, want := range map[string]string{
+		`"hostname":"web/f/0","tags":["mezzo-used=8","web_f"]`:   "",
+		`"hostname":"web/db/0","tags":["mezzo-used=8","web_db"]`: ", which is a backup of the volume web_db of web/db/0",
+		`"hostname":"web/f/0","tags":["web_log"]`:                ", which is a backup of the volume web_log of web/f/0",
+		`"hostname":"laptop"`:                                    ", which is a backup of laptop",
+	} {
+		got := task.DescribeRestored(ReadOutput(`[{"id":"a","time":"2030-01-02T03:00:00Z",` + fields + `}]`))
+		if want = "it has the backup a from 2030-01-02 03:00:00 UTC" + want; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAdviceNamesNoSettingOfTheTask(t *testing.T) {
+	t.Parallel()
+	for message, want := range map[string]string{
+		"it has 25 MB, and its disk allows 0 MB; raise the task's disk, or write less": "0 MB; restic's cache",
+		job.OneLine("Disk usage (12MB) exceeds quota (10MB)"):                          "(10MB); restic's cache",
+		"killed at the limit of 512MB; " + job.RaiseMem:                                "raise mem in the backup block",
+		"exited with status 1": "wrong password",
+	} {
+		if got := Explain(message, "Fatal: wrong password"); !strings.Contains(got, want) || strings.Contains(got, "the task's") {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
 	}
 }

@@ -34,6 +34,12 @@ func (o *operation) backUp(ctx context.Context) error {
 		return err
 	}
 	defer done()
+	if err := o.awaitCanceled(ctx); err != nil {
+		return err
+	}
+	if task.Silent, err = o.silentMachines(ctx); err != nil {
+		return err
+	}
 	o.result.Taken = time.Now().UTC()
 	task.Taken = o.result.Taken
 	name, id, err := o.snapshot(ctx)
@@ -92,13 +98,10 @@ func (o *operation) runRestic(ctx context.Context, task restic.Task, id string) 
 	if err != nil {
 		return restic.Output{}, err
 	}
-	if err := o.awaitNamesakes(ctx, spec.Task.Hostname); err != nil {
-		return restic.Output{}, err
-	}
 	if err := o.tell(ctx, func(ts *transfer.Transfers) error { return ts.Launch(o.ID, spec, id) }); err != nil {
 		return restic.Output{}, err
 	}
-	ended, err := o.awaitRun(ctx)
+	ended, err := o.awaitRun(ctx, task)
 	if err != nil {
 		return restic.Output{}, err
 	}
@@ -107,34 +110,57 @@ func (o *operation) runRestic(ctx context.Context, task restic.Task, id string) 
 	if ended.Phase == job.Succeeded {
 		return out, nil
 	}
-	why := ended.Message
-	if !ended.Started.IsZero() && !strings.Contains(why, job.RaiseMem) {
-		why = cmp.Or(restic.ReadFailure(agent.tail(ctx, framework, ended.ID, "stderr")), why)
+	var stderr string
+	if !ended.Started.IsZero() {
+		stderr = agent.tail(ctx, framework, ended.ID, "stderr")
 	}
-	why = strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1)
-	return restic.Output{Lengths: out.Lengths}, errors.New("restic: " + why)
+	return restic.Output{Lengths: out.Lengths}, errors.New("restic: " + restic.Explain(ended.Message, stderr))
 }
 
-// awaitNamesakes waits until the tasks of canceled backups with the given host name have ended. A new one would remove their locks.
-func (o *operation) awaitNamesakes(ctx context.Context, hostname string) error {
-	for hostname != "" {
+// silentMachines returns the machines that don't answer, and on which one of the team's backups may still run.
+func (o *operation) silentMachines(ctx context.Context) (silent []job.Home, _ error) {
+	var suspects []transfer.Suspect
+	err := o.tell(ctx, func(ts *transfer.Transfers) error {
+		suspects = ts.Suspects()
+		return nil
+	})
+	answers := func(agent string) bool { // a task can be given up before the list of agents shows that its agent is gone
+		_, err := o.agent(agent).list(ctx)
+		return err == nil
+	}
+	for _, s := range suspects {
+		if s.Agent != o.Copies[0].At.Agent && (s.Agent == "" || !answers(s.Agent)) {
+			silent = append(silent, s.At)
+		}
+	}
+	return silent, err
+}
+
+// awaitCanceled waits until the tasks of canceled backups with the same secret have ended, or are given up.
+// A new one would remove their locks.
+func (o *operation) awaitCanceled(ctx context.Context) error {
+	same := func(s job.Secret) bool { return s.Repository && s.Name == o.Series.Secret }
+	for {
 		state := o.session.team.State()
 		runs := func(j *job.Job) bool {
-			return j.Spec().RunsRestic() && j.Spec().Task.Hostname == hostname && len(state.Instances(j.Name)) > 0
+			task := &j.Spec().Task
+			return task.Hostname != "" && slices.ContainsFunc(task.Secrets, same) && len(state.Instances(j.Name)) > 0
 		}
 		if !slices.ContainsFunc(state.Jobs(), runs) {
-			break
+			return nil
+		}
+		if err := o.enter(ctx, job.StepQueued); err != nil {
+			return err
 		}
 		if err := backoff.Sleep(ctx, operationPoll); err != nil {
 			return err
 		}
 	}
-	return nil
 }
 
 // awaitRun waits for the restic job's first instance to end, and returns that instance. Retries are ignored, because a
 // retry would find the files that the first instance left behind.
-func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
+func (o *operation) awaitRun(ctx context.Context, task restic.Task) (*job.Instance, error) {
 	var looked time.Time
 	for began := time.Now(); ; {
 		state := o.session.team.State()
@@ -147,7 +173,7 @@ func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 		case len(instances) == 0 && time.Since(began) > launchPatience:
 			return nil, fmt.Errorf("restic couldn't start for %v: %s", launchPatience, j.Waiting)
 		case len(instances) > 0 && time.Since(looked) >= progressPause:
-			o.measure(ctx, state.Framework, instances[0])
+			o.measure(ctx, task, state.Framework, instances[0])
 			looked = time.Now()
 		}
 		if err := backoff.Sleep(ctx, operationPoll); err != nil {
@@ -157,20 +183,23 @@ func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 }
 
 // measure records restic's progress. For a restore it uses the new volume's size, because older restic versions report no progress.
-func (o *operation) measure(ctx context.Context, framework string, i *job.Instance) {
+func (o *operation) measure(ctx context.Context, task restic.Task, framework string, i *job.Instance) {
 	agent := o.agent(i.Agent)
 	if o.Kind == job.RestoreVolume {
 		volumes, _ := agent.list(ctx) // an error only affects the progress bar
 		o.done.Store(volumes[o.Copies[0].Scratch].Used)
 		return
 	}
-	out, step := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout")), job.StepCopying
+	out := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout"))
 	if out.Progress.Total > 0 {
 		o.done.Store(out.Progress.Done)
 		o.total.Store(out.Progress.Total)
 	}
-	if out.Waiting {
-		step = job.StepQueued
-	}
-	_ = o.enter(ctx, step) // this fails only if the operation has ended, which cancels ctx
+	// This fails only if the operation has ended, which cancels ctx.
+	_ = o.tell(ctx, func(ts *transfer.Transfers) error {
+		if out.Awaited != nil {
+			return ts.Wait(o.ID, task.DescribeWait(*out.Awaited))
+		}
+		return ts.Enter(o.ID, job.StepCopying)
+	})
 }

@@ -40,9 +40,8 @@ func (o *operation) restore(ctx context.Context) error {
 	if len(made.Snapshots) != 1 { // without the output, nothing says what the copy must be compared with
 		return fmt.Errorf("restic's output on %s can't be read", c.At.Host)
 	}
-	backup := made.Snapshots[0]
-	o.result.Taken = backup.Time
-	o.addNote(fmt.Sprintf("it has the backup %s from %s", backup.ID, backup.Time.Format("2006-01-02 15:04:05 MST")))
+	o.result.Taken = made.Snapshots[0].Time
+	o.addNote(task.DescribeRestored(made.Output))
 	if err := o.repack(ctx, &made, c.Size); err != nil {
 		return err
 	}

@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -149,7 +149,7 @@ func (a *app) awaitNextStep(ctx context.Context, volume string, o job.Operation)
 		if v == nil {
 			continue
 		}
-		if v.Operation.Step != o.Step || !v.Operation.Phase.Active() {
+		if v.Operation.Step != o.Step || v.Operation.Message != o.Message || !v.Operation.Phase.Active() {
 			return *v.Operation, nil
 		}
 		seen = time.Now()
@@ -178,14 +178,16 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 		warn("warning: list the volumes: %v", err)
 		return
 	}
+	for _, v := range replacedBy(o, all) {
+		if v.State == job.VolumeRetiring {
+			a.tell("The replaced copy stays on %s. Once that machine has set it aside, `mezzo job volume list` shows it as retired.", v.Host)
+		} else {
+			a.tell("The replaced copy stays on %s. When you no longer need it: mezzo job volume delete %s --yes", v.Host, v.Name)
+		}
+	}
 	var jobs []string
 	for _, v := range all {
-		switch {
-		case v.State == job.VolumeRetiring && o.Kind.Replaces() && wasReplacedBy(v, o):
-			a.tell("The replaced copy stays on %s. Once that machine has set it aside, `mezzo job volume list` shows it as retired.", v.Host)
-		case v.State == job.VolumeRetired && wasReplacedBy(v, o):
-			a.tell("The replaced copy stays on %s. When you no longer need it: mezzo job volume delete %s --yes", v.Host, v.Name)
-		case slices.Contains(o.Volumes, v.Name):
+		if slices.Contains(o.Volumes, v.Name) {
 			jobs = append(jobs, v.Jobs...)
 		}
 	}
@@ -198,11 +200,28 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	}
 }
 
-// wasReplacedBy reports whether v, an old copy of a volume, was replaced by the given operation rather than by an earlier one.
-func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
-	return slices.ContainsFunc(o.Volumes, func(name string) bool {
-		return v.Name == name || strings.HasPrefix(v.Name, name+".retired-") && v.Name >= job.RetiredName(name, o.Started)
-	})
+// replacedBy returns the old copies that an operation has left. Their names have only whole seconds, and an earlier operation's
+// copy can get its name after this operation has started, so only the latest copy of each volume counts.
+func replacedBy(o job.Operation, all []job.VolumeStatus) (copies []job.VolumeStatus) {
+	if !o.Kind.Replaces() {
+		return nil
+	}
+	for _, name := range o.Volumes {
+		var latest job.VolumeStatus
+		for _, v := range all {
+			if v.State == job.VolumeRetiring && v.Name == name {
+				latest = v
+				break
+			}
+			if v.State == job.VolumeRetired && job.RetiredFrom(v.Name) == name && v.Name >= max(latest.Name, job.RetiredName(name, o.Started)) {
+				latest = v
+			}
+		}
+		if latest.Name != "" {
+			copies = append(copies, latest)
+		}
+	}
+	return copies
 }
 
 // awaitService waits until all instances of a service are ready. It doesn't wait for other types of jobs.
@@ -256,7 +275,7 @@ func describeStep(o job.Operation) string {
 	}
 	switch o.Step {
 	case job.StepQueued:
-		return "waiting for another backup to the same repository"
+		return cmp.Or(o.Message, "waiting for another backup to the same repository")
 	case job.StepFreezing:
 		return "pausing its writers for a copy of one moment"
 	case job.StepCopying:

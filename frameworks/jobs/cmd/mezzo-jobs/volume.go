@@ -157,6 +157,9 @@ func (a *app) newVolumeDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if v.State == job.VolumeNew {
+				return a.show(v, func() { say("%s: removed from the list; it had no files", v.Name) })
+			}
 			return a.show(v, func() { say("%s: its files are deleted as soon as %s answers", v.Name, v.Host) })
 		})
 	c.Flags().BoolVar(&confirmed, "yes", false, "confirm that the files are deleted for good")

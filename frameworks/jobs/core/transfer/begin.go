@@ -50,6 +50,11 @@ func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	return r.InService() || r.State == job.VolumeRetired
 }
 
+// neverMade reports whether a record only says that the operation which should create the volume has failed.
+func (ts *Transfers) neverMade(r *job.LocalVolume) bool {
+	return r.State == job.VolumeNew && r.Operation != nil && !ts.exists(r)
+}
+
 // Concerned returns the names of the jobs whose data a request reads or changes. That includes purged jobs.
 func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ error) {
 	r, err := ts.Find(request)
@@ -227,11 +232,15 @@ func blockOf(j *job.Job, name string) job.Volume {
 	return job.Volume{}
 }
 
-// Delete schedules the deletion of a volume that no job uses.
+// Delete schedules the deletion of a volume that no job uses. The record of a volume that was never made goes at once.
 func (ts *Transfers) Delete(request job.VolumeRequest) (job.VolumeStatus, error) {
-	r, err := ts.find(request, func(r *job.LocalVolume) bool { return ts.exists(r) || r.State == job.VolumeRetiring })
+	r, err := ts.find(request, func(r *job.LocalVolume) bool { return ts.exists(r) || ts.neverMade(r) || r.State == job.VolumeRetiring })
 	if err != nil {
 		return job.VolumeStatus{}, err
+	}
+	if ts.neverMade(r) && !r.Busy() { // whatever the machine has under that name isn't this record's
+		ts.records.Drop(r)
+		return ts.describe(r), nil
 	}
 	if jobs := ts.jobsOf(r); len(jobs) > 0 {
 		return job.VolumeStatus{}, fmt.Errorf("%w: the job %s uses the volume %s; first remove the volume from it, or purge the job", job.ErrConflict, jobs[0], r.Name)
@@ -281,7 +290,7 @@ func (ts *Transfers) describe(r *job.LocalVolume) job.VolumeStatus {
 		s.Problem = "its machine can't be reached"
 	case r.Unexpected:
 		s.Problem = r.Doubt()
-	case !ts.exists(r) && r.State == job.VolumeNew && r.Operation != nil:
+	case ts.neverMade(r):
 		s.Problem = fmt.Sprintf("it doesn't exist, because its %s failed", r.Operation.Kind)
 	case !r.Busy():
 		s.Problem = cmp.Or(ts.records.Hindrance(r), r.BackupProblem(ts.Now), r.RoomProblem())

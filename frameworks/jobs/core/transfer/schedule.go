@@ -62,7 +62,7 @@ func (ts *Transfers) reviewSchedules() {
 	for _, r := range ts.records.All() {
 		ts.Look(1)
 		switch {
-		case r.State == job.VolumeNew && r.Operation != nil && !r.Busy() && ts.Now.Sub(r.Operation.Ended) > failureLife && !ts.exists(r):
+		case ts.neverMade(r) && !r.Busy() && ts.Now.Sub(r.Operation.Ended) > failureLife:
 			ts.records.Drop(r)
 		case r.State != job.VolumePresent:
 		case !ts.isCurrent(r):
@@ -127,6 +127,31 @@ func (ts *Transfers) backsUpTo(secret string) bool {
 		}
 	}
 	return false
+}
+
+// Suspect is a machine on which the task of a backup may have outlived its operation.
+type Suspect struct {
+	At job.Home
+	// Agent is the ID of the machine's agent. It's empty if the agent is unreachable.
+	Agent string
+}
+
+// Suspects returns the machines that may run a backup's task which the scheduler has given up, in a stable order. Such a task
+// leaves a failed operation behind, or a copy that has yet to be retired or deleted, until its machine answers again.
+func (ts *Transfers) Suspects() (suspects []Suspect) {
+	for _, r := range ts.records.All() {
+		unsettled := r.State != job.VolumeNew && r.Operation != nil && r.Operation.Phase != job.Succeeded
+		if !unsettled && r.State != job.VolumeRetiring && r.State != job.VolumeDeleting {
+			continue
+		}
+		s := Suspect{At: r.At}
+		if a := ts.records.Reachable(r.At); a != nil {
+			s.Agent = a.ID
+		}
+		suspects = append(suspects, s)
+	}
+	slices.SortFunc(suspects, func(a, b Suspect) int { return cmp.Compare(a.At.Agent, b.At.Agent) })
+	return slices.Compact(suspects)
 }
 
 // noteBackup stores the result of an operation that has made or restored a backup.

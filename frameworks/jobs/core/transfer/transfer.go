@@ -140,12 +140,19 @@ func (ts *Transfers) Check(id string) error {
 }
 
 // Enter records that an operation has reached the given step.
-func (ts *Transfers) Enter(id string, next job.OperationStep) error {
+func (ts *Transfers) Enter(id string, next job.OperationStep) error { return ts.enter(id, next, "") }
+
+// Wait records that a backup waits for its repository, and why.
+func (ts *Transfers) Wait(id, why string) error {
+	return ts.enter(id, job.StepQueued, job.Shorten(why))
+}
+
+func (ts *Transfers) enter(id string, next job.OperationStep, message string) error {
 	run, err := ts.get(id)
-	if err != nil || run.Step == next {
+	if err != nil || run.Step == next && run.Message == message {
 		return err
 	}
-	run.Step = next
+	run.Step, run.Message = next, message
 	for _, c := range run.Copies {
 		ts.records.Edit(ts.records.Get(c.Volume.Key), func(r *job.LocalVolume) { r.Operation = new(run.Operation) })
 	}

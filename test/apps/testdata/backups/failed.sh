@@ -52,6 +52,7 @@ lock=$(ls repositories/shop/locks)
 volume backup --detach
 eventually '[ $(dev logs volume-backup/$(about .operation.id) | grep -c "waiting for a lock") -ge 2 ]'
 eventually "about '.operation.step == \"queued\"'"
+eventually "dev job volume list | grep -q 'waiting for the lock of .* on $(on 1 uname -n); it expires at'"
 [ -e repositories/shop/locks/$lock ]
 echo data >&3; exec 3>&-; wait $outsider
 eventually "about '.operation.phase == \"succeeded\"'"
