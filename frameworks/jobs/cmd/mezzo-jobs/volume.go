@@ -141,7 +141,8 @@ func newVolumeGrow(a *app) *cobra.Command {
 	c.Args = command(c.Use, "", "", nil).Args
 	c.PreRun = func(_ *cobra.Command, args []string) { r.Size = args[1] }
 	c.Long = c.Short + `. If its machine can't grow a volume that is in use,
-the volume's jobs restart. A volume without a size grows by itself.`
+the volume's jobs restart. A volume without a size grows by itself; for such a volume,
+this sets that much room aside, ahead of the team's other volumes.`
 	return c
 }
 
