@@ -211,6 +211,18 @@ func TestMachineOfALostBackupIsSuspectUntilItAnswers(t *testing.T) {
 	}
 }
 
+// The old data or the old machine may be why the job has kept failing.
+func TestNewCopyEndsThePauseAfterFailures(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "false", localVolume, `restart { delay = "5m" }`)
+	w.contains(w.state.Job("db").Waiting, "pausing after repeated failures")
+	before := w.launches
+	w.complete(w.begin(job.VolumeRequest{Kind: job.ImportVolume, Volume: "data"}), "good")
+	if w.launches == before {
+		t.Errorf("no instance has started with the new copy: %s", w.state.Job("db").Waiting)
+	}
+}
+
 func TestScheduledBackups(t *testing.T) {
 	w := guarded(t)
 	_, err := w.Submit(w.parse(service("db", 1, "v1", backedVolume, "")))

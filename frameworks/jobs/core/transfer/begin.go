@@ -82,7 +82,8 @@ func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 		}
 	}
 	r, err := ts.Find(request)
-	if errors.Is(err, job.ErrNotFound) && (request.On == "" || request.From != "") && request.Kind.Replaces() && request.Kind != job.MoveVolume {
+	creates := (request.On == "" || request.From != "") && request.Kind.Replaces() && request.Kind != job.MoveVolume
+	if errors.Is(err, job.ErrNotFound) && creates {
 		r, err = ts.unmade(request, err)
 	}
 	if err != nil {

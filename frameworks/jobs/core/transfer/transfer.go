@@ -240,8 +240,19 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 				ts.records.Edit(other, func(r *job.LocalVolume) { r.Unexpected = false })
 			}
 		}
+		ts.resetDelays(old)
 	}
 	return ts.Enter(id, job.StepSwitching)
+}
+
+// resetDelays ends the pause after failures for a volume's services, because the old data or its machine may have been the cause.
+func (ts *Transfers) resetDelays(r *job.LocalVolume) {
+	for _, name := range ts.jobsOf(r) {
+		if e := ts.cache.Jobs[name]; e.Spec().Type != job.Batch {
+			e.ForgetFailures()
+			ts.cache.Touch(e)
+		}
+	}
 }
 
 // checkVacant returns an error if another volume with the same name has come into use on the target machine during the operation.
