@@ -134,7 +134,7 @@ func (p copyPlugin) checkImport(archive []byte) {
 func (p copyPlugin) digest(name string) (string, error) {
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	stream, err := p.copier.DigestVolume(ctx, &volumev1.DigestVolumeRequest{Instance: p.instance, Volume: name})
+	stream, err := volumev1.NewDigestServiceClient(p.conn).DigestVolume(ctx, &volumev1.DigestVolumeRequest{Instance: p.instance, Volume: name})
 	if err != nil {
 		return "", err
 	}
@@ -166,7 +166,8 @@ func (p copyPlugin) checkRepack(name string, archive []byte) {
 	ctx, cancel := p.bench.call()
 	defer cancel()
 	var response *volumev1.RepackVolumeResponse
-	stream, err := p.copier.RepackVolume(ctx, &volumev1.RepackVolumeRequest{Target: &volumev1.Target{Instance: p.instance, Volume: name}})
+	request := &volumev1.RepackVolumeRequest{Target: &volumev1.Target{Instance: p.instance, Volume: name}}
+	stream, err := volumev1.NewRepackServiceClient(p.conn).RepackVolume(ctx, request)
 	if err == nil {
 		response, err = stream.Recv()
 	}

@@ -31,6 +31,12 @@ func Volume[C any, T volume.Driver](name, version string, construct Constructor[
 	if copies {
 		d.services = append(d.services, volumev1.CopyService_ServiceDesc.ServiceName)
 	}
+	if copies && reflect.TypeFor[T]().Implements(reflect.TypeFor[volume.Digester]()) {
+		d.services = append(d.services, volumev1.DigestService_ServiceDesc.ServiceName)
+	}
+	if copies && reflect.TypeFor[T]().Implements(reflect.TypeFor[volume.Repacker]()) {
+		d.services = append(d.services, volumev1.RepackService_ServiceDesc.ServiceName)
+	}
 	d.register = func(s *grpc.Server, _ *base) {
 		volumev1.RegisterVolumeServiceServer(s, server)
 		if manages {
@@ -38,6 +44,8 @@ func Volume[C any, T volume.Driver](name, version string, construct Constructor[
 		}
 		if copies {
 			volumev1.RegisterCopyServiceServer(s, copyServer{s: server})
+			volumev1.RegisterDigestServiceServer(s, copyServer{s: server})
+			volumev1.RegisterRepackServiceServer(s, copyServer{s: server})
 		}
 	}
 	run(d)

@@ -17,6 +17,8 @@ const exportPart = 256 << 10
 // copyServer serves a driver that is a volume.Copier. Copies can take hours, so its calls bypass the per-volume queues.
 type copyServer struct {
 	volumev1.UnimplementedCopyServiceServer
+	volumev1.UnimplementedDigestServiceServer
+	volumev1.UnimplementedRepackServiceServer
 	s *volumeServer
 }
 
@@ -94,8 +96,8 @@ func (c copyServer) ImportVolume(stream volumev1.CopyService_ImportVolumeServer)
 	return stream.SendAndClose(&volumev1.ImportVolumeResponse{Imported: volumeconv.ImportedToProto(made)})
 }
 
-// DigestVolume implements volumev1.CopyServiceServer.
-func (c copyServer) DigestVolume(r *volumev1.DigestVolumeRequest, stream volumev1.CopyService_DigestVolumeServer) error {
+// DigestVolume implements volumev1.DigestServiceServer.
+func (c copyServer) DigestVolume(r *volumev1.DigestVolumeRequest, stream volumev1.DigestService_DigestVolumeServer) error {
 	digester, ok := c.s.copier.(volume.Digester)
 	if !ok {
 		return sdk.Errorf(sdk.Unimplemented, "this plugin has no digests of volumes")
@@ -110,8 +112,8 @@ func (c copyServer) DigestVolume(r *volumev1.DigestVolumeRequest, stream volumev
 	return stream.Send(&volumev1.DigestVolumeResponse{Digest: digest})
 }
 
-// RepackVolume implements volumev1.CopyServiceServer.
-func (c copyServer) RepackVolume(r *volumev1.RepackVolumeRequest, stream volumev1.CopyService_RepackVolumeServer) error {
+// RepackVolume implements volumev1.RepackServiceServer.
+func (c copyServer) RepackVolume(r *volumev1.RepackVolumeRequest, stream volumev1.RepackService_RepackVolumeServer) error {
 	repacker, ok := c.s.copier.(volume.Repacker)
 	if !ok {
 		return sdk.Errorf(sdk.Unimplemented, "this plugin can't repack volumes")

@@ -97,9 +97,8 @@ func (d *Driver) Import(ctx context.Context, t contract.Target, archive io.Reade
 func (d *Driver) Digest(ctx context.Context, r contract.DigestVolumeRequest) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client, instance := d.copier()
-	r.Instance = instance
-	stream, err := client.DigestVolume(ctx, volumeconv.DigestVolumeRequestToProto(r))
+	_, r.Instance = d.copier()
+	stream, err := volumev1.NewDigestServiceClient(d.plugin.Conn()).DigestVolume(ctx, volumeconv.DigestVolumeRequestToProto(r))
 	if err != nil {
 		return "", d.plugin.Wrap(err)
 	}
@@ -111,9 +110,8 @@ func (d *Driver) Digest(ctx context.Context, r contract.DigestVolumeRequest) (st
 func (d *Driver) Repack(ctx context.Context, r contract.RepackVolumeRequest) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	client, instance := d.copier()
-	r.Target.Instance = instance
-	stream, err := client.RepackVolume(ctx, volumeconv.RepackVolumeRequestToProto(r))
+	_, r.Target.Instance = d.copier()
+	stream, err := volumev1.NewRepackServiceClient(d.plugin.Conn()).RepackVolume(ctx, volumeconv.RepackVolumeRequestToProto(r))
 	if err != nil {
 		return "", d.plugin.Wrap(err)
 	}

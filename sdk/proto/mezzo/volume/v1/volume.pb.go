@@ -2491,13 +2491,15 @@ const file_mezzo_volume_v1_volume_proto_rawDesc = "" +
 	"\vListVolumes\x12#.mezzo.volume.v1.ListVolumesRequest\x1a$.mezzo.volume.v1.ListVolumesResponse\x12U\n" +
 	"\n" +
 	"GrowVolume\x12\".mezzo.volume.v1.GrowVolumeRequest\x1a#.mezzo.volume.v1.GrowVolumeResponse\x12[\n" +
-	"\fDeleteVolume\x12$.mezzo.volume.v1.DeleteVolumeRequest\x1a%.mezzo.volume.v1.DeleteVolumeResponse2\xcb\x04\n" +
+	"\fDeleteVolume\x12$.mezzo.volume.v1.DeleteVolumeRequest\x1a%.mezzo.volume.v1.DeleteVolumeResponse2\x8d\x03\n" +
 	"\vCopyService\x12c\n" +
 	"\x0eSnapshotVolume\x12&.mezzo.volume.v1.SnapshotVolumeRequest\x1a'.mezzo.volume.v1.SnapshotVolumeResponse0\x01\x12[\n" +
 	"\fRenameVolume\x12$.mezzo.volume.v1.RenameVolumeRequest\x1a%.mezzo.volume.v1.RenameVolumeResponse\x12]\n" +
 	"\fExportVolume\x12$.mezzo.volume.v1.ExportVolumeRequest\x1a%.mezzo.volume.v1.ExportVolumeResponse0\x01\x12]\n" +
-	"\fImportVolume\x12$.mezzo.volume.v1.ImportVolumeRequest\x1a%.mezzo.volume.v1.ImportVolumeResponse(\x01\x12]\n" +
-	"\fDigestVolume\x12$.mezzo.volume.v1.DigestVolumeRequest\x1a%.mezzo.volume.v1.DigestVolumeResponse0\x01\x12]\n" +
+	"\fImportVolume\x12$.mezzo.volume.v1.ImportVolumeRequest\x1a%.mezzo.volume.v1.ImportVolumeResponse(\x012n\n" +
+	"\rDigestService\x12]\n" +
+	"\fDigestVolume\x12$.mezzo.volume.v1.DigestVolumeRequest\x1a%.mezzo.volume.v1.DigestVolumeResponse0\x012n\n" +
+	"\rRepackService\x12]\n" +
 	"\fRepackVolume\x12$.mezzo.volume.v1.RepackVolumeRequest\x1a%.mezzo.volume.v1.RepackVolumeResponse0\x01BCZAgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/volume/v1;volumev1b\x06proto3"
 
 var (
@@ -2591,8 +2593,8 @@ var file_mezzo_volume_v1_volume_proto_depIdxs = []int32{
 	27, // 28: mezzo.volume.v1.CopyService.RenameVolume:input_type -> mezzo.volume.v1.RenameVolumeRequest
 	29, // 29: mezzo.volume.v1.CopyService.ExportVolume:input_type -> mezzo.volume.v1.ExportVolumeRequest
 	31, // 30: mezzo.volume.v1.CopyService.ImportVolume:input_type -> mezzo.volume.v1.ImportVolumeRequest
-	35, // 31: mezzo.volume.v1.CopyService.DigestVolume:input_type -> mezzo.volume.v1.DigestVolumeRequest
-	37, // 32: mezzo.volume.v1.CopyService.RepackVolume:input_type -> mezzo.volume.v1.RepackVolumeRequest
+	35, // 31: mezzo.volume.v1.DigestService.DigestVolume:input_type -> mezzo.volume.v1.DigestVolumeRequest
+	37, // 32: mezzo.volume.v1.RepackService.RepackVolume:input_type -> mezzo.volume.v1.RepackVolumeRequest
 	1,  // 33: mezzo.volume.v1.VolumeService.Recover:output_type -> mezzo.volume.v1.RecoverResponse
 	4,  // 34: mezzo.volume.v1.VolumeService.Mount:output_type -> mezzo.volume.v1.MountResponse
 	7,  // 35: mezzo.volume.v1.VolumeService.Unmount:output_type -> mezzo.volume.v1.UnmountResponse
@@ -2606,8 +2608,8 @@ var file_mezzo_volume_v1_volume_proto_depIdxs = []int32{
 	28, // 43: mezzo.volume.v1.CopyService.RenameVolume:output_type -> mezzo.volume.v1.RenameVolumeResponse
 	30, // 44: mezzo.volume.v1.CopyService.ExportVolume:output_type -> mezzo.volume.v1.ExportVolumeResponse
 	33, // 45: mezzo.volume.v1.CopyService.ImportVolume:output_type -> mezzo.volume.v1.ImportVolumeResponse
-	36, // 46: mezzo.volume.v1.CopyService.DigestVolume:output_type -> mezzo.volume.v1.DigestVolumeResponse
-	38, // 47: mezzo.volume.v1.CopyService.RepackVolume:output_type -> mezzo.volume.v1.RepackVolumeResponse
+	36, // 46: mezzo.volume.v1.DigestService.DigestVolume:output_type -> mezzo.volume.v1.DigestVolumeResponse
+	38, // 47: mezzo.volume.v1.RepackService.RepackVolume:output_type -> mezzo.volume.v1.RepackVolumeResponse
 	33, // [33:48] is the sub-list for method output_type
 	18, // [18:33] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name
@@ -2628,7 +2630,7 @@ func file_mezzo_volume_v1_volume_proto_init() {
 			NumEnums:      0,
 			NumMessages:   43,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   5,
 		},
 		GoTypes:           file_mezzo_volume_v1_volume_proto_goTypes,
 		DependencyIndexes: file_mezzo_volume_v1_volume_proto_depIdxs,

@@ -542,8 +542,6 @@ const (
 	CopyService_RenameVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/RenameVolume"
 	CopyService_ExportVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/ExportVolume"
 	CopyService_ImportVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/ImportVolume"
-	CopyService_DigestVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/DigestVolume"
-	CopyService_RepackVolume_FullMethodName   = "/mezzo.volume.v1.CopyService/RepackVolume"
 )
 
 // CopyServiceClient is the client API for CopyService service.
@@ -566,11 +564,6 @@ type CopyServiceClient interface {
 	ExportVolume(ctx context.Context, in *ExportVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportVolumeResponse], error)
 	// ImportVolume makes a new volume from a tar archive, which may be compressed with gzip. Any tenant can have written it.
 	ImportVolume(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportVolumeRequest, ImportVolumeResponse], error)
-	// DigestVolume reads a volume's files, and then sends one response with their digest.
-	DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error)
-	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
-	// has a new ID. If the call fails, the volume stays as it was.
-	RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error)
 }
 
 type copyServiceClient struct {
@@ -642,44 +635,6 @@ func (c *copyServiceClient) ImportVolume(ctx context.Context, opts ...grpc.CallO
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CopyService_ImportVolumeClient = grpc.ClientStreamingClient[ImportVolumeRequest, ImportVolumeResponse]
 
-func (c *copyServiceClient) DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CopyService_ServiceDesc.Streams[3], CopyService_DigestVolume_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[DigestVolumeRequest, DigestVolumeResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CopyService_DigestVolumeClient = grpc.ServerStreamingClient[DigestVolumeResponse]
-
-func (c *copyServiceClient) RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &CopyService_ServiceDesc.Streams[4], CopyService_RepackVolume_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[RepackVolumeRequest, RepackVolumeResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CopyService_RepackVolumeClient = grpc.ServerStreamingClient[RepackVolumeResponse]
-
 // CopyServiceServer is the server API for CopyService service.
 // All implementations must embed UnimplementedCopyServiceServer
 // for forward compatibility.
@@ -700,11 +655,6 @@ type CopyServiceServer interface {
 	ExportVolume(*ExportVolumeRequest, grpc.ServerStreamingServer[ExportVolumeResponse]) error
 	// ImportVolume makes a new volume from a tar archive, which may be compressed with gzip. Any tenant can have written it.
 	ImportVolume(grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]) error
-	// DigestVolume reads a volume's files, and then sends one response with their digest.
-	DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error
-	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
-	// has a new ID. If the call fails, the volume stays as it was.
-	RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error
 	mustEmbedUnimplementedCopyServiceServer()
 }
 
@@ -726,12 +676,6 @@ func (UnimplementedCopyServiceServer) ExportVolume(*ExportVolumeRequest, grpc.Se
 }
 func (UnimplementedCopyServiceServer) ImportVolume(grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]) error {
 	return status.Error(codes.Unimplemented, "method ImportVolume not implemented")
-}
-func (UnimplementedCopyServiceServer) DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error {
-	return status.Error(codes.Unimplemented, "method DigestVolume not implemented")
-}
-func (UnimplementedCopyServiceServer) RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error {
-	return status.Error(codes.Unimplemented, "method RepackVolume not implemented")
 }
 func (UnimplementedCopyServiceServer) mustEmbedUnimplementedCopyServiceServer() {}
 func (UnimplementedCopyServiceServer) testEmbeddedByValue()                     {}
@@ -801,28 +745,6 @@ func _CopyService_ImportVolume_Handler(srv interface{}, stream grpc.ServerStream
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type CopyService_ImportVolumeServer = grpc.ClientStreamingServer[ImportVolumeRequest, ImportVolumeResponse]
 
-func _CopyService_DigestVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(DigestVolumeRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(CopyServiceServer).DigestVolume(m, &grpc.GenericServerStream[DigestVolumeRequest, DigestVolumeResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CopyService_DigestVolumeServer = grpc.ServerStreamingServer[DigestVolumeResponse]
-
-func _CopyService_RepackVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(RepackVolumeRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(CopyServiceServer).RepackVolume(m, &grpc.GenericServerStream[RepackVolumeRequest, RepackVolumeResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type CopyService_RepackVolumeServer = grpc.ServerStreamingServer[RepackVolumeResponse]
-
 // CopyService_ServiceDesc is the grpc.ServiceDesc for CopyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -851,14 +773,228 @@ var CopyService_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _CopyService_ImportVolume_Handler,
 			ClientStreams: true,
 		},
+	},
+	Metadata: "mezzo/volume/v1/volume.proto",
+}
+
+const (
+	DigestService_DigestVolume_FullMethodName = "/mezzo.volume.v1.DigestService/DigestVolume"
+)
+
+// DigestServiceClient is the client API for DigestService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// DigestService is optional. It needs CopyService, and follows its rules.
+type DigestServiceClient interface {
+	// DigestVolume reads a volume's files, and then sends one response with their digest.
+	DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error)
+}
+
+type digestServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewDigestServiceClient(cc grpc.ClientConnInterface) DigestServiceClient {
+	return &digestServiceClient{cc}
+}
+
+func (c *digestServiceClient) DigestVolume(ctx context.Context, in *DigestVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DigestVolumeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DigestService_ServiceDesc.Streams[0], DigestService_DigestVolume_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DigestVolumeRequest, DigestVolumeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DigestService_DigestVolumeClient = grpc.ServerStreamingClient[DigestVolumeResponse]
+
+// DigestServiceServer is the server API for DigestService service.
+// All implementations must embed UnimplementedDigestServiceServer
+// for forward compatibility.
+//
+// DigestService is optional. It needs CopyService, and follows its rules.
+type DigestServiceServer interface {
+	// DigestVolume reads a volume's files, and then sends one response with their digest.
+	DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error
+	mustEmbedUnimplementedDigestServiceServer()
+}
+
+// UnimplementedDigestServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedDigestServiceServer struct{}
+
+func (UnimplementedDigestServiceServer) DigestVolume(*DigestVolumeRequest, grpc.ServerStreamingServer[DigestVolumeResponse]) error {
+	return status.Error(codes.Unimplemented, "method DigestVolume not implemented")
+}
+func (UnimplementedDigestServiceServer) mustEmbedUnimplementedDigestServiceServer() {}
+func (UnimplementedDigestServiceServer) testEmbeddedByValue()                       {}
+
+// UnsafeDigestServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to DigestServiceServer will
+// result in compilation errors.
+type UnsafeDigestServiceServer interface {
+	mustEmbedUnimplementedDigestServiceServer()
+}
+
+func RegisterDigestServiceServer(s grpc.ServiceRegistrar, srv DigestServiceServer) {
+	// If the following call panics, it indicates UnimplementedDigestServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&DigestService_ServiceDesc, srv)
+}
+
+func _DigestService_DigestVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DigestVolumeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(DigestServiceServer).DigestVolume(m, &grpc.GenericServerStream[DigestVolumeRequest, DigestVolumeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DigestService_DigestVolumeServer = grpc.ServerStreamingServer[DigestVolumeResponse]
+
+// DigestService_ServiceDesc is the grpc.ServiceDesc for DigestService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var DigestService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "mezzo.volume.v1.DigestService",
+	HandlerType: (*DigestServiceServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "DigestVolume",
-			Handler:       _CopyService_DigestVolume_Handler,
+			Handler:       _DigestService_DigestVolume_Handler,
 			ServerStreams: true,
 		},
+	},
+	Metadata: "mezzo/volume/v1/volume.proto",
+}
+
+const (
+	RepackService_RepackVolume_FullMethodName = "/mezzo.volume.v1.RepackService/RepackVolume"
+)
+
+// RepackServiceClient is the client API for RepackService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// RepackService is optional. It needs CopyService, and follows its rules.
+type RepackServiceClient interface {
+	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
+	// has a new ID. If the call fails, the volume stays as it was.
+	RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error)
+}
+
+type repackServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRepackServiceClient(cc grpc.ClientConnInterface) RepackServiceClient {
+	return &repackServiceClient{cc}
+}
+
+func (c *repackServiceClient) RepackVolume(ctx context.Context, in *RepackVolumeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepackVolumeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RepackService_ServiceDesc.Streams[0], RepackService_RepackVolume_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[RepackVolumeRequest, RepackVolumeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RepackService_RepackVolumeClient = grpc.ServerStreamingClient[RepackVolumeResponse]
+
+// RepackServiceServer is the server API for RepackService service.
+// All implementations must embed UnimplementedRepackServiceServer
+// for forward compatibility.
+//
+// RepackService is optional. It needs CopyService, and follows its rules.
+type RepackServiceServer interface {
+	// RepackVolume replaces a volume that isn't mounted by a copy of another size, and then sends one response. The copy
+	// has a new ID. If the call fails, the volume stays as it was.
+	RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error
+	mustEmbedUnimplementedRepackServiceServer()
+}
+
+// UnimplementedRepackServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRepackServiceServer struct{}
+
+func (UnimplementedRepackServiceServer) RepackVolume(*RepackVolumeRequest, grpc.ServerStreamingServer[RepackVolumeResponse]) error {
+	return status.Error(codes.Unimplemented, "method RepackVolume not implemented")
+}
+func (UnimplementedRepackServiceServer) mustEmbedUnimplementedRepackServiceServer() {}
+func (UnimplementedRepackServiceServer) testEmbeddedByValue()                       {}
+
+// UnsafeRepackServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RepackServiceServer will
+// result in compilation errors.
+type UnsafeRepackServiceServer interface {
+	mustEmbedUnimplementedRepackServiceServer()
+}
+
+func RegisterRepackServiceServer(s grpc.ServiceRegistrar, srv RepackServiceServer) {
+	// If the following call panics, it indicates UnimplementedRepackServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&RepackService_ServiceDesc, srv)
+}
+
+func _RepackService_RepackVolume_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(RepackVolumeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RepackServiceServer).RepackVolume(m, &grpc.GenericServerStream[RepackVolumeRequest, RepackVolumeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RepackService_RepackVolumeServer = grpc.ServerStreamingServer[RepackVolumeResponse]
+
+// RepackService_ServiceDesc is the grpc.ServiceDesc for RepackService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var RepackService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "mezzo.volume.v1.RepackService",
+	HandlerType: (*RepackServiceServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "RepackVolume",
-			Handler:       _CopyService_RepackVolume_Handler,
+			Handler:       _RepackService_RepackVolume_Handler,
 			ServerStreams: true,
 		},
 	},
