@@ -28,8 +28,9 @@ func TestJobStoreIsEncrypted(t *testing.T) {
 			t.Fatalf("the log and the snapshot should have the secret, but it's in %q", found)
 		}
 		recorded.Must(t, store.Restore(restored, d.JSON(t)))
+		checkTeams(t, stored, d.JSON(t))
+		checkTeams(t, restored, afterRestore(t, d.JSON(t)))
 		for _, o := range []store.Options{stored, restored} {
-			checkTeams(t, o, d.JSON(t))
 			if found := filesWith(t, o.Dir, secret); len(found) > 0 {
 				t.Errorf("the secret is still in %q", found)
 			}
@@ -50,9 +51,9 @@ func TestEncryptedJobStore(t *testing.T) {
 		stored := store.Options{Dir: d.Unpack(t, t.TempDir()), Keys: keys, Log: slog.New(slog.DiscardHandler)}
 		restored := store.Options{Dir: t.TempDir(), Keys: keys, Log: stored.Log}
 		recorded.Must(t, store.Restore(restored, d.JSON(t)))
-		for _, o := range []store.Options{stored, restored} {
-			checkTeams(t, o, d.Beside("job-store").JSON(t))
-		}
+		plain := d.Beside("job-store").JSON(t)
+		checkTeams(t, stored, plain)
+		checkTeams(t, restored, afterRestore(t, plain))
 	})
 }
 

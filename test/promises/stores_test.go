@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -139,13 +140,39 @@ func TestJobStore(t *testing.T) {
 		stored := store.Options{Dir: d.Unpack(t, t.TempDir()), Log: slog.New(slog.DiscardHandler)}
 		restored := store.Options{Dir: t.TempDir(), Log: stored.Log}
 		recorded.Must(t, store.Restore(restored, d.JSON(t)))
+		wanted := map[string][]byte{stored.Dir: d.JSON(t), restored.Dir: afterRestore(t, d.JSON(t))}
 		for _, o := range []store.Options{stored, restored} {
 			s, err := store.Open(o)
 			recorded.Must(t, err)
 			var backup bytes.Buffer
 			ctx, caughtUp := context.WithCancel(patience(t))
 			recorded.Must(t, s.Lead(ctx, func(context.Context, store.Commit) { caughtUp() }), s.Backup(&backup), s.Close())
-			recorded.Contains(t, object(t, backup.Bytes())["teams"], object(t, d.JSON(t))["teams"])
+			recorded.Contains(t, object(t, backup.Bytes())["teams"], object(t, wanted[o.Dir])["teams"])
 		}
 	})
+}
+
+// afterRestore returns a backup of the job store as a restore changes it: running instances aren't ready until their agents report them.
+func afterRestore(t *testing.T, backup []byte) []byte {
+	t.Helper()
+	var saved struct {
+		Teams map[string]map[string]any `json:"teams"`
+	}
+	decoder := json.NewDecoder(bytes.NewReader(backup))
+	decoder.UseNumber()
+	recorded.Must(t, decoder.Decode(&saved))
+	for _, team := range saved.Teams {
+		instances, _ := team["instances"].([]any)
+		for _, instance := range instances {
+			if i, _ := instance.(map[string]any); i["phase"] == string(job.Running) {
+				text, _ := i["unmet"].(json.Number)
+				unmet, _ := text.Int64() // older formats lack the field
+				i["unmet"], i["message"] = unmet|int64(job.Reported), job.NotReported
+				delete(i, "ready")
+			}
+		}
+	}
+	changed, err := json.Marshal(saved)
+	recorded.Must(t, err)
+	return changed
 }
