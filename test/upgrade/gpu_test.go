@@ -49,9 +49,12 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 	root = t.TempDir() // an empty driver root keeps the plugin from starting
 	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	root = d.Root
-	if fromOldest() {
+	switch {
+	case fromOldest():
 		restart(release, "gpu_memory=plenty")
-	} else {
+	case *releaseCommit == recorded.Release:
+		restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
+	default:
 		restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4")
 	}
 	f.Kill("holder", 0)
