@@ -42,5 +42,6 @@ var cutOffScript string
 
 func TestCopiesFailWithoutTheirPeer(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, t.TempDir(), "cluster 2; teams shop"+volumesPrelude+notesJob+cutOffScript,
-		`export of shop_notes broke off: no answer for 30s`, `^copy shop_notes to m1: no answer for 30s$`)
+		`export of shop_notes broke off: no answer for 30s`,
+		`^copy shop_notes to m1: (no answer for 30s$|The master can't reach agent)`) // the master may be the first to give up
 }

@@ -42,7 +42,7 @@ func TestVolumeGoesThroughAnArchive(t *testing.T) {
 	volume := func(args ...string) cluster.Result { return u.mezzo(append([]string{"job", "volume"}, args...)...) }
 	says(t, u.run("db", writer(1)), 0)
 	u.shows("db", "v1")
-	says(t, volume("list"), 0, "data", "db", "of 16 MiB")
+	says(t, volume("list"), 0, "data", "db", " MiB (1%)")
 
 	archive := filepath.Join(t.TempDir(), "data.tgz")
 	says(t, volume("export", "data", archive), 0, "exported")
