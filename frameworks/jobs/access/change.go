@@ -23,8 +23,6 @@ const maxAttempts = 20
 type Change struct {
 	job.Submission
 
-	// Scaled names the jobs that the request only scales. A job's update settings depend on its count, so those settings may change too.
-	Scaled []string
 	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string
 }
@@ -196,6 +194,9 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 
 // prepare normalizes a change. If a job appears only in ch.Expect and the caller may not view it, prepare treats it as nonexistent.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
+	if err := expandScale(ctx, t, &ch.Submission); err != nil {
+		return err
+	}
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
 	}
@@ -246,6 +247,7 @@ func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
 			hidden = true
 		}
 	}
+	r.Stopped = slices.DeleteFunc(r.Stopped, func(name string) bool { return r.Versions[name] == 0 })
 	switch {
 	case err != nil:
 		r.Note = "the change is made, but its progress can't be shown: " + err.Error()

@@ -164,8 +164,8 @@ func (t *Team) onNote(op operation, note string) step {
 	return step{operation: op, object: t.unstored(op.name, ""), target: "note " + audit.ID(note)}
 }
 
-// operationFor classifies the submission of a spec as a run, a restart or a scale. Clients scale a job by submitting its whole spec,
-// so operationFor compares the spec with the stored job j, which can be nil. Starting a stopped job or a batch job is never a scale.
+// operationFor classifies the submission of a spec as a run, a restart or a scale. It compares the spec with the stored
+// job j, which can be nil. Starting a stopped job or a batch job is never a scale.
 func (ch Change) operationFor(j *job.Job, spec job.Spec) operation {
 	if j == nil {
 		return opRun

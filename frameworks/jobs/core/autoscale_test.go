@@ -193,9 +193,7 @@ func TestScaleByHand(t *testing.T) {
 	t.Parallel()
 	w := newScaled(t, byMemory)
 	to := func(n int) (job.Receipt, error) {
-		s := job.Submission{Jobs: []job.Spec{w.job().Current().Spec}}
-		s.SetCount(n)
-		return w.Submit(s)
+		return w.Submit(job.Submission{Scale: map[string]int{"web": n}})
 	}
 	_, err := to(11)
 	w.contains(err, "between 2 and 10")

@@ -78,6 +78,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 			r.Versions[worker.Name] = worker.Current().Number
 		}
 	}
+	r.Stopped = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Versions)), func(name string) bool { return !c.cache.Jobs[name].Stopped })
 	r.Note = cmp.Or(r.Note, c.firstRival(versions))
 	return r, nil
 }
@@ -144,6 +145,10 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 	for n, spec := range specs {
 		if len(spec.Task.WithBuild()) > 0 {
 			return nil, fmt.Errorf("%w: job %q has a build, and only `mezzo job run` builds images", job.ErrInvalid, spec.Name)
+		}
+		if v := scaledCopy(c.cache, s, spec); v != nil {
+			versions = append(versions, v)
+			continue
 		}
 		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
 		var stored *job.Job

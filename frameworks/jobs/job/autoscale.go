@@ -62,12 +62,3 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	// Validate a copy, so that WarmUp stays empty. Otherwise, an unchanged job file would differ from the job that an older release stored.
 	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp)
 }
-
-// SetCount sets the count of the submission's only job. An autoscaled job gets no new version; its autoscaler just continues from n.
-func (s *Submission) SetCount(n int) {
-	if spec := &s.Jobs[0]; spec.Autoscale == nil {
-		spec.Count = &n
-	} else {
-		s.Jobs, s.Scale = nil, map[string]int{spec.Name: n}
-	}
-}

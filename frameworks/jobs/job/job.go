@@ -330,8 +330,10 @@ type Submission struct {
 	Volumes bool `json:"volumes,omitempty"`
 	// Force lets new volumes cover files that can't be copied into them. Without it, such a submission is refused.
 	Force bool `json:"force,omitempty"`
-	// Scale sets the counts of jobs that autoscale, by name. It makes no new versions.
+	// Scale sets the counts of jobs, by name, and changes nothing else. A job that autoscales gets no new version.
 	Scale map[string]int `json:"scale,omitempty"`
+	// Scaled names those of Jobs that the request only scales. Their new versions are copies of their current ones.
+	Scaled []string `json:"-"`
 	// Kill names instances to end. They are replaced, unless Jobs lowers their count.
 	Kill []string `json:"kill,omitempty"`
 	// Wipe names instances whose persistent volumes to delete. They end if they haven't yet, and their replacements get empty ones.
@@ -365,6 +367,8 @@ type Receipt struct {
 	Time       time.Time `json:"time"`
 	// Versions has the current version of each job that was submitted, updated or stopped. It leaves out jobs that you may not view.
 	Versions map[string]int `json:"versions"`
+	// Stopped names those of Versions that are stopped. They include the dispatches that end with a purged job, or with their head.
+	Stopped []string `json:"stopped,omitempty"`
 	// Note says which values a rollback has chosen for secrets that have changed, why Versions lacks some jobs, that a job
 	// seems to need another network, or which volumes a purge deletes or keeps.
 	Note string `json:"note,omitempty"`

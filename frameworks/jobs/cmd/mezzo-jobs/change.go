@@ -98,7 +98,8 @@ func (a *app) newScale() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("the count must be a number, not %q", args[1])
 			}
-			return a.resubmit(ctx, args[0], func(s *job.Submission) { s.SetCount(count) })
+			warnOfOthersRuns(ctx, a, args[:1])
+			return a.submit(ctx, job.Submission{Scale: map[string]int{args[0]: count}})
 		}))
 }
 

@@ -31,7 +31,7 @@ func (a *app) newDispatch() *cobra.Command {
 			if err := a.show(r, func() {}); err != nil {
 				return err
 			}
-			return a.follow(ctx, map[string]int{r.Job: r.Version}, true)
+			return a.follow(ctx, map[string]*goal{r.Job: {aim: aimRun, version: r.Version}})
 		})
 	c.Long = c.Short + `. Each dispatch is a batch job of its own, named
 JOB/dispatch-ID, whose tasks get the values as environment variables. Waits until it has ended, and

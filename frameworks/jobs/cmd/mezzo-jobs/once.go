@@ -65,7 +65,7 @@ func (o oneOff) run(ctx context.Context) error {
 	case instance.Phase == job.Succeeded:
 		return nil
 	}
-	if code, exited := jobtask.ExitCode(instance.Message); exited {
+	if code, exited := jobtask.ExitCode(instance.Message); exited && code != 0 {
 		return exitError{code: code}
 	}
 	return exitError{exitNotRun, errors.New(instance.Message)}

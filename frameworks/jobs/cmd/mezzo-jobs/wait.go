@@ -41,41 +41,39 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 	if err := a.show(r, note); err != nil {
 		return err
 	}
-	return a.follow(ctx, r.Versions, false)
+	s, _ := body.(job.Submission)
+	return a.follow(ctx, goalsOf(s, r))
 }
 
 // arrayPause is the least time between two lines about an array that runs. It changes all the time, maybe for hours.
 const arrayPause = 5 * time.Second
 
-// follow shows the progress of some versions, by job, until all are done or one has failed. With strict, only a run that succeeds is done.
-func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) error {
+// follow shows the progress of some jobs, until all have reached their goals or one can't.
+func (a *app) follow(ctx context.Context, goals map[string]*goal) error {
 	said, saidAt, began := map[string]string{}, map[string]time.Time{}, time.Now()
 	pulls, nextPull := map[string]string{}, began.Add(time.Second)
-	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(versions) > 0; {
+	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(goals) > 0; {
 		if err := pause.Wait(ctx); err != nil {
 			return err
 		}
-		for _, name := range slices.Sorted(maps.Keys(versions)) {
+		for _, name := range slices.Sorted(maps.Keys(goals)) {
 			var s api.Status
-			line, done, err := a.progress(ctx, &s, name, versions[name], time.Since(began))
-			run := s.LastRun()
+			line, done, err := a.progress(ctx, &s, name, goals[name], time.Since(began))
 			if err != nil {
 				return err
-			} else if done && strict && !a.detach && run.Phase != job.Succeeded {
-				return fmt.Errorf("%s: %s", name, line)
 			}
-			hushed := !done && run.Array.Count > 0 && time.Since(saidAt[name]) < arrayPause
+			hushed := !done && s.LastRun().Array.Count > 0 && time.Since(saidAt[name]) < arrayPause
 			if line != said[name] && !hushed && a.output != "json" {
 				say("%s: %s", name, line)
 				said[name], saidAt[name] = line, time.Now()
 			}
 			if done {
 				a.reportDone(s)
-				delete(versions, name)
+				delete(goals, name)
 			}
 		}
 		if a.output != "json" && time.Now().After(nextPull) {
-			showPulls(ctx, a.client, versions, pulls)
+			showPulls(ctx, a.client, goals, pulls)
 			nextPull = time.Now().Add(min(time.Second+time.Since(began)/5, 30*time.Second)) // a long pull must not flood a log
 		}
 	}
@@ -83,8 +81,8 @@ func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) 
 }
 
 // showPulls prints the progress of the jobs' image pulls, if it differs from what was shown last.
-func showPulls(ctx context.Context, client *api.Client, versions map[string]int, shown map[string]string) {
-	for _, name := range slices.Sorted(maps.Keys(versions)) {
+func showPulls(ctx context.Context, client *api.Client, goals map[string]*goal, shown map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(goals)) {
 		var s api.Status
 		err := client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief&pull", &s)
 		if err == nil && s.PullProgress != "" && s.PullProgress != shown[name] {
@@ -102,38 +100,28 @@ func (a *app) reportDone(s api.Status) {
 	}
 }
 
-// progress reads a job's status into s, and says how far a version has come.
-func (a *app) progress(ctx context.Context, s *api.Status, name string, version int, waited time.Duration) (line string, done bool, _ error) {
+// progress reads a job's status into s, and says how far the job has come toward its goal.
+func (a *app) progress(ctx context.Context, s *api.Status, name string, g *goal, waited time.Duration) (line string, done bool, _ error) {
 	if a.detach {
-		return fmt.Sprintf("accepted; to follow version %d: mezzo job status %s", version, name), true, nil
+		return fmt.Sprintf("accepted; to follow version %d: mezzo job status %s", g.version, name), true, nil
 	}
-	if err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", s); leader.IsStatus(err, http.StatusNotFound) {
+	err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", s)
+	if err == nil && g.run != 0 && g.run != s.LastRun().Number { // a brief status has only the latest run
+		*s, err = a.statusOf(ctx, name)
+	}
+	switch removed := leader.IsStatus(err, http.StatusNotFound); {
+	case removed && g.aim == aimStopped:
 		return "removed", true, nil
-	} else if err != nil {
+	case removed:
+		return "", false, fmt.Errorf("%s: the job was removed before version %d was done", name, g.version)
+	case err != nil:
 		return "", false, err
 	}
 	if s.Waiting == job.WaitingForOffers && waited < 10*time.Second { // it's normal for a moment
 		s.Waiting = ""
 	}
-	phase, hint := s.Deployment.Phase, ""
-	if s.Type == job.Batch && !s.Stopped {
-		phase = s.LastRun().Phase
+	if done, err = g.judge(*s); err != nil {
+		return "", false, fmt.Errorf("%s: %w", name, err)
 	}
-	if f := s.LastFailure; f != nil && f.Version == version && !f.Started.IsZero() {
-		hint = "\nTo see its output: mezzo logs " + f.ID + "\nTo see its errors: mezzo logs --stderr " + f.ID
-	}
-	if run := s.LastRun(); run.Array.Count > 0 && run.Succeeded > 0 && s.NextRun.IsZero() && s.DispatchOf == "" {
-		hint += "\nTo run only the indexes that haven't succeeded, run the file again."
-	}
-	switch {
-	case s.Number != version && !s.Deployment.Rollback:
-		return "", false, fmt.Errorf("%s: version %d has replaced version %d", name, s.Number, version)
-	case s.Number != version && !phase.Active():
-		return "", false, fmt.Errorf("%s: went %s%s", name, s.Reason, hint)
-	case s.Type == job.Batch && !s.Stopped && s.LastRun().Version != version:
-		return summary(*s), true, nil // its run comes later
-	case phase == job.Failed:
-		return "", false, fmt.Errorf("%s: %s%s", name, summary(*s), hint)
-	}
-	return summary(*s), !phase.Active() || phase == job.Paused, nil
+	return summary(*s), done, nil
 }

@@ -238,7 +238,7 @@ func (ss *Scalers) CheckScale(s job.Submission) error {
 		switch {
 		case err != nil:
 			return err
-		case len(s.Jobs)+len(s.Stop)+len(s.Secrets) > 0:
+		case len(s.Jobs) > len(s.Scaled) || len(s.Stop)+len(s.Secrets) > 0:
 			return fmt.Errorf("%w: a request with scale can't also change jobs or secrets", job.ErrInvalid)
 		case e.Stopped:
 			return fmt.Errorf("%w: job %q is stopped; start it with `mezzo job restart %[2]s`", job.ErrConflict, name)

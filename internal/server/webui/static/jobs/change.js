@@ -12,7 +12,7 @@ export function scale(job, current) {
   async function run() {
     if (!/^\d{1,9}$/.test(field.current.value)) throw new Error('Enter a whole number, such as 3.');
     const n = Number(field.current.value);
-    return submit(current, spec.autoscale ? { scale: { [spec.name]: n } } : { jobs: [{ ...spec, count: n }] });
+    return submit(current, { scale: { [spec.name]: n } });
   }
   const effect = spec.autoscale ? `It goes on scaling by itself, between ${spec.autoscale.min} and ${spec.autoscale.max}.`
     : job.stopped ? 'This starts the job again.' : 'The instances that remain keep running.';
