@@ -200,6 +200,9 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
 	}
+	if err := markSetters(ctx, t, ch); err != nil {
+		return err
+	}
 	scheduler.PinImages(t.state(), ch.Jobs)
 	markPreviews(t, ch.Jobs)
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
@@ -244,6 +247,7 @@ func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
 	for n, name := range names {
 		if err != nil || !seen[n].allowed {
 			delete(r.Versions, name)
+			delete(r.Gaps, name)
 			hidden = true
 		}
 	}

@@ -70,10 +70,9 @@ func (s *service) extendType() {
 	}
 }
 
-// extend applies the remaining x-mezzo blocks. They override the settings translated from the service's other keys.
+// extend applies the routes and the backups of x-mezzo. Call it after ports and volumes.
 func (s *service) extend() {
-	x := s.decodeExtension(extension{Update: s.spec.Update})
-	s.spec.Update = x.Update
+	x := s.decodeExtension(extension{})
 	s.route(x.Routes)
 	if x.Backup != nil {
 		s.backUp(x.Backup)

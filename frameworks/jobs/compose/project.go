@@ -69,6 +69,7 @@ func (t *translator) translate() *Project {
 	t.shareVolumes()
 	t.checkTopLevel()
 	for _, s := range t.inOrder() {
+		s.update()
 		s.finish()
 		t.result.Jobs = append(t.result.Jobs, s.spec)
 	}

@@ -49,7 +49,6 @@ func (s *service) translate() {
 	s.configs()
 	s.resources()
 	s.placement()
-	s.update()
 	s.extend()
 	if s.preview {
 		s.makePreview()

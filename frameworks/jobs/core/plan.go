@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
@@ -118,16 +117,13 @@ func (c *Core) planGang(v *job.Version, sites []*placement.Site) (problem string
 // planUpdate says if old instances have to end first, or are in the way.
 func (c *Core) planUpdate(plan *job.Plan, v *job.Version, sites []*placement.Site, kept, old []*job.Instance) {
 	e, rolling := c.cache.Jobs[plan.Job], v.Spec.Update.Strategy == job.Rolling
-	switch note, held := noteOnClash(e, v, old), c.Rollouts.HeldFromTrial(e.Version(e.Stable), v); {
+	switch gap, held := c.gapOf(e, v, kept, old), c.Rollouts.HeldFromTrial(e.Version(e.Stable), v); {
 	case !rolling && held != nil:
 		plan.Problem = fmt.Sprintf("no instance can start on trial, because the old ones that stay write to the volume %.100q; "+
 			"use a rolling update; %s", held.Name, volume.SharingAdvice)
-	case note != "":
-		plan.Notes = append(plan.Notes, note)
-	case v.Spec.Type != job.Service || v.Spec.Task.Resident():
-	case rolling && v.Spec.Update.MaxUnavailable == 0 && slices.ContainsFunc(old, c.Rollouts.Crowding(e, v, old, kept)):
-		plan.Notes = append(plan.Notes, "the old instance stops before the new one starts, because there is no room for both on the agent with their local volume")
-	default:
+	case gap != "":
+		plan.Notes = append(plan.Notes, gap)
+	case v.Spec.Type == job.Service && !v.Spec.Task.Resident():
 		plan.Problem = c.checkSurge(v, sites, kept, old, plan.Stop)
 	}
 }
@@ -157,27 +153,6 @@ func notesOnPorts(t *job.Task, sites []*placement.Site) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("no agent offers port %.200s, so it gets another number, which `mezzo job run` prints", strings.Join(missing, " or "))}
-}
-
-// noteOnClash says if old instances have to end before new ones start.
-func noteOnClash(e *cache.Entry, v *job.Version, old []*job.Instance) string {
-	if v.Spec.AtMostOne {
-		return "each old instance stops before its replacement starts, because the job has at_most_one"
-	} else if v.Spec.NamesMembers() {
-		return "each old instance stops before its replacement starts, because the job has member_env or peers"
-	}
-	for _, i := range old {
-		volume := volume.Clash(e.VersionOf(i), v)
-		if volume == nil {
-			continue
-		}
-		note := fmt.Sprintf("the old instance stops before the new one starts, because both write to the volume %.100q, which isn't shared", volume.Name)
-		if v.Spec.Update.Strategy != job.Rolling {
-			note += "; so the instances on trial take the place of old ones, and get requests"
-		}
-		return note
-	}
-	return ""
 }
 
 // checkSurge says if there is no room for the instances that an update starts before it stops any.

@@ -28,6 +28,7 @@ func (c *Core) Job(name string) *job.Job {
 
 // Submit applies a submission whose jobs are normalized. After an error, nothing has changed.
 func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
+	s.Notes = withSetters(c.cache, s)
 	versions, err := c.prepare(s)
 	if err != nil {
 		return job.Receipt{}, err
@@ -35,7 +36,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	c.cache.Secrets, c.cache.Notes = job.Merge(c.cache.Secrets, s.Secrets), job.Merge(c.cache.Notes, s.Notes)
 	c.Out.Change.Secrets, c.Out.Change.Notes = step.Union(c.Out.Change.Secrets, s.Secrets), step.Union(c.Out.Change.Notes, s.Notes)
 	c.Out.Added += storedSize(s.Secrets) + storedSize(s.Notes)
-	r := job.Receipt{Deployment: c.NewID(), Time: c.Now, Versions: map[string]int{}}
+	r := job.Receipt{Deployment: c.NewID(), Time: c.Now, Versions: map[string]int{}, Gaps: c.findGaps(versions...)}
 	for _, id := range s.Kill {
 		if i := c.cache.Instances[id]; i != nil && job.Live(i) {
 			c.cache.DismissNow(i, "killed on request")
@@ -181,6 +182,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 		versions = append(versions, v)
 	}
+	if err := checkSetters(c.cache, s); err != nil {
+		return nil, err
+	}
 	versions = c.restartDependents(s, versions)
 	return versions, cmp.Or(c.checkTargets(s), c.Scalers.CheckScale(s), c.checkVersions(versions, s), c.volumes.CheckHomes(versions),
 		c.checkAnonymous(versions), checkLooseSecrets(c.cache, s, secrets), checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
@@ -283,14 +287,14 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	if err := c.checkVersions([]*job.Version{&v}, job.Submission{}); err != nil {
 		return job.Receipt{}, err
 	}
-	id, covered := c.NewID(), c.findCovered([]*job.Version{&v})
+	id, covered, gaps := c.NewID(), c.findCovered([]*job.Version{&v}), c.findGaps(&v)
 	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
 		c.Runs.Start(e)
 	}
 	c.beginHandovers(covered, false)
 	c.releaseWorkers(e)
 	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
-	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note}, nil
+	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note, Gaps: gaps}, nil
 }
 
 // Promote continues a canary or blue-green update whose new instances are healthy.

@@ -342,6 +342,8 @@ type Submission struct {
 	Expect map[string]int `json:"expect,omitempty"`
 	// Secrets sets secrets of the team, and updates the jobs that use them. An empty value deletes one.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
+	// Setters names the Secrets that Author changes only by its rights as a deployer.
+	Setters map[string]Deployer `json:"-"`
 	// Notes sets texts that another API keeps with the team's jobs. An empty value deletes one.
 	Notes  map[string]string `json:"-"`
 	Author string            `json:"-"`
@@ -372,6 +374,8 @@ type Receipt struct {
 	// Note says which values a rollback has chosen for secrets that have changed, why Versions lacks some jobs, that a job
 	// seems to need another network, or which volumes a purge deletes or keeps.
 	Note string `json:"note,omitempty"`
+	// Gaps says, by job, why an old instance stops before its replacement is ready.
+	Gaps map[string]string `json:"gaps,omitempty"`
 }
 
 // Event reports that an instance has changed, or else that a deployment has entered a phase.

@@ -37,6 +37,9 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 		if r.Note != "" {
 			say("Note: %s.", r.Note)
 		}
+		for _, name := range slices.Sorted(maps.Keys(r.Gaps)) {
+			say("%s: note: %s", name, r.Gaps[name])
+		}
 	}
 	if err := a.show(r, note); err != nil {
 		return err
