@@ -36,20 +36,39 @@ allow if {
 	deploys_job
 }
 
-deploys_job if {
+# They may read the output of the versions that they have made, but no other file. Only the job scheduler sets these labels.
+allow if {
+	input.action == "access_sandbox"
+	some [team, pattern] in deployed_patterns
+	input.object.output in {"stdout", "stderr"}
+	input.object.framework.principal == team
+	input.object.labels["mezzo.author"] == input.subject.principal
+	fits_job_pattern(input.object.labels["mezzo.job"], pattern)
+}
+
+# Deployers need no rule for secrets. The job scheduler lets one set a secret if it may run every job that uses the secret, a member
+# may set it, and no deny rule for change_secret applies.
+
+deployed_patterns contains [team, pattern] if {
 	some team
 	some deployer, patterns in data.teams[team].deployers
 	names_subject(deployer)
 	some pattern in patterns
+}
+
+deploys_job if {
+	some [team, pattern] in deployed_patterns
 	input.object.team == team
 	job_name_matches(pattern)
 }
 
-job_name_matches(pattern) if input.object.name == pattern
+job_name_matches(pattern) if fits_job_pattern(input.object.name, pattern)
 
-job_name_matches(pattern) if {
+fits_job_pattern(name, pattern) if name == pattern
+
+fits_job_pattern(name, pattern) if {
 	endswith(pattern, "*")
-	startswith(input.object.name, trim_suffix(pattern, "*"))
+	startswith(name, trim_suffix(pattern, "*"))
 }
 
 # The field membership says what the scheduler's own settings make the subject. So the people in jobs.hcl needn't be in data.json, too.

@@ -49,6 +49,16 @@ test_deployers_remove_only_their_previews if {
 	}
 }
 
+test_deployers_read_only_the_output_of_their_versions if {
+	labels := {"mezzo.author": "ci", "mezzo.job": "blog/db"}
+	sandbox := {"framework": {"principal": "web"}, "labels": labels, "output": "stderr"}
+	granted(person("ci"), {"access_sandbox", "view_executor", "attach_container_output"}, sandbox) == {"access_sandbox"}
+	granted(person("ci"), {"access_sandbox"}, object.remove(sandbox, {"output"})) == set()
+	every change in [{"labels": {"mezzo.author": "alice"}}, {"labels": {"mezzo.job": "payroll"}}, {"framework": {"principal": "db"}}] {
+		granted(person("ci"), {"access_sandbox"}, object.union(sandbox, change)) == set()
+	}
+}
+
 test_the_scheduler_s_own_settings_count if {
 	stranger := person("stranger")
 	granted(stranger, team_actions, {"team": "old", "membership": "admin"}) == team_actions

@@ -132,6 +132,7 @@ var kinds = []KindInfo{
 		text("name", "its name"),
 		text("user", "the OS user it runs as"),
 		text("agent_id", "the agent it runs on"),
+		text("output", "for access_sandbox, stdout or stderr if the request reads that output of a task; not set for other files"),
 		labels("labels", "its labels by key"),
 		object("framework", FrameworkKind, "the framework it belongs to"),
 	}},

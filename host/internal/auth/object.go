@@ -102,6 +102,8 @@ type Executor struct {
 	// Labels are the executor's labels, or nil.
 	Labels    *mesos.Labels
 	Framework *Framework
+	// Output is "stdout" or "stderr" if the request reads only that output of one of the executor's tasks.
+	Output string
 }
 
 // Kind returns ExecutorKind.
@@ -118,6 +120,8 @@ func (e *Executor) Field(name string) authorizer.Value {
 		return text(e.User)
 	case "agent_id":
 		return text(e.Agent)
+	case "output":
+		return text(e.Output)
 	case "labels":
 		return labels(e.Labels)
 	case "framework":
@@ -128,7 +132,7 @@ func (e *Executor) Field(name string) authorizer.Value {
 
 // Each implements authorizer.FieldSource.
 func (e *Executor) Each(yield func(string, authorizer.Value) bool) {
-	each(e, []string{"id", "name", "user", "agent_id", "labels", "framework"}, yield)
+	each(e, []string{"id", "name", "user", "agent_id", "output", "labels", "framework"}, yield)
 }
 
 // Role is a role, for policies. The fields other than Name are only set when a framework wants to use the role.

@@ -156,14 +156,25 @@ func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := e.mayRead(ctx, who, s, box); err != nil {
+	var output string
+	directory, inside := e.launchedSandbox(box.executor, rest)
+	if directory == "" { // the output of a container that a client has launched isn't a task's
+		directory, inside = box.resolve(s, rest)
+		output = outputIn(inside)
+	}
+	if err := e.mayRead(ctx, who, s, box, output); err != nil {
 		return nil, nil, err
 	}
-	directory, inside := e.launchedSandbox(box.executor, rest)
-	if directory == "" {
-		directory, inside = box.resolve(s, rest)
-	}
 	return openIn(directory, inside)
+}
+
+// outputIn returns "stdout" or "stderr" if a file in a task's sandbox holds that output, or a rotated part of it. Otherwise, it returns "".
+func outputIn(file string) string {
+	name, age, _ := strings.Cut(file, ".")
+	if name != "stdout" && name != "stderr" || strings.Trim(age, "0123456789") != "" {
+		return ""
+	}
+	return name
 }
 
 // openIn opens a file in a sandbox if the sandbox's owner may read it.
@@ -200,8 +211,8 @@ func openRegular(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 }
 
 // mayRead returns an error if the caller may not read a sandbox. If the caller may not even see the executor, the error
-// is the same as for a missing file.
-func (e *Endpoints) mayRead(ctx context.Context, who auth.Principal, s *agent.State, box sandbox) error {
+// is the same as for a missing file. output is the value of auth.Executor.Output.
+func (e *Endpoints) mayRead(ctx context.Context, who auth.Principal, s *agent.State, box sandbox, output string) error {
 	v, err := e.Control.View(ctx, who, authorizer.AccessSandbox)
 	if err != nil || v.All() {
 		return err
@@ -210,6 +221,7 @@ func (e *Endpoints) mayRead(ctx context.Context, who auth.Principal, s *agent.St
 	if err != nil {
 		return err
 	}
+	object.Output = output
 	if v.Allows(ctx, object) || v.Err() != nil {
 		return v.Err()
 	}
