@@ -226,6 +226,9 @@ for builder in podman docker; do
 	batch pushed-$builder "image = \"$name\"" >pushed.hcl
 	m job run pushed.hcl
 	echo "built: $(m logs $builder); $name: $(m logs pushed-$builder)"
+	batch inline-$builder 'build { dockerfile_inline = "FROM box\\nENV TEXT=inline\\nCOPY app/code /" }' >shop/job.hcl
+	m job run shop/job.hcl
+	echo "$builder: $(m logs inline-$builder)"
 done
 on 9 sh -c 'kill $(cat /run/docker.pid)'; wait $dockerd
 m image remove images.mezzo/shop/tools/podman:v1
@@ -241,5 +244,6 @@ func TestBuilds(t *testing.T) {
 		`^builds: 1; resumed: sent the image shop/web: [0-3](\.\d)? MiB$`, `^web has red one, other has .*No such file`,
 		`^unchanged: versions 1 1 1, 0 sent$`, `^changed: versions 2 2 2, sent the image shop/web: \d KiB$`, `^worker has two, other has two$`,
 		`^built: by-podman two; images\.mezzo/shop/tools/podman:v1: by-podman two$`,
+		`^podman: inline two$`, `^docker: inline two$`,
 		`^built: by-docker two; images\.mezzo/shop/tools/docker:v1: by-docker two$`, `^images: images\.mezzo/shop/tools/docker:v1$`))
 }

@@ -5,6 +5,7 @@ package builder
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -17,48 +18,61 @@ import (
 	"strings"
 	"time"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
-
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // Variable is the environment variable that names the builder's program.
 const Variable = "MEZZO_BUILDER"
 
-// These are the known builders. Any other program must work like Docker.
+// kind says which commands and options a builder takes.
+type kind string
+
+// Any program that isn't recognized must work like Docker.
 const (
-	docker  = "docker"
-	podman  = "podman"
-	buildah = "buildah"
+	docker  kind = "docker"
+	buildx  kind = "buildx" // Docker, if its plugin Buildx runs `docker build`
+	podman  kind = "podman"
+	buildah kind = "buildah"
 )
 
 // stopTime is how long an interrupted builder may take to clean up.
 const stopTime = 10 * time.Second
 
 // Builder is a program that builds images. Close it after the last use of its images.
+//
+// Docker is never given the path of a temporary file, because Docker from a snap has a /tmp of its own.
 type Builder struct {
+	// Env has more variables for builds, as NAME=VALUE. They hold the values of secrets.
+	Env []string
+
 	program string
-	// kind is the program's name, without its folder and extension.
-	kind    string
+	kind    kind
 	output  io.Writer
-	scratch string // a temporary folder with the saved images
+	scratch string   // a temporary folder with the saved images
+	tags    []string // the temporary names of the built images
 }
 
 // Find returns the builder that Variable names, or else the first installed builder. The builder's messages go to output.
-func Find(output io.Writer) (*Builder, error) {
+func Find(ctx context.Context, output io.Writer) (*Builder, error) {
 	program, err := findProgram()
 	if err != nil {
 		return nil, err
 	}
-	if program, err = filepath.Abs(program); err != nil {
+	b := &Builder{output: output}
+	if b.program, err = filepath.Abs(program); err != nil {
 		return nil, err
 	}
-	scratch, err := os.MkdirTemp("", "mezzo-build-")
-	if err != nil {
+	b.kind = b.identify(ctx)
+	if b.scratch, err = os.MkdirTemp("", "mezzo-build-"); err != nil {
 		return nil, err
 	}
-	return &Builder{program: program, kind: strings.TrimSuffix(filepath.Base(program), ".exe"), output: output, scratch: scratch}, nil
+	return b, nil
+}
+
+// Installed reports whether this machine has a builder.
+func Installed() bool {
+	_, err := findProgram()
+	return err == nil
 }
 
 func findProgram() (string, error) {
@@ -69,42 +83,104 @@ func findProgram() (string, error) {
 		}
 		return program, nil
 	}
-	for _, name := range []string{docker, podman, buildah} {
-		if program, err := exec.LookPath(name); err == nil {
+	for _, name := range []kind{docker, podman, buildah} {
+		if program, err := exec.LookPath(string(name)); err == nil {
 			return program, nil
 		}
 	}
 	return "", errors.New("this machine has no image builder; install Docker, Podman or Buildah")
 }
 
-// String returns the builder's name, such as "docker".
-func (b *Builder) String() string { return b.kind }
-
-// Close deletes the temporary files. It doesn't delete the builder's own images, which serve as the build cache.
-func (b *Builder) Close() { _ = os.RemoveAll(b.scratch) }
-
-// Build builds an image, and gives it a local tag. The build's paths are relative to dir.
-func (b *Builder) Build(ctx context.Context, dir, tag string, build job.Build) (*Image, error) {
-	idFile := filepath.Join(b.scratch, "id")
-	if build.DockerfileInline != "" {
-		build.Dockerfile = filepath.Join(b.scratch, "Dockerfile")
-		if err := os.WriteFile(build.Dockerfile, []byte(build.DockerfileInline), 0o600); err != nil {
-			return nil, err
-		}
+// identify goes by the program's options, because Podman is often installed under the name docker.
+func (b *Builder) identify(ctx context.Context) kind {
+	if named := kind(b.String()); named == podman || named == buildah {
+		return named
 	}
-	args := []string{"build", "--iidfile", idFile, "--tag", tag}
-	if b.kind == podman || b.kind == buildah {
+	switch help := b.help(ctx, "build"); {
+	case strings.Contains(help, "--layers"):
+		return podman
+	case strings.Contains(help, "--load"):
+		return buildx
+	}
+	return docker
+}
+
+// help returns a command's help. A builder that can't print it fails again at its first real command, which shows why.
+func (b *Builder) help(ctx context.Context, command string) string {
+	text, _ := exec.CommandContext(ctx, b.program, command, "--help").Output()
+	return string(text)
+}
+
+// String returns the builder's name, such as "docker".
+func (b *Builder) String() string { return strings.TrimSuffix(filepath.Base(b.program), ".exe") }
+
+// Close deletes the temporary files and names. It doesn't delete the builder's own images, which serve as the build cache.
+func (b *Builder) Close() {
+	_ = os.RemoveAll(b.scratch)
+	if len(b.tags) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+		defer cancel()
+		_ = exec.CommandContext(ctx, b.program, append([]string{"rmi"}, b.tags...)...).Run()
+	}
+}
+
+// Build builds an image, and gives it a local name, which must have no tag. The build's paths are relative to dir.
+// Its Tags and Bases are left to the caller.
+func (b *Builder) Build(ctx context.Context, dir, name string, build job.Build) (*Image, error) {
+	// Another build may take over the name, and Docker's containerd store can't always find an image by the ID that a build reports.
+	unique := name + ":" + strings.ToLower(rand.Text())
+	args := []string{"build", "--tag", name, "--tag", unique}
+	switch b.kind {
+	case podman, buildah:
 		// Without --layers, nothing is cached, so any change resends the whole image. HEALTHCHECK needs --format docker.
 		args = append(args, "--layers", "--format", "docker")
+		build.Options = b.without(build.Options, dockersCache)
+	case buildx:
+		args = append(args, "--load") // a builder that runs in a container would keep the image to itself
 	}
-	if err := b.run(ctx, dir, append(args, arguments(build)...)); err != nil {
+	err := b.build(ctx, dir, args, build)
+	if err != nil && ctx.Err() == nil && slices.ContainsFunc(build.Options, cacheExport.MatchString) {
+		// Whether a cache can be written depends on the builder's driver, its image store and the user's logins.
+		build.Options = b.without(build.Options, cacheExport)
+		err = b.build(ctx, dir, args, build)
+	}
+	if err != nil {
 		return nil, err
 	}
-	id, err := os.ReadFile(idFile) // use the image's ID, because another build may have taken over the tag
-	if err != nil {
-		return nil, fmt.Errorf("read the image's ID: %w", err)
+	b.tags = append(b.tags, unique)
+	return b.save(ctx, unique)
+}
+
+func (b *Builder) build(ctx context.Context, dir string, args []string, build job.Build) error {
+	cmd := b.command(ctx, slices.Concat(args, arguments(build))...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), b.Env...)
+	cmd.Stdin = strings.NewReader(build.DockerfileInline)
+	return b.run(cmd)
+}
+
+var (
+	// dockersCache matches a cache with a type, a tag or a digest. Podman and Buildah take only a repository.
+	dockersCache = regexp.MustCompile(`^--cache-(from|to)=(.*=.*|.*:[^/]*)$`)
+	cacheExport  = regexp.MustCompile(`^--cache-to=`)
+)
+
+// without leaves out the options for some caches, and says so. A cache only saves time, so it must not stop a build.
+func (b *Builder) without(options []string, caches *regexp.Regexp) (kept []string) {
+	for _, option := range options {
+		if caches.MatchString(option) {
+			name, _, _ := strings.Cut(option, ",") // the other attributes can have credentials
+			_, _ = fmt.Fprintf(b.output, "note: building without %s, which %s may not support\n", name, b)
+			continue
+		}
+		kept = append(kept, option)
 	}
-	return b.Open(ctx, strings.TrimPrefix(strings.TrimSpace(string(id)), "sha256:"))
+	return kept
+}
+
+// Tag gives an image another local name.
+func (b *Builder) Tag(ctx context.Context, image *Image, name string) error {
+	return b.run(b.command(ctx, "tag", "--", image.Local, name))
 }
 
 var remoteContext = regexp.MustCompile(`^(\w+://|git@)`)
@@ -113,6 +189,9 @@ var remoteContext = regexp.MustCompile(`^(\w+://|git@)`)
 func arguments(build job.Build) (args []string) {
 	if build.Dockerfile != "" && !filepath.IsAbs(build.Dockerfile) && !remoteContext.MatchString(build.Context) {
 		build.Dockerfile = filepath.Join(build.Context, build.Dockerfile)
+	}
+	if build.DockerfileInline != "" {
+		build.Dockerfile = "-"
 	}
 	for _, option := range [][2]string{{"--file", build.Dockerfile}, {"--target", build.Target}, {"--platform", build.Platform}} {
 		if option[1] != "" {
@@ -125,56 +204,71 @@ func arguments(build job.Build) (args []string) {
 	return slices.Concat(args, build.Options, []string{"--", cmp.Or(build.Context, ".")})
 }
 
-// Open returns one of the builder's images, by its name or ID.
-func (b *Builder) Open(ctx context.Context, name string) (*Image, error) {
+// Open returns one of the builder's images, by its name or ID. Docker can have several platforms under one name, and
+// prefers its machine's. If fits rejects that one, Open returns the image for platform instead, if there is one.
+func (b *Builder) Open(ctx context.Context, name, platform string, fits func(platform string) bool) (*Image, error) {
+	image, err := b.save(ctx, name)
+	if err != nil || fits(image.Platform) || !strings.Contains(b.help(ctx, "save"), "--platform") {
+		return image, err
+	}
+	if other, err := b.save(ctx, name, "--platform", platform); err == nil {
+		return other, nil
+	}
+	return image, nil
+}
+
+func (b *Builder) save(ctx context.Context, name string, options ...string) (*Image, error) {
 	dir, err := os.MkdirTemp(b.scratch, "")
 	if err != nil {
 		return nil, err
 	}
 	const file = "image.tar" // relative to dir, because the full path may contain a colon, which Podman and Buildah would misread
-	args := []string{"save", "--output", file, "--", name}
 	switch b.kind {
 	case podman:
-		args = slices.Insert(args, 1, "--quiet")
+		err = b.runIn(ctx, dir, "save", "--quiet", "--output", file, "--", name)
 	case buildah:
-		args = []string{"push", "--quiet", "--", name, "docker-archive:" + file}
+		err = b.runIn(ctx, dir, "push", "--quiet", "--", name, "docker-archive:"+file)
+	default:
+		err = b.runInto(ctx, filepath.Join(dir, file), slices.Concat([]string{"save"}, options, []string{"--", name}))
 	}
-	if err := b.run(ctx, dir, args); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	image, err := readImage(filepath.Join(dir, file))
 	if err != nil {
 		return nil, fmt.Errorf("read the image that %s has saved: %w", b, err)
 	}
+	image.Local = name
 	return image, nil
 }
 
-// Image is an image that a builder has saved. Its layers stay on disk, and are compressed deterministically as they're read.
-type Image struct {
-	v1.Image
-	// ID is the manifest's digest. Platform is a string such as "linux/amd64".
-	ID, Platform string
+func (b *Builder) runIn(ctx context.Context, dir string, args ...string) error {
+	cmd := b.command(ctx, args...)
+	cmd.Dir = dir
+	return b.run(cmd)
 }
 
-func readImage(path string) (*Image, error) {
-	image, err := tarball.ImageFromPath(path, nil)
+// runInto writes a command's output to a new file.
+func (b *Builder) runInto(ctx context.Context, path string, args []string) error {
+	file, err := os.Create(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	config, err := image.ConfigFile()
-	if err != nil {
-		return nil, err
-	}
-	digest, err := image.Digest()
-	return &Image{Image: image, ID: digest.String(), Platform: config.OS + "/" + config.Architecture}, err
+	cmd := b.command(ctx, args...)
+	cmd.Stdout = struct{ io.Writer }{file} // this makes it a pipe; a snap may not even inherit a file in /tmp
+	return errors.Join(b.run(cmd), file.Close())
 }
 
-func (b *Builder) run(ctx context.Context, dir string, args []string) error {
+func (b *Builder) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, b.program, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, b.output, b.output
+	cmd.Stdout, cmd.Stderr = b.output, b.output
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, stopTime
+	return cmd
+}
+
+func (b *Builder) run(cmd *exec.Cmd) error {
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("`%s %s` failed (%w); see its output above, or choose another builder with %s", b, args[0], err, Variable)
+		return fmt.Errorf("`%s %s` failed (%w); see its output above, or choose another builder with %s", b, cmd.Args[1], err, Variable)
 	}
 	return nil
 }

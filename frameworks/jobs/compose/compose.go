@@ -62,6 +62,8 @@ type Project struct {
 	Replaced []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret
+	// BuildEnv has the variables that builds read as secrets, as NAME=VALUE. They must stay on the user's machine.
+	BuildEnv []string
 	// Notes are sorted by file and line.
 	Notes []Note
 }

@@ -25,6 +25,8 @@ type model struct {
 	*types.Project
 	// written holds the same services, but with their paths unresolved, as written in the files.
 	written types.Services
+	// ownName is the project's name without Options.Name.
+	ownName string
 }
 
 // load uses compose-go to interpolate, merge and validate the files.
@@ -39,6 +41,7 @@ func load(ctx context.Context, options Options, r *report) (*model, error) {
 		profiles = strings.Fields(strings.ReplaceAll(details.Environment[consts.ComposeProfiles], ",", " "))
 	}
 	name := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
+	ownName := cmp.Or(details.Environment[consts.ComposeProjectName], r.writtenName(), filepath.Base(details.WorkingDir))
 	named := func(o *loader.Options) {
 		o.Profiles = profiles
 		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), "default"), name != "")
@@ -53,7 +56,21 @@ func load(ctx context.Context, options Options, r *report) (*model, error) {
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	return &model{Project: resolved, written: written.Services}, nil
+	return &model{Project: resolved, written: written.Services, ownName: loader.NormalizeProjectName(ownName)}, nil
+}
+
+// writtenName returns the files' key `name`, or "" if they have none, or if it has a variable.
+func (all *sources) writtenName() string {
+	var top struct{ Name string }
+	for _, s := range all.merged {
+		for _, document := range s.documents {
+			_ = document.Decode(&top) // compose-go reports invalid files
+		}
+	}
+	if strings.Contains(top.Name, "$") {
+		return ""
+	}
+	return top.Name
 }
 
 func configDetails(options Options, r *report) (details types.ConfigDetails, _ error) {

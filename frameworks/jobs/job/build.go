@@ -21,6 +21,10 @@ type Build struct {
 	Platform string `json:"platform,omitempty" hcl:"platform,optional"`
 	// Options are further options of `docker build`, such as ["--pull", "--secret=id=npm,src=.npmrc"].
 	Options []string `json:"options,omitempty" hcl:"options,optional"`
+	// Tags are more names for the image on your machine. Later builds can use them in FROM.
+	Tags []string `json:"tags,omitempty" hcl:"tags,optional"`
+	// Bases are built first. The Dockerfile uses each by its key, as it would use a stage. Only Compose files can have them.
+	Bases map[string]*Build `json:"bases,omitempty"`
 }
 
 func (s *Spec) normalizeBuilds(p *problems) {

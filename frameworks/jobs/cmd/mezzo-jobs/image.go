@@ -37,16 +37,18 @@ func (i imageCommands) push(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	b, err := builder.Find(os.Stderr)
+	b, err := builder.Find(ctx, os.Stderr)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
-	image, err := b.Open(ctx, args[0])
+	agents := architecturesOf(ctx, i.client)
+	fits := func(platform string) bool { return agents.check(platform) == nil }
+	image, err := b.Open(ctx, args[0], agents.platformFor(&job.Spec{}), fits)
 	if err != nil {
 		return err
 	}
-	if err := architecturesOf(ctx, i.client).check(image.Platform); err != nil {
+	if err := agents.check(image.Platform); err != nil {
 		return err
 	}
 	if err := sendImage(ctx, i.client, api.Push{Name: target.Name, Image: image}); err != nil {

@@ -42,7 +42,7 @@ func (a *app) newDeployment() *deployment {
 
 func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolVar(&d.removeOrphans, "remove-orphans", false, "stop the jobs in the file's group that the file doesn't have")
-	c.Flags().BoolVar(&d.buildAll, "build", false, "also build the images that could be pulled: those of services with both build and image")
+	c.Flags().BoolVar(&d.buildAll, "build", false, "also build the images that could be pulled or kept: those of services with both build and image")
 	return d.source.addFlags(c)
 }
 
@@ -54,7 +54,9 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 	}
 	s := l.submission()
 	if !d.buildAll {
-		skipPulledBuilds(s.Jobs)
+		if err := a.skipNeedlessBuilds(ctx, s.Jobs); err != nil {
+			return nil, s, err
+		}
 	}
 	a.compareFillings(ctx, l.Dir, s.Jobs)
 	switch {
@@ -100,7 +102,7 @@ func (a *app) newRun() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sendFiles(ctx, a, l.Dir, s.Jobs); err != nil {
+			if err := sendFiles(ctx, a, l, s.Jobs); err != nil {
 				return err
 			}
 			if err := guardOthersRuns(ctx, a, s, force); err != nil {
@@ -130,7 +132,7 @@ func (a *app) newPlan() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			builds := &imageBuilds{client: a.client, dir: l.Dir}
+			builds := a.newBuilds(l)
 			defer builds.close()
 			if err := builds.build(ctx, s.Jobs); err != nil {
 				return err
