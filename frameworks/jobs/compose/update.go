@@ -94,7 +94,12 @@ func (s *service) keepsRunning() bool {
 }
 
 func sameImage(a, b *job.Task) bool {
-	return reflect.DeepEqual(a.Build, b.Build) && (a.Build != nil || fullName(a.Image) == fullName(b.Image))
+	if a.Build == nil || b.Build == nil {
+		return a.Build == b.Build && fullName(a.Image) == fullName(b.Image)
+	}
+	one, other := *a.Build, *b.Build
+	one.Tags, other.Tags = nil, nil // each service has its own name for the image
+	return reflect.DeepEqual(one, other)
 }
 
 // fullName adds the default registry and tag to an image's name. If the name has a digest, it drops the tag.
