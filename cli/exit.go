@@ -14,5 +14,6 @@ func taskExit(s *mesos.TaskStatus) (code int, ok bool) {
 	if reason := s.GetReason(); reason != mesos.TaskStatus_REASON_COMMAND_EXECUTOR_FAILED {
 		return 0, false
 	}
-	return jobtask.ExitCode(s.GetMessage())
+	code, ok = jobtask.ExitCode(s.GetMessage())
+	return code, ok && code != 0 // a command that is killed may still exit with 0
 }

@@ -21,3 +21,10 @@ func TestTimeoutIsNamed(t *testing.T) {
 		t.Errorf("got %v and %q", err, &out)
 	}
 }
+
+func TestAKilledTaskNeverExitsWithZero(t *testing.T) {
+	t.Parallel()
+	if code, ok := taskExit(&mesos.TaskStatus{State: mesos.TaskState_TASK_KILLED.Enum(), Message: new("Command exited with status 0")}); ok {
+		t.Errorf("got the exit code %d, want none", code)
+	}
+}
