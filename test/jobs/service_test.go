@@ -202,7 +202,30 @@ func TestFeatures(t *testing.T) {
 			u.await("cron", "two runs", func(s api.Status) bool { return len(s.Runs) > 1 && s.Runs[1].Phase == job.Succeeded })
 			says(t, u.mezzo("job", "stop", "cron"), 0)
 			says(t, u.mezzo("install", "hello", "--name", "cron"), 1, "isn't from this package")
-			says(t, u.mezzo("install", "cron"), 1, "--set command=")
+			says(t, u.mezzo("install", "cron", "--reset", "command"), 1, "--set command=")
+		},
+		"install again": func(t *testing.T, u *user) {
+			install := func(args ...string) []string { return append([]string{"install", "hello", "--name", "again"}, args...) }
+			says(t, u.mezzo(install("--set", "count=1", "--set", "text=first")...), 0)
+			says(t, u.mezzo(install("--set", "text=second")...), 0, `text: "first" -> "second"`, `unchanged: count="1"`, "task.env.TEXT")
+			u.serving("again", 1)
+			says(t, u.mezzo(install("--reset", "count")...), 0)
+			u.serving("again", 2)
+			u.shows("again", "second")
+		},
+		"scaling after a secret's rollback": func(t *testing.T, u *user) {
+			set := func(value string) {
+				cmd := c.Cmd(t, append([]string{"job", "secret", "set", "word"}, u.flags...)...)
+				cmd.Stdin = strings.NewReader(value)
+				must(t, cmd.Run())
+			}
+			set("good")
+			says(t, u.run("scaled", page("echo $WORD", `secret "word" { env = "WORD" }`)+quick), 0)
+			set("bad")
+			says(t, u.mezzo("job", "rollback", "scaled"), 0)
+			says(t, u.mezzo("job", "scale", "scaled", "2"), 0)
+			u.await("scaled", "no old instances", func(s api.Status) bool { return s.Serving == 2 && s.Instances[0].Version < s.Number })
+			u.shows("scaled", "good")
 		},
 		"install from a server": func(t *testing.T, u *user) {
 			dir := t.TempDir()

@@ -3,6 +3,7 @@ description = "Prometheus and Alertmanager with the shipped alerts, which also g
 variable "webhook" {
   description = "A URL that gets the alerts, in Alertmanager's format"
   default     = ""
+  sensitive   = true
 }
 
 variable "smtp" {
@@ -28,6 +29,7 @@ variable "smtp_user" {
 variable "smtp_password" {
   description = "The password for the mail server"
   default     = ""
+  sensitive   = true
 }
 
 variable "smtp_tls" {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
@@ -49,6 +50,24 @@ type Variable struct {
 	Default *hcl.Attribute `hcl:"default,optional"`
 	// Type is such as `number` or `list(string)`.
 	Type *hcl.Attribute `hcl:"type,optional"`
+	// Sensitive keeps `mezzo install` from showing the value.
+	Sensitive bool `hcl:"sensitive,optional"`
+}
+
+// HasVariable reports whether the file declares a variable.
+func (f *File) HasVariable(name string) bool {
+	return slices.ContainsFunc(f.Variables, func(v Variable) bool { return v.Name == name })
+}
+
+// DefaultOf returns a variable's default as --set would take it, or "".
+func (f *File) DefaultOf(v Variable) string {
+	if v.Default == nil {
+		return ""
+	}
+	if text, ok := constantText(v.Default.Expr); ok {
+		return text
+	}
+	return string(v.Default.Expr.Range().SliceBytes(f.Source))
 }
 
 // Open reads one of the user's own files. It can include others from its folder and below.

@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/moby/term"
@@ -16,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -26,6 +29,7 @@ type installer struct {
 	catalog          catalog.Catalog
 	values           settings
 	name             string
+	reset            []string
 	defaults, source bool
 }
 
@@ -33,10 +37,12 @@ func (a *app) newInstall() *cobra.Command {
 	i := &installer{app: a, values: settings{hclfile.Inputs{Values: map[string]string{}}}}
 	c := command("install [NAME]", "Run a packaged job from a catalog",
 		"mezzo install                 # list the packages\nmezzo install hello           # asks for the settings\nmezzo install hello --set count=3 --yes", i.run)
+	c.Long = c.Short + ". If the package is installed, the settings that you\nleave out keep their values, and the command shows what changes."
 	f := c.Flags()
 	f.StringVar((*string)(&i.catalog), "catalog", os.Getenv("MEZZO_CATALOG"), "`FOLDER` or URL with the packages (env MEZZO_CATALOG) (default: built in)")
 	f.StringVar(&i.name, "name", "", "give the job another `NAME`; with several jobs, they become NAME/JOB")
-	f.BoolVarP(&i.defaults, "yes", "y", false, "use the defaults without asking")
+	f.BoolVarP(&i.defaults, "yes", "y", false, "use the stored settings and the defaults without asking")
+	f.StringSliceVar(&i.reset, "reset", nil, "give the setting `NAME` its default again; can be repeated")
 	f.BoolVar(&i.source, "show", false, "print the package instead of running it")
 	return a.waiting(i.values.addFlag(c))
 }
@@ -53,16 +59,27 @@ func (i *installer) run(ctx context.Context, args []string) error {
 		fmt.Print(printable(string(f.Source)))
 		return nil
 	}
-	if !i.defaults && term.IsTerminal(os.Stdin.Fd()) {
-		if err := i.ask(ctx, f); err != nil {
-			return err
-		}
+	return i.install(ctx, f, args[0])
+}
+
+// install starts from the settings that the package has, if it's installed.
+func (i *installer) install(ctx context.Context, f *jobfile.File, name string) error {
+	monitoring := i.catalog == "" && name == scheduler.MonitoringJob
+	if monitoring {
+		i.client.UseTeam(team.Monitoring)
+	}
+	old, err := findInstalled(ctx, i.app, f, name, i.jobNames(f))
+	if err != nil && !(monitoring && leader.IsStatus(err, http.StatusForbidden)) { // its team may not exist yet
+		return err
+	}
+	if err := i.chooseValues(ctx, f, old); err != nil {
+		return err
 	}
 	jobs, err := f.Jobs(i.values.Values)
 	if err != nil {
 		return err
 	}
-	if i.catalog == "" && args[0] == scheduler.MonitoringJob {
+	if monitoring {
 		if err := i.enterMonitoringTeam(ctx); err != nil {
 			return err
 		}
@@ -70,35 +87,81 @@ func (i *installer) run(ctx context.Context, args []string) error {
 	if i.name != "" {
 		rename(jobs, i.name)
 	}
-	if err := i.claim(ctx, jobs, args[0]); err != nil {
-		return err
+	for n, s := range jobs {
+		jobs[n].Meta = job.Merge(s.Meta, map[string]string{packageKey: name, settingsKey: recordSettings(f, i.values.Values)})
 	}
-	return i.submit(ctx, job.Submission{Jobs: jobs})
+	s := job.Submission{Jobs: jobs, Expect: old.versions}
+	if old.values != nil && i.output != "json" {
+		i.showChanges(ctx, f, old, s)
+	}
+	return i.submit(ctx, s)
 }
 
-// claim marks jobs as those of a package, which must not replace any others.
-func (i *installer) claim(ctx context.Context, jobs []job.Spec, name string) error {
-	for n, s := range jobs {
-		all, err := i.history(ctx, s.Name)
-		if err != nil && !leader.IsStatus(err, http.StatusNotFound) {
+// chooseValues completes the values from --set with the user's answers, and then with the stored ones.
+func (i *installer) chooseValues(ctx context.Context, f *jobfile.File, old installed) error {
+	kept, err := old.kept(f, i.reset)
+	if err != nil {
+		return err
+	}
+	unknown := slices.DeleteFunc(slices.Clone(old.unknown), func(name string) bool {
+		_, given := i.values.Values[name]
+		return given || slices.Contains(i.reset, name)
+	})
+	if len(unknown) > 0 {
+		return fmt.Errorf("can't read some settings from the installed jobs; pass each with --set, or take the defaults with --reset %s",
+			strings.Join(unknown, ","))
+	}
+	if !i.defaults && term.IsTerminal(os.Stdin.Fd()) {
+		if err := i.ask(ctx, f, kept); err != nil {
 			return err
 		}
-		if err == nil && all[len(all)-1].Spec.Meta["package"] != name {
-			return fmt.Errorf("there already is a job %q that isn't from this package; pass --name", s.Name)
-		}
-		jobs[n].Meta = job.Merge(s.Meta, map[string]string{"package": name})
 	}
+	maps.Copy(kept, i.values.Values)
+	i.values.Values = kept
 	return nil
 }
 
-func rename(jobs []job.Spec, name string) {
-	if len(jobs) == 1 {
-		jobs[0].Name = name
-		return
+// showChanges prints the settings, and which parts of the jobs change. It leaves out the parts' values, which can have sensitive settings.
+func (i *installer) showChanges(ctx context.Context, f *jobfile.File, old installed, s job.Submission) {
+	for _, line := range old.changes(f, i.values.Values) {
+		say("%s", line)
 	}
+	var plans []job.Plan
+	_ = i.client.Post(ctx, "/v1/plan", s, &plans) // the real request reports the same error
+	for _, p := range plans {
+		var parts []string
+		for _, change := range p.Changes {
+			if part, _, _ := strings.Cut(change, ": "); part != "meta."+settingsKey {
+				parts = append(parts, part)
+			}
+		}
+		if len(parts) > 0 {
+			say("%s: changes %s", p.Job, strings.Join(parts, ", "))
+		}
+	}
+}
+
+// jobNames returns the names that the package's jobs get.
+func (i *installer) jobNames(f *jobfile.File) []string {
+	names := f.JobNames()
+	for n := 0; i.name != "" && n < len(names); n++ {
+		names[n] = renamed(names[n], i.name, len(names))
+	}
+	return names
+}
+
+// renamed returns the name that --name gives to one of a package's jobs.
+func renamed(own, name string, jobs int) string {
+	if jobs == 1 {
+		return name
+	}
+	return name + "/" + own
+}
+
+func rename(jobs []job.Spec, name string) {
 	names := map[string]string{}
 	for n, s := range jobs {
-		jobs[n].Name = name + "/" + s.Name
+		jobs[n].Name = renamed(s.Name, name, len(jobs))
 		names[s.Name] = jobs[n].Name
 	}
 	for _, s := range jobs {
@@ -113,12 +176,15 @@ func rename(jobs []job.Spec, name string) {
 	}
 }
 
-func (i *installer) ask(ctx context.Context, f *jobfile.File) error {
+func (i *installer) ask(ctx context.Context, f *jobfile.File, kept map[string]string) error {
 	lines, read := bufio.NewScanner(os.Stdin), make(chan bool, 1)
 	for _, v := range f.Variables {
 		question := fmt.Sprintf("%s (%s)", v.Description, v.Name)
-		if v.Default != nil {
-			question += " [" + strings.Trim(string(v.Default.Expr.Range().SliceBytes(f.Source)), `"`) + "]"
+		_, stored := kept[v.Name]
+		if stored {
+			question += " [" + showSetting(f, v, kept) + "]"
+		} else if v.Default != nil {
+			question += " [" + f.DefaultOf(v) + "]"
 		}
 		for _, done := i.values.Values[v.Name]; !done; {
 			fmt.Fprint(os.Stderr, printable(question), ": ")
@@ -131,7 +197,7 @@ func (i *installer) ask(ctx context.Context, f *jobfile.File) error {
 					return fmt.Errorf("no value for %s", v.Name)
 				}
 			}
-			if done = v.Default != nil; strings.TrimSpace(lines.Text()) != "" {
+			if done = stored || v.Default != nil; strings.TrimSpace(lines.Text()) != "" {
 				i.values.Values[v.Name], done = lines.Text(), true
 			}
 		}

@@ -24,7 +24,7 @@ const teamTime = 30 * time.Second
 // errTeamExists aborts an edit of the teams document when there is nothing to change.
 var errTeamExists = errors.New("the team exists")
 
-// enterMonitoringTeam creates the team that runs the monitoring package, and switches the client to that team. The team
+// enterMonitoringTeam creates the team that runs the monitoring package, unless it exists. The team
 // has no members, because a member could mount Prometheus's volume and read every team's metrics.
 func (i *installer) enterMonitoringTeam(ctx context.Context) error {
 	if i.name != "" {
@@ -45,7 +45,6 @@ func (i *installer) enterMonitoringTeam(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", note, err)
 	}
 	i.team = team.Monitoring
-	i.client.UseTeam(team.Monitoring)
 	warn("Monitoring runs in its own team. To manage it, pass --team %s.", team.Monitoring)
 	if i.values.Values["webhook"]+i.values.Values["smtp"] == "" {
 		warn("Nobody will get its alerts. To change that, install it again with --set webhook=URL or --set smtp=HOST:PORT.")
