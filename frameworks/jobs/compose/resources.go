@@ -55,6 +55,7 @@ func (s *service) processors(r *types.Resources) {
 
 func (s *service) memory(r *types.Resources) {
 	c, t := &s.config, s.task
+	s.spec.SurviveOOM = true
 	limit := megabytes(cmp.Or(take(&r.Limits.MemoryBytes), take(&c.MemLimit)))
 	reserved := megabytes(cmp.Or(take(&r.Reservations.MemoryBytes), take(&c.MemReservation)))
 	switch {

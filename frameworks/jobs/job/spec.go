@@ -63,6 +63,9 @@ type Spec struct {
 	// KeepImageVolumes gives a service an anonymous volume for each VOLUME of its image, as under Docker. Otherwise, what an instance
 	// writes there is lost when it's replaced.
 	KeepImageVolumes bool `json:"keep_image_volumes,omitempty" hcl:"keep_image_volumes,optional"`
+	// SurviveOOM lets an instance go on if the kernel kills one of its processes at the memory limit, unless that is the main one, as
+	// under Docker. Changing it restarts nothing, so it applies to the instances that start later.
+	SurviveOOM bool `json:"survive_oom,omitempty" hcl:"survive_oom,optional"`
 	// Preview makes the job part of a throwaway copy. A deployer who has made the copy may remove it, and `mezzo job stop --purge --volumes`
 	// deletes the local volumes that no other job has used. It can't change. See docs/compose.md#previews.
 	Preview bool `json:"preview,omitempty" hcl:"preview,optional"`

@@ -97,6 +97,9 @@ func (t task) labels() map[string]string {
 	if t.version.Spec.Preemptible {
 		added[lending.PreemptibleLabel] = "true"
 	}
+	if t.version.Spec.SurviveOOM {
+		added[jobproto.SurviveOOMLabel] = "true"
+	}
 	if t.GPUFraction > 0 {
 		added[gpupart.HolderLabel], added[gpupart.FractionLabel] = t.instance.GPU.Holder, strconv.FormatFloat(t.GPUFraction, 'f', -1, 64)
 	}

@@ -160,6 +160,7 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 	case containerizer.Exited:
 		if c.phase == phaseLaunching || c.phase == phaseRunning {
 			c.end.waitStatus, c.end.known = e.WaitStatus, e.Known
+			c.forgetSurvivedKills()
 			a.containerEnded(c)
 		}
 	case containerizer.Cleaned:
@@ -177,10 +178,8 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 const limitWait = time.Second
 
 func (a *Agent) containerCleaned(c *container) {
-	const killed, killedInShell = 9, (128 + 9) << 8
 	c.end.cleaned = true
-	if c.nested() && c.task.kill == nil && !c.preempted() && len(c.limitations()) == 0 &&
-		(!c.end.known || c.end.waitStatus == killed || c.end.waitStatus == killedInShell) {
+	if c.nested() && c.task.kill == nil && !c.preempted() && len(c.limitations()) == 0 && c.end.maybeKilled() {
 		a.setTimer(c.cleanupTimer(), limitWait)
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -50,6 +51,7 @@ func readFacts(ti *mesos.TaskInfo) (facts, error) {
 	}
 	f.checkDetails = labeled(ti, checkDetailsLabel, "true")
 	f.checkQuiet = labeled(ti, checkQuietLabel, "true")
+	f.survivesOOM = labeled(ti, jobproto.SurviveOOMLabel, "true")
 	f.imageCheck = readImageCheckOptions(ti)
 	f.networks = ti.GetContainer().GetNetworkInfos()
 	return f, checkNetworks(ti.GetContainer(), f.resources)

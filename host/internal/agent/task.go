@@ -46,6 +46,7 @@ type facts struct {
 	checks       []check
 	checkDetails bool // see checkDetailsLabel
 	checkQuiet   bool // see checkQuietLabel
+	survivesOOM  bool // see jobproto.SurviveOOMLabel
 	imageCheck   imageCheckOptions
 	// Only tasks with an executor have these.
 	limits     map[string]resource.Limit

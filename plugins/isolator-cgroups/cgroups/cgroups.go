@@ -382,11 +382,11 @@ func (i *Isolator) Status(_ context.Context, r isolator.StatusRequest) (map[stri
 
 // Cleanup kills the container's processes and removes its cgroups. After Cleanup, Watch can still report that the container ran out of memory.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
-	g, h, err := i.open(r.Container)
+	g, _, err := i.open(r.Container)
 	if err != nil {
 		return err
 	}
-	i.checkMemory(g, h)
+	i.recordKills(g)
 	if err := i.remove(ctx, g); err != nil {
 		return err
 	}

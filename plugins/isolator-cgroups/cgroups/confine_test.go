@@ -56,9 +56,12 @@ func TestSurviveOutOfMemory(t *testing.T) {
 	c.run("tail /dev/zero; sleep 1000")
 	g := group{root: r.config.Root, instance: r.instance, id: "survive"}
 	until(t, "the kill", func() bool { return r.i.hierarchy.outOfMemory(g).kills > 0 })
+	if l := r.i.checkMemory(g, handle{SurviveOOM: true}); l != nil {
+		t.Errorf("got limitation %+v while it runs, want none", l)
+	}
 	c.clean()
-	if l, ok := receive(t, told); ok {
-		t.Errorf("got limitation %+v, want none", l)
+	if l, ok := receive(t, told); !ok || l.Reason != isolator.LimitationMemory {
+		t.Errorf("got limitation %+v at its end, want one for memory", l)
 	}
 }
 

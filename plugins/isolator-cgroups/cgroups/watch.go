@@ -49,13 +49,22 @@ func (i *Isolator) recordOf(g group) *record {
 // surviveLabel lets a task go on after the kernel has killed one of its processes at the memory limit.
 const surviveLabel = "survive_oom"
 
-// checkMemory returns a limitation if the container has run out of memory.
+// checkMemory returns a limitation if the container has run out of memory, and must end for that.
 func (i *Isolator) checkMemory(g group, h handle) *isolator.Limitation {
+	if h.SurviveOOM {
+		return i.last(i.recordOf(g))
+	}
+	return i.recordKills(g)
+}
+
+// recordKills returns a limitation if the kernel has killed one of the container's processes. Cleanup also calls it for a container with
+// surviveLabel. The agent then tells from the exit status whether a kill has ended the container.
+func (i *Isolator) recordKills(g group) *isolator.Limitation {
 	v := i.recordOf(g)
 	report := i.hierarchy.outOfMemory(g)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if v.reached == nil && report.kills > 0 && !h.SurviveOOM {
+	if v.reached == nil && report.kills > 0 {
 		l := report.limitation()
 		v.reached = &l
 	}
