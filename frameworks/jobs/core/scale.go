@@ -17,8 +17,9 @@ func scaledCopy(stored *cache.Cache, s job.Submission, spec job.Spec) *job.Versi
 	}
 	v := *e.Current()
 	v.Author, v.Reason, v.Sharing = s.Author, "scaled", new(e.Shares())
-	v.Spec.Count, v.Spec.MaxParallel = spec.Count, spec.MaxParallel               // a large count limits how many run at once
-	v.Spec.Update, v.Spec.Meta, v.Spec.After = spec.Update, spec.Meta, spec.After // Marathon's API derives these from the request
+	v.Spec.Count, v.Spec.MaxParallel = spec.Count, spec.MaxParallel // a large count limits how many run at once
+	// Marathon's API derives these from the request.
+	v.Spec.Update, v.Spec.Meta, v.Spec.After = spec.Update, spec.Meta, spec.After
 	v.Spec = stored.WithoutPurged(v.Spec)
 	if v.Spec.ListedPeers() != e.Spec().ListedPeers() { // each instance has the list in a variable
 		v.Revision = e.RevisionOf(&v)

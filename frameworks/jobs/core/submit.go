@@ -200,7 +200,14 @@ func uses(e *cache.Entry, secrets map[string][]byte) bool {
 // has reports whether deploying a version would change nothing. What has failed is tried again.
 func has(e *cache.Entry, v *job.Version) bool {
 	failed := e.Deployment.Phase == job.Failed || e.CountOutcomes(job.Failed) > 0 || v.Spec.Cron == nil && e.LastRun().Phase == job.Failed
-	return len(e.Versions) > 0 && !e.Stopped && !failed && v.Revision == e.Current().Revision && reflect.DeepEqual(v.Spec, *e.Spec())
+	if len(e.Versions) == 0 || e.Stopped || failed {
+		return false
+	}
+	spec := v.Spec
+	if spec.Type == job.Batch && spec.Cron == nil && !spec.IsParameterized() { // this alone is no reason to end or repeat a run
+		spec.SurviveOOM = e.Spec().SurviveOOM
+	}
+	return v.Revision == e.Current().Revision && reflect.DeepEqual(spec, *e.Spec())
 }
 
 // scale carries out Submission.Scale.
