@@ -1,0 +1,3 @@
+FROM box
+WORKDIR /app
+COPY manage release ./
