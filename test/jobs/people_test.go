@@ -60,7 +60,9 @@ func TestWhatATeamsPeopleMayDo(t *testing.T) {
 	says(t, s.as("alice", "exec", task, "--", "sh", "-c", "id -un; cat password"), 0, "nobody\nhunter2")
 	says(t, s.as("alice", "exec", "--user", "root", task, "--", "true"), 125, "only administrators as root")
 	says(t, s.as("alice", "kill", task), 1, "not allowed", "one of the owners in teams.hcl")
-	for _, command := range [][]string{{"logs", "--file", "password", task}, {"logs", "-f", "--file", "password", "site"}, {"cp", "site:password", t.TempDir()}} {
+	for _, command := range [][]string{
+		{"logs", "--file", "password", task}, {"logs", "-f", "--file", "password", "site"}, {"cp", "site:password", t.TempDir()},
+	} {
 		says(t, s.as("ci", command...), 1, "you don't have the right to see its tasks", "teams.hcl")
 	}
 	says(t, s.as("ci", "ps"), 0, "that you may see")

@@ -13,7 +13,7 @@ func TestWebServiceStartsFirstBesideItsWorker(t *testing.T) {
 	const (
 		route  = "x-mezzo: {route: {host: example.test, port: 8000}}"
 		app    = "image: app, volumes: ['up:/up']"
-		digest = "@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+		pinned = "@sha256:0000000000000000000000000000000000000000000000000000000000000000', volumes: ['up:/up']"
 	)
 	for name, c := range map[string]struct {
 		web, extension, worker string
@@ -21,7 +21,7 @@ func TestWebServiceStartsFirstBesideItsWorker(t *testing.T) {
 	}{
 		"a worker":               {web: app, worker: app, surge: 1},
 		"another spelling":       {web: app, worker: "image: 'docker.io/library/app:latest', volumes: ['up:/files']", surge: 1},
-		"one digest":             {web: "image: 'app:1" + digest + "', volumes: ['up:/up']", worker: "image: 'app" + digest + "', volumes: ['up:/up']", surge: 1},
+		"one digest":             {web: "image: 'app:1" + pinned, worker: "image: 'app" + pinned, surge: 1},
 		"one build":              {web: "build: ., volumes: ['up:/up']", worker: "build: ., volumes: ['up:/up']", surge: 1},
 		"the built image":        {web: app + ", build: .", worker: app, surge: 1},
 		"no order":               {web: app + ", deploy: {update_config: {failure_action: pause}}", worker: app, surge: 1},
@@ -40,7 +40,8 @@ func TestWebServiceStartsFirstBesideItsWorker(t *testing.T) {
 		"a database":          {web: "image: 'couchdb:3', volumes: ['db:/db']", worker: "image: 'couchdb:3', volumes: ['db:/db']"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			text := fmt.Sprintf("services:\n  web: {%s, %s}\n  worker: {%s}\nvolumes: {up: {}, db: {}}\n", c.web, cmp.Or(c.extension, route), c.worker)
+			text := fmt.Sprintf("services:\n  web: {%s, %s}\n  worker: {%s}\nvolumes: {up: {}, db: {}}\n",
+				c.web, cmp.Or(c.extension, route), c.worker)
 			web := mustLoad(t, files{"compose.yaml": text}, compose.Options{}).Jobs[0]
 			if u := web.Update; *u.MaxSurge != c.surge || u.MaxUnavailable != 1-c.surge {
 				t.Errorf("%s has max_surge %d and max_unavailable %d, want %d and %d", web.Name, *u.MaxSurge, u.MaxUnavailable, c.surge, 1-c.surge)

@@ -24,7 +24,8 @@ func withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
 	reserved := []string{team.TeamLabel, team.JobLabel, team.AuthorLabel, team.OwnerLabel, team.PersonLabel}
 	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool { return slices.Contains(reserved, l.GetKey()) })
 	people := map[string]string{
-		team.JobLabel: l.Instance.Job, team.AuthorLabel: l.Version.Author, team.OwnerLabel: l.Version.Owner, team.PersonLabel: l.Version.Spec.Person,
+		team.JobLabel: l.Instance.Job, team.AuthorLabel: l.Version.Author,
+		team.OwnerLabel: l.Version.Owner, team.PersonLabel: l.Version.Spec.Person,
 	}
 	maps.DeleteFunc(people, func(_, name string) bool { return name == "" })
 	return &mesos.Labels{Labels: append(rest, labelsOf(people).GetLabels()...)}
