@@ -66,13 +66,14 @@ func TestVolumeIsUpdatedOnlyWithSync(t *testing.T) {
 	}
 }
 
-// A volume stays in sync with its upload until a task writes to it. That holds for a folder and a single file, in both runtimes.
+// A volume follows its upload file by file, and a conflict fails the deployment.
+// That holds for a folder and a single file, in both runtimes.
 func TestVolumeFollowsItsUpload(t *testing.T) {
 	t.Parallel()
 	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})
 	for name, settings := range map[string]string{"own": "", "crun": `user = "nobody";  labels = { runtime = "crun" }`} {
 		folder, alone := t.TempDir(), t.TempDir()
-		run := func(text string, notes ...string) (id string) {
+		run := func(text string, code int, notes ...string) (id string) {
 			cluster.Write(t, folder, "conf", text+"\n")
 			file := cluster.Write(t, alone, "state", text+"\n")
 			says(t, s.run(name, fmt.Sprintf(`task {
@@ -83,21 +84,19 @@ func TestVolumeFollowsItsUpload(t *testing.T) {
 				upload %q {;  path = "/state";  sync = true;  }
 				volume "/state" {;  name = "%[4]s-file";  team_prefix = true;  size = "16MiB";  }
 			}
-			update { healthy_for = "0s" }`, image, settings, folder, name, file)), 0, notes...)
+			update {;  healthy_for = "0s";  max_failures = 1;  }`, image, settings, folder, name, file)), code, notes...)
 			return s.serving(name, 1).Instances[0].ID
 		}
-		run("first")
-		id := run("second", folder+" has changed", "mezzo cp")
-		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nsecond\n")
-		says(t, s.exec(id, "sh", "-c", "echo row >>/data/conf && echo row >>/state"), 0)
-		id = run("third")
-		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nrow\nsecond\nrow\n")
-		says(t, s.exec(id, "sh", "-c", "cat $MESOS_SANDBOX/stderr"), 0, "/data: the volume keeps its files", "/state: the volume keeps its files")
+		says(t, s.exec(run("first", 0), "sh", "-c", "echo cache >/data/cache"), 0)
+		id := run("second", 0)
+		says(t, s.exec(id, "cat", "/data/conf", "/data/cache", "/state"), 0, "second\ncache\nsecond\n")
+		says(t, s.exec(id, "sh", "-c", "echo row >>/state"), 0)
+		id = run("third", 1, "both you and a service have changed state", "Then deploy again")
+		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nsecond\nrow\n")
 	}
 }
 
-// A service writes to its folder, and then fails because its configuration is wrong. `mezzo job run` prints a command
-// that delivers the corrected configuration to that folder.
+// A service writes to its folder, and then fails because its configuration is wrong. The next run delivers the corrected one.
 func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	t.Parallel()
 	s, image, folder := newTemplateSite(t), pushImage(t, v1.Config{}), t.TempDir()
@@ -111,12 +110,6 @@ func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	cluster.Write(t, folder, "conf", "typo\n")
 	says(t, s.run("web", body), 1)
 	cluster.Write(t, folder, "conf", "good\n")
-	r := s.run("web", body)
-	says(t, r, 1, folder+" has changed")
-	_, volume, _ := strings.Cut(r.Stderr, "mezzo job stop --purge web && mezzo job volume delete ")
-	volume, _, _ = strings.Cut(volume, "\n")
-	says(t, s.mezzo("job", "stop", "--purge", "web"), 0)
-	says(t, s.mezzo("job", "volume", "delete", volume, "--yes"), 0)
 	says(t, s.run("web", body), 0)
 }
 

@@ -124,11 +124,12 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // with several writers, even an empty folder is uploaded, to set its owner
 		s.inform(k, "the empty folder %s becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case v.ReadOnly:
+		s.seed(v) // so that the service restarts when the files change
 		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)
 		s.fillers = append(s.fillers, s.writers[v.Source][0])
 	default:
 		s.seed(v)
-		s.inform(k, "the folder %s becomes the volume %s, which gets your changes until a service writes to it; add :ro if none does",
+		s.inform(k, "the folder %s becomes the volume %s, which gets your changes file by file; add :ro if no service writes to it",
 			name, volume.Name)
 	}
 }

@@ -189,6 +189,7 @@ volumes: {cache: }
 `}, compose.Options{})
 	wantJob(t, p, "shop/front", `{'source':'DIR/nginx.conf','path':'/etc/nginx.conf','read_only':true,'all':true}`,
 		`{'source':'DIR/site','path':'/site','read_only':true,'all':true}`, `/common','path':'/common'`,
+		`'read_only':true,'all':true,'sync':true`, // a reader restarts when the folder changes
 		`'volume':[{'path':'/data','name':'shop_data-`, `'after_start':['shop/writer']`)
 	wantJob(t, p, "shop/writer", `'upload':[{'source':'DIR/data','path':'/data','all':true,'sync':true`, `{'path':'/data','name':'shop_data-`,
 		`{'path':'/new','name':'shop_new-`, `'name':'shop_cache'`, `'shared':true`, `{'attribute':'hostname','same':true}`)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/syncproto"
 )
 
 // Why the scheduler refuses a request. Errors wrap one of these.
@@ -140,6 +142,8 @@ type Version struct {
 	// DockerArguments makes `args` and `entrypoint` mean the same with a pull secret as without one. Tasks that an earlier release has
 	// stored don't have it, because they could run another command.
 	DockerArguments bool `json:"docker_arguments,omitempty"`
+	// Sync is set if uploads update the version's volumes. A version that 0.3.0 has stored lacks it.
+	Sync syncproto.Order `json:"sync,omitzero"`
 	// Sharing is nil in format 3 and older; see Shares.
 	Sharing *Sharing `json:"sharing,omitempty"`
 	// Secrets has the values that the Spec refers to, so that a rollback can undo a bad value. Never show them.

@@ -21,7 +21,7 @@ type Upload struct {
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
 	// Sync makes `mezzo job run` also send later changes, if the upload fills a volume. The instances are replaced when
-	// changes are sent. The volume gets the new files only if no task has changed anything in the volume.
+	// changes are sent. The volume is updated file by file, and keeps what only its tasks have changed.
 	Sync bool `json:"sync,omitempty" hcl:"sync,optional"`
 	// Owner is the UID:GID of the files uploaded to a volume. It applies only if the task runs as root; otherwise, the
 	// task's user owns them.
@@ -95,6 +95,16 @@ func (t *Task) AllUploads() (all []*Upload) {
 		all = append(all, t.Containers[n].Task.AllUploads()...)
 	}
 	return all
+}
+
+// SyncedUploads returns the digests of the uploads that update volumes.
+func (t *Task) SyncedUploads() (digests []string) {
+	for _, u := range t.AllUploads() {
+		if u.Sync {
+			digests = append(digests, u.Digest)
+		}
+	}
+	return digests
 }
 
 // UploadKeyNote is the entry in State.Notes that stores the team's UploadKey.

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/container/syncproto"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -53,7 +54,7 @@ func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 	return nil
 }
 
-// withUploads makes the agent fetch the uploads of a launch, before the task's other URIs.
+// withUploads makes the agent fetch the uploads of a launch, before the task's other URIs, and tells the runtime their order.
 func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	var uris []*mesos.CommandInfo_URI
 	for _, u := range l.Version.Spec.Task.Uploads {
@@ -63,6 +64,10 @@ func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.Task
 		}
 	}
 	info.Command.Uris = append(uris, info.GetCommand().GetUris()...)
+	if o, env := l.Version.Sync, info.GetCommand().GetEnvironment(); o.Deployed != 0 && env != nil {
+		order := fmt.Sprintf("%d %d", o.Deployed, o.Restores)
+		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(syncproto.Variable), Value: &order})
+	}
 	return info
 }
 

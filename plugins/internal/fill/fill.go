@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -16,6 +15,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/syncproto"
 )
 
 // User is the user of a container's command.
@@ -24,6 +25,8 @@ type User struct {
 	IsRoot   bool // the user is root inside the container
 	Trusted  bool // the image is trusted, so its files keep their owners when copied; a seed's files never do
 	Syncs    bool // the task wants a nonempty volume to be updated from its sandbox folder (the seed)
+
+	Order syncproto.Order // see OrderIn
 }
 
 // draft is the staging folder in a volume. A launch may be killed while copying, so a volume with only this folder counts as empty.
@@ -38,6 +41,7 @@ type filler struct {
 	isRoot   bool // the user is root inside the container
 	trusted  bool // the image is trusted, so its files keep their owners when copied; a seed's files never do
 	isSeed   bool // the files aren't the image's, so their owners mean nothing in the container
+	filled   bool // the volume was empty, and now has the files
 	buffer   []byte
 	files    int
 }
@@ -123,8 +127,8 @@ func isCopied(volume *os.Root) bool {
 
 func isEmpty(folder *os.File) bool {
 	_, _ = folder.Seek(0, io.SeekStart)
-	names, err := folder.Readdirnames(3)
-	return (err == nil || errors.Is(err, io.EOF)) && !slices.ContainsFunc(names, func(name string) bool { return name != draft && name != "lost+found" })
+	names, err := folder.Readdirnames(len(ownNames) + 1)
+	return (err == nil || errors.Is(err, io.EOF)) && !slices.ContainsFunc(names, func(name string) bool { return !isOwn(name) })
 }
 
 func (f *filler) mayWrite(uid, gid, mode uint32) bool {
@@ -137,7 +141,7 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
+	if err := errors.Join(to.RemoveAll(recordFile), to.RemoveAll(intentFile), to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return unlessRefused(err)
 	}
 	defer to.RemoveAll(draft) //nolint:errcheck // a later launch tries again
@@ -154,12 +158,11 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 		}
 	}
 	if f.isSeed {
-		files, err := f.list(from, math.MaxInt64)
-		if err != nil {
+		if err := f.mark(from, top); err != nil {
 			return err
 		}
-		mark(top, files, files)
 	}
+	f.filled = true
 	if err := to.MkdirAll(copied, 0o700); err != nil {
 		return err
 	}
@@ -202,7 +205,9 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
 	entries, err := fs.ReadDir(from.FS(), ".")
 	for i := 0; err == nil && i < len(entries); i++ {
-		err = f.copyEntry(from, to, entries[i].Name())
+		if name := entries[i].Name(); target != draft || !f.isSeed || !isOwn(name) {
+			err = f.copyEntry(from, to, name)
+		}
 	}
 	return err
 }

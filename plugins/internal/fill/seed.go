@@ -3,9 +3,8 @@
 package fill
 
 import (
+	"cmp"
 	"errors"
-	"hash/crc64"
-	"io"
 	"io/fs"
 	"maps"
 	"math"
@@ -16,6 +15,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/syncproto"
 )
 
 // Notice is a nonfatal error that explains why a volume's files differ from its seed. The task can still use the volume.
@@ -23,39 +24,56 @@ type Notice string
 
 func (n Notice) Error() string { return string(n) }
 
-// Seed and SeedFile return these notices.
-const (
-	ErrChanged  Notice = "the volume keeps its files instead of the uploaded ones, because a task may have changed something in it"
-	ErrEmpty    Notice = "the volume keeps its files, because the upload is empty"
-	ErrConflict Notice = "the volume keeps its files, because the upload has a file in place of a folder, or the reverse"
-	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
-)
+// Conflict has the files that both a task and the user have changed. The volume is as it was, and the task must not start.
+type Conflict []string
 
-// These extended attributes on a volume's top folder store fingerprints of the seeded files. They're set only right after a seed
-// is copied, and not when the volume merely matches the seed. In that case, the files may be a task's own output, which a user
-// then uploaded as the seed.
-const (
-	seedAttribute  = "user.mezzo.seed"  // the last seed
-	filesAttribute = "user.mezzo.files" // the last seed, plus files left over from earlier seeds
-)
+func (c Conflict) Error() string {
+	return "both you and a service have changed " + someOf(c) + ", so no file was updated. To keep the service's copy, " +
+		"fetch it with `mezzo cp`, or make Git ignore it. To use yours, send it with `mezzo cp`. Then deploy again"
+}
+
+// someOf lists as many names as fit into a task's status message.
+func someOf(names []string) string {
+	const most = 4
+	if len(names) > most {
+		return strings.Join(names[:most], ", ") + " and " + strconv.Itoa(len(names)-most) + " more"
+	}
+	return strings.Join(names, ", ")
+}
+
+// OrderIn returns the order in a task's environment. It's zero for a task that no deployment waits for.
+func OrderIn(env []string) (o syncproto.Order) {
+	for _, variable := range env {
+		if value, found := strings.CutPrefix(variable, syncproto.Variable+"="); found {
+			deployed, restores, _ := strings.Cut(value, " ")
+			o = syncproto.Order{Deployed: number(deployed), Restores: number(restores)}
+		}
+	}
+	return o
+}
 
 // Seed copies a sandbox folder (the seed) to an empty volume. The first two arguments are file descriptors. The copied
-// files belong to the user.
-//
-// If u.Syncs is set, Seed also updates a volume whose files all came from earlier seeds and haven't changed. The
-// updated files belong to the volume's owner. Seed never deletes a file, because the volume may hold the only copy.
-func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
+// files belong to the user. If u.Syncs is set, Seed also merges the seed into a volume that has files; see merge.
+func Seed(volume, folder int, u User) error { return seed(volume, folder, u, false) }
 
 // SeedFile is like Seed, but for a folder with a single file that is bind-mounted on its own. It rewrites the file in
 // place, because other containers may have mounted the file's inode.
-func SeedFile(volume, folder int, u User) error {
-	return seed(volume, folder, u, (*filler).rewriteFiles)
+func SeedFile(volume, folder int, u User) error { return seed(volume, folder, u, true) }
+
+// update brings a seed's changes into a volume.
+type update struct {
+	*filler
+
+	seed, volume *os.Root
+	top          *os.File // the volume's top folder, locked
+	order        syncproto.Order
+	inPlace      bool
+	next         listing // the seed's files
+	hasGit       bool
+	git          map[string]bool // the facts in syncproto.GitFile
 }
 
-// replacer replaces a volume's old files with the files in its draft folder.
-type replacer func(f *filler, volume *os.Root, old listing) error
-
-func seed(volume, folder int, u User, replace replacer) error {
+func seed(volume, folder int, u User, inPlace bool) error {
 	f := newFiller(u)
 	f.isSeed = true
 	if err := f.fillEmpty(volume, folder); err != nil || !u.Syncs {
@@ -78,205 +96,166 @@ func seed(volume, folder int, u User, replace replacer) error {
 		return unlessRefused(err)
 	}
 	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
-	return unlessRefused(f.update(from, to, replace))
-}
-
-func (f *filler) update(from, to *os.Root, replace replacer) error {
 	top, err := to.Open(".")
 	if err != nil {
-		return err
+		return unlessRefused(err)
 	}
 	defer top.Close() //nolint:errcheck // only read
 	waitForLock(top)
-	lastSeed, lastFiles := stored(top, seedAttribute), stored(top, filesAttribute)
-	next, err := f.list(from, math.MaxInt64)
-	if err != nil || next.sum() == lastSeed {
+	return (&update{filler: f, seed: from, volume: to, top: top, order: u.Order, inPlace: inPlace}).run()
+}
+
+func (u *update) run() error {
+	last, err := u.recover()
+	if err != nil || last.deployed > u.order.Deployed { // an older release's task may restart during an update
 		return err
 	}
-	old, err := f.list(to, max(lastFiles.size, next.sum().size))
-	switch found := old.sum(); {
-	case err != nil:
-		return ErrChanged // the volume is larger than expected, or a task is changing it right now
-	case found == next.sum():
+	if u.next, err = u.list(u.seed, nil, math.MaxInt64); err != nil {
+		return err
+	}
+	u.readGitFacts()
+	if last.files == nil {
+		last.files = u.inferBase()
+	}
+	m := u.merge(last.files)
+	// Only a new deployment may fail. After any other launch, there would be no version to go back to.
+	isNew := u.order.Deployed != 0 && u.order.Restores == 0
+	if isNew && len(m.conflicts) > 0 {
+		return Conflict(m.conflicts)
+	}
+	if len(last.files) == 0 && len(m.conflicts) > 0 { // without a base, the rest of the update would mix two releases
+		return Notice("the volume keeps its files, because a task may have changed " + someOf(m.conflicts))
+	}
+	if err = u.commit(m, last); err != nil && !isNew && unlessRefused(err) == nil {
+		return Notice("the volume keeps its files: " + err.Error())
+	}
+	if err != nil || len(m.conflicts)+len(m.kept) == 0 {
+		return err
+	}
+	return Notice("the volume keeps its own copy of " + someOf(append(m.conflicts, m.kept...)))
+}
+
+func (u *update) readGitFacts() {
+	text, err := u.seed.ReadFile(syncproto.GitFile)
+	u.hasGit, u.git = err == nil, map[string]bool{}
+	for fact := range strings.SplitSeq(string(text), "\x00") {
+		u.git[fact] = true
+	}
+}
+
+// commit carries out a merge. It stages the new files first, in case the disk fills up, and stores its intent; see recover.
+func (u *update) commit(m *merge, last record) error {
+	next := record{u.order.Deployed, m.result}
+	if len(m.removals)+len(m.writes) == 0 {
+		// A volume without files gets no record, because programs like initdb need an empty folder.
+		if len(next.files) > 0 && (next.deployed != last.deployed || !maps.Equal(next.files, last.files)) {
+			_ = u.save(next, recordFile) // a task must start on a full volume, too
+		}
 		return nil
-	case found != lastFiles && found != lastSeed: // lastSeed also counts as unchanged, because the user may have deleted the leftover files
-		return ErrChanged
-	case next.bytes() == 0 && old.bytes() > 0:
-		return ErrEmpty
 	}
-	all := maps.Clone(old)
-	maps.Copy(all, next)
-	if all.hasConflict() {
-		return ErrConflict
+	if err := u.stage(m.writes); err != nil {
+		return errors.Join(err, u.volume.RemoveAll(draft))
 	}
-	if err := f.replaceUnchanged(from, to, old, replace); err != nil {
+	if again := u.merge(last.files); !slices.Equal(again.removals, m.removals) || !slices.Equal(again.writes, m.writes) {
+		return errors.Join(errors.New("a task has changed the files during the update"), u.volume.RemoveAll(draft))
+	}
+	if err := errors.Join(u.save(last, recordFile), u.save(next, intentFile)); err != nil { // last may have been inferred
 		return err
 	}
-	mark(int(top.Fd()), next, all)
-	if len(all) > len(next) {
-		return ErrLeftover
-	}
-	return nil
-}
-
-// mark stores fingerprints of the seeded files in the volume's extended attributes. If that fails, Seed just won't update the volume later.
-func mark(top int, seed, all listing) {
-	_ = unix.Fsetxattr(top, filesAttribute, []byte(all.sum().String()), 0)
-	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)
-}
-
-// replaceUnchanged replaces the volume's files if they match the old listing. It stages the new files, in case the disk fills up.
-func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replacer) error {
-	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
+	if err := u.apply(m); err != nil {
 		return err
 	}
-	defer to.RemoveAll(draft) //nolint:errcheck // a later update tries again
-	if err := f.copyFolder(from, to, ".", draft); err != nil {
-		return err
-	}
-	if found, err := f.list(to, old.sum().size); err != nil || found.sum() != old.sum() {
-		return ErrChanged
-	}
-	return replace(f, to, old)
+	return errors.Join(u.volume.Rename(intentFile, recordFile), u.volume.RemoveAll(draft))
 }
 
-// moveFiles moves the draft's files into place. It keeps the existing folders, because other containers may have mounts on them.
-func (f *filler) moveFiles(volume *os.Root, _ listing) error {
-	return fs.WalkDir(volume.FS(), draft, func(source string, entry fs.DirEntry, err error) error {
-		f.countFile()
-		name := strings.TrimPrefix(source, draft+"/")
-		if err != nil || entry.IsDir() && isFolder(volume, name) {
+// stage copies some of the seed's files into the draft folder, and writes them to disk.
+func (u *update) stage(names []string) error {
+	if err := errors.Join(u.volume.RemoveAll(draft), u.volume.Mkdir(draft, 0o700)); err != nil {
+		return err
+	}
+	staged, err := u.volume.OpenRoot(draft)
+	if err != nil {
+		return err
+	}
+	defer staged.Close() //nolint:errcheck // a directory handle has nothing to flush
+	for _, name := range names {
+		if u.next[name].is(directory) {
+			continue
+		}
+		if err := cmp.Or(staged.MkdirAll(path.Dir(name), 0o700), u.copyEntry(u.seed, staged, name)); err != nil {
 			return err
 		}
-		if err := volume.Rename(source, name); err != nil || !entry.IsDir() {
+	}
+	return unix.Syncfs(int(u.top.Fd()))
+}
+
+// apply changes the volume's files. It keeps the existing folders, because other containers may have mounts on them.
+func (u *update) apply(m *merge) error {
+	for _, name := range m.removals {
+		if err := u.volume.RemoveAll(name); err != nil {
 			return err
 		}
-		return fs.SkipDir
-	})
-}
-
-func isFolder(root *os.Root, name string) bool {
-	info, err := root.Lstat(name)
-	return err == nil && info.IsDir()
-}
-
-func (f *filler) rewriteFiles(volume *os.Root, old listing) error {
-	if len(old) != 1 {
-		return ErrChanged
+		for folder := path.Dir(name); folder != "." && !u.next[folder].is(directory); folder = path.Dir(folder) {
+			_ = u.volume.Remove(folder) // it stays if it has other files
+		}
 	}
-	name := slices.Collect(maps.Keys(old))[0]
-	in, err := volume.OpenFile(path.Join(draft, name), os.O_RDONLY|unix.O_NONBLOCK, 0)
+	for _, name := range m.writes {
+		if err := u.install(name); err != nil {
+			return err
+		}
+	}
+	return unix.Syncfs(int(u.top.Fd()))
+}
+
+// install puts one of the seed's files or folders into the volume, along with the folders above it that a task has removed.
+func (u *update) install(name string) error {
+	u.countFile()
+	if folder := path.Dir(name); !u.has(folder) {
+		if err := u.install(folder); err != nil {
+			return err
+		}
+	}
+	if u.inPlace && u.has(name) {
+		return u.rewrite(name)
+	}
+	if !u.next[name].is(directory) {
+		return u.volume.Rename(path.Join(draft, name), name)
+	}
+	info, err := u.seed.Lstat(name)
+	if err = cmp.Or(err, u.volume.Mkdir(name, 0o700)); err != nil {
+		return err
+	}
+	return u.copyAttributes(info, u.volume, name)
+}
+
+func (u *update) has(name string) bool {
+	_, err := u.volume.Lstat(name)
+	return err == nil
+}
+
+// rewrite copies a staged file into the volume's file of that name, and then removes the staged file.
+func (u *update) rewrite(name string) error {
+	in, info, err := u.openRegular(path.Join(draft, name), os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer in.Close() //nolint:errcheck // only read
-	info, err := in.Stat()
+	out, _, err := u.openRegular(name, os.O_WRONLY)
 	if err != nil {
 		return err
 	}
-	out, err := volume.OpenFile(name, os.O_WRONLY|unix.O_NONBLOCK, 0)
-	if err != nil {
+	if err := errors.Join(u.copyBytes(out, in), out.Truncate(info.Size()), out.Chmod(info.Mode().Perm()), out.Close()); err != nil {
 		return err
 	}
-	return errors.Join(f.copyBytes(out, in), out.Truncate(info.Size()), out.Chmod(info.Mode().Perm()), out.Close())
+	return u.volume.Remove(path.Join(draft, name))
 }
 
-// summary is a fingerprint of the names, contents and executable bits of a folder's files. It ignores owners and times,
-// because entrypoints often change them. It also ignores empty folders, because mount points leave them behind.
-type summary struct {
-	size     int64 // the total size of the names and contents
-	checksum uint64
-}
-
-func (s summary) String() string {
-	return strconv.FormatInt(s.size, 10) + " " + strconv.FormatUint(s.checksum, 16)
-}
-
-// listing maps the name of each file in a folder to the file's summary.
-type listing map[string]summary
-
-func (l listing) sum() (all summary) {
-	for _, file := range l {
-		all.size += file.size
-		all.checksum += file.checksum
+// openRegular opens one of the volume's files, unless a task has put a symlink or a pipe in its place.
+func (u *update) openRegular(name string, flag int) (*os.File, fs.FileInfo, error) {
+	info, err := u.volume.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() || !u.mayChange(info) {
+		return nil, nil, cmp.Or(err, errors.New(name+" isn't a regular file of the task's user"))
 	}
-	return all
-}
-
-func (l listing) bytes() (size int64) {
-	for name, file := range l {
-		size += file.size - int64(len(name))
-	}
-	return size
-}
-
-func (l listing) hasConflict() bool {
-	for name := range l {
-		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {
-			if _, isFile := l[folder]; isFile {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// stored reads a summary from a volume's extended attribute. If there is none, it returns a summary that matches no folder.
-func stored(top *os.File, attribute string) summary {
-	var buffer [64]byte
-	n, _ := unix.Fgetxattr(int(top.Fd()), attribute, buffer[:])
-	first, second, _ := strings.Cut(string(buffer[:max(n, 0)]), " ")
-	size, sizeErr := strconv.ParseInt(first, 10, 64)
-	checksum, checksumErr := strconv.ParseUint(second, 16, 64)
-	if sizeErr != nil || checksumErr != nil {
-		return summary{size: -1}
-	}
-	return summary{size, checksum}
-}
-
-// list summarizes a folder's files. It gives up after limit bytes, so that a launch never reads a whole database.
-func (f *filler) list(folder *os.Root, limit int64) (files listing, err error) {
-	files = listing{}
-	hash := crc64.New(crc64.MakeTable(crc64.ECMA)) // SHA-256 would make every container's mezzo-init larger
-	err = fs.WalkDir(folder.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		f.countFile()
-		if err == nil && entry.IsDir() && (name == draft || name == "lost+found") {
-			return fs.SkipDir
-		}
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		info, err := folder.Lstat(name)
-		if err != nil {
-			return err
-		}
-		size := int64(len(name)) + info.Size()
-		if limit -= size; limit < 0 {
-			return ErrChanged
-		}
-		hash.Reset()
-		err = f.hashFile(hash, folder, name, info)
-		files[name] = summary{size, hash.Sum64()}
-		return err
-	})
-	return files, err
-}
-
-func (f *filler) hashFile(hash io.Writer, folder *os.Root, name string, info fs.FileInfo) error {
-	kind := info.Mode() & (fs.ModeType | 0o100)
-	_, _ = io.WriteString(hash, name+"\x00"+kind.String()+strconv.FormatInt(info.Size(), 10)+"\x00") // hashes never fail
-	if kind.Type() == fs.ModeSymlink {
-		link, err := folder.Readlink(name)
-		_, _ = io.WriteString(hash, link)
-		return err
-	}
-	if !kind.IsRegular() {
-		return nil
-	}
-	file, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // don't block if a task has just replaced the file with a pipe
-	if err != nil {
-		return err
-	}
-	defer file.Close() //nolint:errcheck // only read
-	return f.copyBytes(hash, io.LimitReader(file, info.Size()))
+	file, err := u.volume.OpenFile(name, flag|unix.O_NONBLOCK, 0)
+	return file, info, err
 }

@@ -69,7 +69,7 @@ func fillFromSeed(plan *initproto.Plan, v initproto.Mount, volume, seed tree, fi
 		return nil
 	}
 	user := fillUser(plan)
-	user.Syncs = v.Sync
+	user.Syncs, user.Order = v.Sync, fill.OrderIn(plan.Env)
 	if uid, gid, chosen := chosenOwner(plan, v); chosen && user.IsRoot {
 		user.UID, user.GID = uid, gid
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/syncproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/private"
 	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
@@ -39,6 +40,7 @@ type root struct {
 	Seeds      map[string]seed      // what to fill them from instead, by destination
 	Owners     map[string][]uint32  // the UID and GID that the task has chosen for a secret or a seed, by destination
 	KeepOwners bool
+	Order      syncproto.Order
 
 	Folders  []string // those that the image declares with VOLUME
 	ReadOnly bool     // the runtime makes the root filesystem read-only

@@ -55,7 +55,7 @@ func (r *root) fillFromSeed(volume int, s seed, user fill.User) error {
 		return err
 	}
 	defer unix.Close(folder) //nolint:errcheck // the descriptor is only a handle, so a Close error is harmless
-	user.Syncs = s.Syncs
+	user.Syncs, user.Order = s.Syncs, r.Order
 	if user.IsRoot {
 		user.UID, user.GID = r.ownerAt(s.Folder.Destination)
 	}

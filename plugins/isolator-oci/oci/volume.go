@@ -22,7 +22,7 @@ import (
 
 // addVolumes returns the mounts for the task's volumes. It also records in c.Root the setup that prepareVolumes must do later.
 func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Mount, err error) {
-	c.Root.KeepOwners = r.Confinement.KeepOwners
+	c.Root.KeepOwners, c.Root.Order = r.Confinement.KeepOwners, fill.OrderIn(c.Command.Program.Env)
 	c.Root.Seeds, c.Root.Owners = map[string]seed{}, map[string][]uint32{}
 	for i, v := range r.Volumes {
 		m := v.Mount

@@ -87,16 +87,9 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 	case err != nil:
 		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume, up.Source, err)
 	case blank && up.Sync:
-		warn("warning: %s: %s is empty or has only dotfiles, so the volume %s keeps its files. To send it anyway, run: %s",
+		warn("warning: %s: %s is empty, so the volume %s keeps its files. To send it anyway, run: %s",
 			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
-	case up.Sync && idle: // don't suggest a copy command, because there's no instance to copy into
-		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it. "+
-			"To DELETE the volume and fill it again, first run: mezzo job stop --purge %[1]s && mezzo job volume delete %[3]s",
-			s.Name, up.Source, volume)
-	case up.Sync:
-		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
-			"No file is deleted. To overwrite what a service has written, run: %[4]s",
-			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
+	case up.Sync: // the deployment fails if the changes can't be merged
 	default:
 		warn("note: %s: %s has changed since it filled the volume %s. To send it, give the upload sync = true, or run: %s",
 			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
@@ -110,14 +103,17 @@ func sourceOf(dir string, up job.Upload) string {
 	return filepath.Join(dir, up.Source)
 }
 
-// isBlank reports whether source is an empty file, or a folder with only dotfiles. A folder can look like that in a
-// fresh checkout, where the files that Git ignores are missing.
+// isBlank reports whether source is an empty file, or a folder with only Git's placeholders. A folder can look like that
+// in a fresh checkout, where the files that Git ignores are missing.
 func isBlank(source string) bool {
 	if info, err := os.Stat(source); err != nil || !info.IsDir() {
 		return err == nil && info.Size() == 0
 	}
 	entries, err := os.ReadDir(source)
-	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
+	isContent := func(e os.DirEntry) bool {
+		return !slices.Contains([]string{".gitkeep", ".keep", ".gitignore"}, e.Name())
+	}
+	return err == nil && !slices.ContainsFunc(entries, isContent)
 }
 
 // copyCommand returns the command that copies a packed upload into a running job.

@@ -14,7 +14,8 @@ func TestBlankUploads(t *testing.T) {
 		folderIsBlank, fileIsBlank bool
 	}{
 		{".gitkeep", "", true, true},
-		{".env", "A=1", true, false},
+		{".gitignore", "*", true, false},
+		{".env", "A=1", false, false},
 		{"photo", "1", false, false},
 	} {
 		file := filepath.Join(dir, c.name)

@@ -33,7 +33,7 @@ type uploader struct {
 // packing is the cache key for an archive: the options that determine its content.
 type packing struct {
 	source, omit string
-	all          bool
+	all, git     bool
 }
 
 // sendUploads packs the jobs' uploads, and sends the ones that the scheduler lacks.
@@ -76,7 +76,7 @@ func (u *uploader) prepare(ctx context.Context, jobs []job.Spec) error {
 }
 
 func (u *uploader) prepareOne(ctx context.Context, spec *job.Spec, up *job.Upload) error {
-	key := packing{filepath.FromSlash(up.Source), up.Omit, up.All}
+	key := packing{filepath.FromSlash(up.Source), up.Omit, up.All, up.Sync}
 	if !filepath.IsAbs(key.source) {
 		key.source = filepath.Join(u.dir, key.source)
 	}
@@ -107,7 +107,8 @@ func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.U
 		return err
 	}
 	bar := newProgressBar("packing " + up.Source)
-	archive, err := pack.Write(ctx, w, pack.Options{Source: key.source, All: key.all, Omit: key.omit, MaxSize: maxSize, Progress: bar.show})
+	options := pack.Options{Source: key.source, All: key.all, Git: key.git, Omit: key.omit, MaxSize: maxSize, Progress: bar.show}
+	archive, err := pack.Write(ctx, w, options)
 	if bar.clear(); errors.Is(err, pack.ErrTooLarge) {
 		return tooLarge(maxSize, archive.Largest, key.all)
 	} else if err != nil {

@@ -36,6 +36,7 @@ type listing struct {
 	total    int64
 	file     string
 	warnings []string
+	facts    []byte // nil without Git
 }
 
 func list(ctx context.Context, o Options) (*listing, error) {

@@ -30,6 +30,8 @@ type Options struct {
 	Source string
 	// All includes .git and the files that .gitignore excludes.
 	All bool
+	// Git adds what Git says about the files, for an upload that updates a volume; see syncproto.GitFile.
+	Git bool
 	// Omit is the path of a file to leave out of the folder, or "".
 	Omit string
 	// MaxSize limits the archive's size in bytes. 0 means no limit.
@@ -57,6 +59,9 @@ func Write(ctx context.Context, w io.Writer, o Options) (Archive, error) {
 	l, err := list(ctx, o)
 	if err != nil {
 		return Archive{}, err
+	}
+	if o.Git {
+		l.askGit(ctx)
 	}
 	hash := sha256.New()
 	out := &limitedWriter{to: io.MultiWriter(w, hash), limit: o.MaxSize}
@@ -95,7 +100,7 @@ func (l *listing) write(ctx context.Context, w io.Writer, progress func(done, to
 			return err
 		}
 	}
-	return cmp.Or(archive.Close(), compressed.Close(), buffered.Flush())
+	return cmp.Or(l.writeFacts(archive), archive.Close(), compressed.Close(), buffered.Flush())
 }
 
 func writeFile(archive *tar.Writer, content io.Writer, e entry) error {
