@@ -30,6 +30,10 @@ type Image struct {
 	Digest string `json:"digest"` // of its manifest, or of its configuration if it came from an archive
 	// Layers are the digests of its layers' content, lowest first. On Linux, none comes twice.
 	Layers []string `json:"layers"`
+	// Index is the digest of the index from which the image was chosen, if there was one.
+	Index string `json:"index,omitempty"`
+	// Untagged is set if the image was pulled by its digest, because its name meant another one.
+	Untagged bool `json:"untagged,omitempty"`
 	// Version is that of the description in the store; see descriptionVersion.
 	Version int `json:"version,omitempty"`
 	// OSVersion is the version of Windows in the image, such as 10.0.20348.2700.
@@ -86,6 +90,9 @@ type Job struct {
 	Digest  string // if set, only the description of the image with this digest is fetched
 	Sources Sources
 	Memory  memory.Limit
+	// Pin, ByDigest and LookUp are as in Request.
+	Pin              string
+	ByDigest, LookUp bool
 	// Appc describes an appc image further; nil for others.
 	Appc *Appc
 	// DockerConfig are the task's own credentials, in the format of Docker's config.json. If it's empty, those in Sources are used.

@@ -19,12 +19,20 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 	want := Request{
 		Name: r.Name, Appc: (*Appc)(r.Appc), DockerConfig: string(r.DockerConfig), Refresh: r.Refresh, Memory: memory.Limit(r.Memory),
 		Brief: r.Destination != "/", // only the root image needs its configuration; decoding many large ones would delay other launches
+		Pin:   r.Digest, ByDigest: r.ByDigest, LookUp: r.LookUp,
 	}
 	i, err := s.find(ctx, r.Container, want, progress)
 	if err != nil {
 		return p, err
 	}
 	p.Layers, p.Image = i.Layers, isolator.Image{Name: i.Name, Digest: i.Digest}
+	if p.Index = i.Index; r.Digest != "" && r.Digest != i.Digest {
+		p.Index = r.Digest
+	}
+	if r.LookUp {
+		p.Mount.Destination = r.Destination
+		return p, nil
+	}
 	copyLayers := func(job CopyJob) error {
 		if job.Memory = want.Memory; job.Memory == 0 {
 			return errNeedsDownload

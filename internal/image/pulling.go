@@ -18,6 +18,8 @@ type pullKey struct {
 	image  string // the request's key
 	digest string // see Request
 	memory memory.Limit
+
+	byDigest, lookUp bool
 }
 
 // pull is a pull that is going on. Everybody who needs the image waits for it. It's interrupted when nobody waits any more.
@@ -55,7 +57,7 @@ func (s *Store) Pull(ctx context.Context, container string, r Request, progress 
 
 // join returns the pull for a request, which it starts if there is none.
 func (s *Store) join(container string, r Request) *pull {
-	key := pullKey{r.key(), r.digest, r.Memory}
+	key := pullKey{r.key(), r.digest, r.Memory, r.ByDigest, r.LookUp}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pulls[key]
@@ -105,7 +107,7 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	s.forget(p)
 	s.mu.Unlock()
 	close(p.done)
-	if p.err == nil { // callers log failures, because they can limit the lines of each tenant
+	if p.err == nil && !r.LookUp { // callers log failures, because they can limit the lines of each tenant
 		if s.config.Pulled != nil {
 			s.config.Pulled(time.Since(began))
 		}
@@ -131,19 +133,23 @@ func (s *Store) attempt(ctx context.Context, p *pull, r Request, log *slog.Logge
 	})
 	job := Job{
 		Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
-		DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest,
+		DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest, Pin: r.Pin, ByDigest: r.ByDigest, LookUp: r.LookUp,
 	}
 	job.Logins = s.logins(ctx, job)
 	return tidy, s.config.Pull(ctx, job, func(line string) {
 		log.Debug("pulling image", "progress", line)
 		p.report(line)
-	}, func(i *Image) error { return s.deliver(p, i) })
+	}, func(i *Image) error { return s.deliver(p, r, i) })
 }
 
 // deliver adds a pulled image to the store, and keeps it for the containers that wait for it.
-func (s *Store) deliver(p *pull, i *Image) error {
+func (s *Store) deliver(p *pull, r Request, i *Image) error {
 	if err := i.CheckSize(); err != nil {
 		return err
+	}
+	if r.LookUp {
+		p.image = i
+		return nil
 	}
 	if err := s.makePlace(p.key.image, i); err != nil {
 		return err
@@ -158,6 +164,11 @@ func (s *Store) deliver(p *pull, i *Image) error {
 	}
 	if err := s.save(p.key.image, i); err != nil {
 		return err
+	}
+	if r.Pin != "" && r.digest == "" && !i.Untagged {
+		if err := s.retag(r, i); err != nil {
+			return err
+		}
 	}
 	p.image, s.images[p.key.image] = i, i.Brief()
 	if s.delivered != nil {

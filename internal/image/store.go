@@ -61,6 +61,11 @@ type Request struct {
 	Refresh      bool   // ask the registry whether there is a newer one
 	Brief        bool   // the configuration isn't needed, so Cached doesn't read it
 	digest       string // of the cached image whose description is renewed; see Renewal
+	// Pin is the digest that the image or its index must have, if any. With ByDigest, the tag needn't mean that image anymore.
+	Pin      string
+	ByDigest bool
+	// LookUp only asks the registry for the image's digests. The store stays as it is.
+	LookUp bool
 	// Memory is how much memory the pull may use. Only requests with the same limit share a pull, because a pull can outlive the request that
 	// started it.
 	Memory memory.Limit
@@ -81,6 +86,9 @@ func (r Request) key() string {
 		for _, l := range AppcLabels() { // a request can have thousands of others
 			text += "\x00" + escape(r.Appc.Labels[l.Name])
 		}
+	}
+	if r.Pin != "" {
+		text += "\x00" + escape(r.Pin)
 	}
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:])
@@ -219,10 +227,13 @@ func (s *Store) complete(i *Image) bool {
 
 // Cached returns the image for a container if it needn't be pulled, or else nil.
 func (s *Store) Cached(container string, r Request) *Image {
-	if r.Refresh {
+	if r.LookUp || r.Refresh && r.Pin == "" {
 		return nil
 	}
 	key := r.key()
+	if r.Pin != "" {
+		s.adoptTagged(r, key)
+	}
 	if r.Brief {
 		return s.useBrief(container, key)
 	}
@@ -230,6 +241,9 @@ func (s *Store) Cached(container string, r Request) *Image {
 	text, layers := s.readAndUse(container, key)
 	if text == nil || s.decode(text, found) != nil || r.digest != "" && found.outdated() {
 		return nil // a pull writes it again
+	}
+	if found.Untagged && !r.ByDigest {
+		return nil
 	}
 	found.Layers = layers // containers keep the list, so they share it
 	return found

@@ -953,6 +953,13 @@ type PrepareImageRequest struct {
 	Memory int64
 	// The container gets a user namespace, so the view must work on an ID-mapped mount of the store's folder.
 	UserNamespace bool
+	// If set, the image must have this digest or this index, and Refresh doesn't apply. If the name means another image by now, the
+	// call fails, unless the store still has the right one or ByDigest is set.
+	Digest string
+	// The store may ask the name's repository for Digest, even if it has never seen that the name meant that image.
+	ByDigest bool
+	// Only ask the registry what the name means now. The result needs just the image's digest, Index and the mount's destination.
+	LookUp bool
 }
 
 // AppcImage says which of the appc images with a name is wanted.
@@ -981,6 +988,8 @@ type PreparedImage struct {
 	// The folders of a copy that stands in for an overlay, because the kernel has none for a user namespace. They count as the container's
 	// disk space.
 	Copies []string
+	// The digest of the index from which the image was chosen, if it's one of several platforms'.
+	Index string
 }
 
 // ImageCheck is an image's HEALTHCHECK, with the defaults filled in.

@@ -37,7 +37,9 @@ type container struct {
 	networks  []isolator.NetworkAddresses // none if it has the agent's address
 	netClass  uint32                      // of its packets; 0 for none
 	uncovered string                      // see containerizer.Started
-	end       end
+	// imageDigest is containerizer.Started.ImageDigest.
+	imageDigest string
+	end         end
 }
 
 // end is how a container ended.
@@ -143,7 +145,7 @@ func (a *Agent) containerEvent(ev containerizer.Event) {
 	case containerizer.Started:
 		c.networks, c.netClass = e.Networks, e.NetClass
 		if c.phase == phaseLaunching {
-			c.uncovered = e.Uncovered
+			c.uncovered, c.imageDigest = e.Uncovered, e.ImageDigest
 			c.task.addImageCheck(e.ImageCheck)
 		}
 		a.containerStarted(c, e.Pid)
@@ -218,7 +220,7 @@ func (a *Agent) containerStarted(c *container, pid int) {
 // containerFailed ends a container that never started. While its executor is still being launched, a task waits for the result: if the
 // executor is the cause, all tasks fail with its message, and none is killed because of another.
 func (a *Agent) containerFailed(c *container, why containerizer.Failed) {
-	c.end.failed, c.uncovered = &why, why.Uncovered
+	c.end.failed, c.uncovered, c.imageDigest = &why, why.Uncovered, why.ImageDigest
 	if !c.nested() || c.stopped() || c.executor.container.phase != phaseLaunching {
 		a.finish(c) // nothing runs; the containerizer remembers what it has to clean up
 	}

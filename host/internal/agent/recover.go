@@ -334,7 +334,7 @@ func (a *Agent) resume(t *task, all map[string]containerizer.Recovered) {
 	}
 	found, there := all[c.id]
 	c.networks, c.netClass = found.Networks, found.NetClass
-	c.uncovered = found.Uncovered
+	c.uncovered, c.imageDigest = found.Uncovered, found.ImageDigest
 	t.addImageCheck(found.ImageCheck)
 	switch {
 	case c.phase == phaseOver:

@@ -22,6 +22,7 @@ func (a *Agent) spec(c *container, ti *mesos.TaskInfo) containerizer.Spec {
 	s.Executor, s.Role, s.ShutdownGrace, s.CommandTask = e.id, e.role, a.shutdownGrace(e), e.described == nil
 	a.warnOfIgnored(&s, ti.GetContainer())
 	if t != nil {
+		followImageDigest(&s) // only for tasks, because the master doesn't check an executor's labels
 		s.Task, s.Probes, s.Resources = t.id, t.probes(ti), t.facts.resources
 		s.ImageCheck = s.Labels[imageCheckLabel] == "true" && ti.GetHealthCheck() == nil
 	}

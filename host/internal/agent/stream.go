@@ -102,6 +102,7 @@ func (a *Agent) update(t *task, status *mesos.TaskStatus) {
 	a.explainDrain(t, status)
 	t.labelImageCheck(status)
 	t.labelUncovered(status)
+	t.labelImageDigest(status)
 	if len(status.GetMessage()) > shortMessage && !t.ofCustomExecutor() && a.quota.room(t.framework().principal) < 0 {
 		status.Message = proto.String(display.Excerpt(status.GetMessage(), shortMessage))
 	}

@@ -20,9 +20,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-func (p *puller) find(ctx context.Context) (*source, error) {
+func (p *puller) readsFolder() bool {
+	return filepath.IsAbs(p.job.Sources.Registry) && !image.NamesHost(p.job.Name)
+}
+
+// find looks for the job's image. In a registry, a digest takes the place of the name's tag, unless it's empty.
+func (p *puller) find(ctx context.Context, digest string) (*source, error) {
 	registry := p.job.Sources.Registry
-	if filepath.IsAbs(registry) && !image.NamesHost(p.job.Name) {
+	if p.readsFolder() {
 		return p.findInFolder(registry)
 	}
 	var options []name.Option
@@ -33,8 +38,8 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.job.Digest != "" {
-		ref = ref.Context().Digest(p.job.Digest)
+	if digest != "" {
+		ref = ref.Context().Digest(digest)
 	}
 	if clusterimage.Is(p.job.Name) {
 		return p.findInCluster(ctx, ref)
@@ -46,7 +51,8 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 		}
 		p.report(fmt.Sprintf("The mirror %s doesn't have image %s, so it's pulled from its registry: %v", mirror, p.job.Name, err))
 	}
-	return p.findAt(ctx, ref, p.job.Digest != "") // a pull with a Digest is optional: it only refreshes a cached image's metadata
+	// A pull with a Digest is optional: it only refreshes a cached image's metadata. For a lookup, a command is waiting.
+	return p.findAt(ctx, ref, p.job.Digest != "" || p.job.LookUp)
 }
 
 // parseName parses an image's name. As in Docker, each part of the repository must begin with a letter or a digit.
@@ -121,7 +127,7 @@ func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, session 
 	if found.MediaType == types.DockerManifestSchema1 || found.MediaType == types.DockerManifestSchema1Signed {
 		return nil, errors.New("its manifest has the format that Docker replaced in 2016 (schema 1): push the image again with a newer docker")
 	}
-	chosen, err := p.imageOf(found)
+	chosen, index, err := p.imageOf(found)
 	if err != nil {
 		return nil, err
 	}
@@ -132,16 +138,18 @@ func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, session 
 	if err != nil {
 		return nil, err
 	}
-	return &source{Image: chosen, origin: ref.Context().RegistryStr(), repository: ref.Context().Name(), digest: digest.String(), remote: true}, nil
+	at := ref.Context()
+	return &source{Image: chosen, origin: at.RegistryStr(), repository: at.Name(), digest: digest.String(), index: index, remote: true}, nil
 }
 
-func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, error) {
+func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, indexDigests, error) {
 	if !found.MediaType.IsIndex() {
-		return found.Image()
+		chosen, err := found.Image()
+		return chosen, indexDigests{}, err
 	}
 	index, err := found.ImageIndex()
 	if err != nil {
-		return nil, err
+		return nil, indexDigests{}, err
 	}
 	return inIndex(index, "", p.machine())
 }

@@ -62,7 +62,7 @@ func (p *puller) findInLayout(folder, tag string) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
-	image, err := inIndex(index, tag, p.machine())
+	image, outer, err := inIndex(index, tag, p.machine())
 	if err != nil {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
@@ -70,5 +70,5 @@ func (p *puller) findInLayout(folder, tag string) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the OCI layout %s: %w", folder, err)
 	}
-	return &source{Image: image, origin: folder, repository: folder, digest: digest.String()}, nil
+	return &source{Image: image, origin: folder, repository: folder, digest: digest.String(), index: outer}, nil
 }

@@ -21,12 +21,16 @@ func (p *puller) machine() platforms.Platform {
 }
 
 // inIndex searches an index for the image that suits a machine. If a tag is given, it skips images that have a different tag.
-func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Image, error) {
+// It also describes the outermost index that stands for the image. With a tag, that can't be the given one, which has other tags, too.
+func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (_ v1.Image, outer indexDigests, _ error) {
 	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
 	for range deepest {
 		manifest, err := index.IndexManifest()
+		if err == nil && tag == "" && outer.digest == "" {
+			outer, err = digestsOf(index)
+		}
 		if err != nil {
-			return nil, err
+			return nil, outer, err
 		}
 		only := len(manifest.Manifests) == 1
 		match := choose(machine, slices.DeleteFunc(slices.Clone(manifest.Manifests), func(d v1.Descriptor) bool {
@@ -35,18 +39,19 @@ func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Im
 		}))
 		switch {
 		case match == nil && tag != "":
-			return nil, fmt.Errorf("it has no image with the tag %q for %s", tag, platforms.Format(machine))
+			return nil, outer, fmt.Errorf("it has no image with the tag %q for %s", tag, platforms.Format(machine))
 		case match == nil:
-			return nil, fmt.Errorf("it has no image for %s", platforms.Format(machine))
+			return nil, outer, fmt.Errorf("it has no image for %s", platforms.Format(machine))
 		case !match.MediaType.IsIndex():
-			return index.Image(match.Digest)
+			chosen, err := index.Image(match.Digest)
+			return chosen, outer, err
 		}
 		if index, err = index.ImageIndex(match.Digest); err != nil {
-			return nil, err
+			return nil, outer, err
 		}
 		tag = ""
 	}
-	return nil, errors.New("its indexes are nested too deeply")
+	return nil, outer, errors.New("its indexes are nested too deeply")
 }
 
 // choose returns the index entry that best suits a machine, or nil. It prefers entries that containerd would run, but falls back to others

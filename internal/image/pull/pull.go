@@ -55,15 +55,19 @@ func Pull(ctx context.Context, job image.Job, report func(string), deliver func(
 // image pulls an image of Docker or OCI.
 func (p *puller) image(ctx context.Context) (*image.Image, error) {
 	p.describing.Store(true)
-	found, err := p.find(ctx)
+	found, untagged, err := p.findPinned(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if p.job.LookUp {
+		return &image.Image{Name: p.job.Name, Digest: found.digest, Index: found.index.digest}, nil
 	}
 	out, err := describe(p.job.Name, found)
 	if err != nil {
 		return nil, err
 	}
 	p.describing.Store(false)
+	out.Index, out.Untagged = found.index.digest, untagged
 	if p.job.Digest != "" {
 		if out.Digest != p.job.Digest { // folders have only tags
 			return nil, fmt.Errorf("%s has another image with that name by now", found.origin)
@@ -84,6 +88,7 @@ type source struct {
 	origin     string // the registry, archive or folder that it's from
 	repository string // where it is there: whoever can read one image in a repository can read all
 	digest     string
+	index      indexDigests
 	remote     bool
 	layers     sync.Map // the results of layer, by digest
 }

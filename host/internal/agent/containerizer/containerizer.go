@@ -177,6 +177,8 @@ type Recovered struct {
 	NetClass   uint32                      // as in Started
 	ImageCheck *ImageCheck                 // as in Started
 	Uncovered  string                      // as in Started
+	// ImageDigest is as in Started.
+	ImageDigest string
 }
 
 // Spec describes a container to launch.
@@ -284,6 +286,9 @@ type Image struct {
 	// agent's are used.
 	DockerConfig string
 	Refresh      bool // ask the registry for a newer image, even if the agent has one
+	// Digest, ByDigest and LookUp are as in isolator.PrepareImageRequest.
+	Digest           string `json:",omitempty"`
+	ByDigest, LookUp bool   `json:",omitempty"`
 	// ConfigReference is where DockerConfig is, if it has no value yet.
 	ConfigReference *SecretReference
 	// LikeDocker combines the task's command with the image's as `docker run` does, instead of as Mesos does.
@@ -386,6 +391,8 @@ type Status struct {
 	Pid     int // of the container's first process; 0 before it starts
 	Started time.Time
 	Message string // what the container is waiting for, if anything
+	// Image is the name of its image, and ImageDigest the digest of that image or of its index. Both are empty until it has one.
+	Image, ImageDigest string
 }
 
 // Event is something that happened to a container.
@@ -407,6 +414,8 @@ type Started struct {
 	ImageCheck *ImageCheck
 	// Uncovered is the value of jobproto.ImageVolumesLabel for the task's statuses; empty if they get none.
 	Uncovered string
+	// ImageDigest is the same for jobproto.ImageDigestLabel.
+	ImageDigest string
 }
 
 // Reason is the part of a launch that failed.
@@ -430,6 +439,8 @@ type Failed struct {
 	Reason    Reason
 	Message   string
 	Uncovered string // as in Started, but only if those paths are why the launch has failed
+	// ImageDigest is as in Started, but only for the reason Pulled.
+	ImageDigest string
 }
 
 // Limited reports that the container reached a limit. If that ends the container, Exited follows.

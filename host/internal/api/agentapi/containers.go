@@ -20,6 +20,8 @@ import (
 type container struct {
 	*target
 	pid int
+	// image and imageDigest are as in containerizer.Status.
+	image, imageDigest string
 	// usage is nil if it isn't known.
 	usage    *mesos.ResourceStatistics
 	gpus     []isolator.GPUUsage
@@ -71,6 +73,7 @@ func (e *Endpoints) addUsage(ctx context.Context, all []container, ids []string)
 	}
 	statuses, _ := e.Agent.Status(ctx, ids) // as for the usage
 	for i := range all {
+		all[i].image, all[i].imageDigest = statuses[all[i].id].Image, statuses[all[i].id].ImageDigest
 		if all[i].pid = statuses[all[i].id].Pid; all[i].own() != nil {
 			all[i].pid = all[i].executor.Pid
 		}
@@ -122,6 +125,7 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 		return err
 	}
 	withConnections := r.URL.Query().Get("show_connections") == "true"
+	withImages := r.URL.Query().Get("show_images") == "true"
 	return endpoint.Document(w, r, func(doc *document.Writer) {
 		doc.BeginList("")
 		for _, c := range all {
@@ -141,6 +145,9 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 			if withConnections && c.own() != nil {
 				doc.Int("connections", int64(e.connections.count(c.Name)))
 			}
+			if withImages {
+				c.writeImage(doc)
+			}
 			if c.usage != nil {
 				doc.Proto("statistics", c.usage)
 				writeGPUs(doc, c.gpus)
@@ -153,6 +160,19 @@ func (e *Endpoints) writeContainers(w http.ResponseWriter, r *http.Request, who 
 		}
 		doc.EndList()
 	})
+}
+
+// writeImage says which image a container runs, and for which executor, even if the container is nested.
+func (c *container) writeImage(doc *document.Writer) {
+	if c.imageDigest == "" || c.executor == nil {
+		return
+	}
+	doc.Begin("image")
+	doc.Str("name", c.image)
+	doc.Str("digest", c.imageDigest)
+	doc.Str("framework_id", c.executor.Framework)
+	doc.Str("executor_id", c.executor.ID)
+	doc.End()
 }
 
 // getContainers answers GET_CONTAINERS.

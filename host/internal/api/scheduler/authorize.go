@@ -116,6 +116,9 @@ func (e *Endpoint) mayAccept(ctx context.Context, c caller, event *master.Call) 
 		event.Trusted = trustAll(accept)
 		return "", nil
 	}
+	if err := e.vetDigests(ctx, c.who, launch, accept); err != nil {
+		return "", err
+	}
 	if tasks := launches(launch, accept); len(tasks) > 0 {
 		v, err := e.Control.Decide(ctx, c.who, authorizer.RunTask, tasks.objects()...)
 		if err != nil {

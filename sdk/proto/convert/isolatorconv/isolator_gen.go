@@ -1634,6 +1634,9 @@ func PrepareImageRequestToProto(x isolator.PrepareImageRequest) *v1.PrepareImage
 		Refresh:       x.Refresh,
 		Memory:        x.Memory,
 		UserNamespace: x.UserNamespace,
+		Digest:        x.Digest,
+		ByDigest:      x.ByDigest,
+		LookUp:        x.LookUp,
 	}
 }
 
@@ -1648,6 +1651,9 @@ func PrepareImageRequestFromProto(p *v1.PrepareImageRequest) isolator.PrepareIma
 		Refresh:       p.GetRefresh(),
 		Memory:        p.GetMemory(),
 		UserNamespace: p.GetUserNamespace(),
+		Digest:        p.GetDigest(),
+		ByDigest:      p.GetByDigest(),
+		LookUp:        p.GetLookUp(),
 	}
 }
 
@@ -1680,6 +1686,7 @@ func PreparedImageToProto(x isolator.PreparedImage) *v1.PreparedImage {
 		Group:       x.Group,
 		Unreadable:  x.Unreadable,
 		Copies:      x.Copies,
+		Index:       x.Index,
 	}
 }
 
@@ -1696,6 +1703,7 @@ func PreparedImageFromProto(p *v1.PreparedImage) isolator.PreparedImage {
 		Group:       p.GetGroup(),
 		Unreadable:  p.GetUnreadable(),
 		Copies:      p.GetCopies(),
+		Index:       p.GetIndex(),
 	}
 }
 

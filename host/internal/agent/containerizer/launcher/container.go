@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -202,6 +203,9 @@ func (c *container) status() containerizer.Status {
 	if c.process != nil {
 		s.Pid = c.process.pid
 	}
+	if i := c.record.Image; i != nil {
+		s.Image, s.ImageDigest = i.Name, cmp.Or(c.record.ImageDigest, i.Digest)
+	}
 	return s
 }
 
@@ -247,6 +251,8 @@ func (l *Launcher) fail(c *container, err error) {
 	failed := containerizer.Failed{ID: c.id, Reason: reasonOf(err), Message: err.Error()}
 	if errors.Is(err, errUncovered) {
 		failed.Uncovered = c.recorded().Uncovered
+	} else if errors.Is(err, errPulled) {
+		failed.ImageDigest = c.recorded().ImageDigest
 	}
 	l.emit(failed)
 	l.leaveParent(c)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -30,6 +31,9 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	}
 	view, err := l.viewImage(ctx, c, want, "/", plan)
 	if err != nil {
+		return err
+	}
+	if err := c.noteDigest(view); err != nil || want.LookUp {
 		return err
 	}
 	found := ofTask(view.Image, want)
@@ -64,6 +68,21 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	return nil
 }
 
+// noteDigest records the digest that the task's statuses report. It checks the store's answer, because an older runtime ignores the
+// digest in a request.
+func (c *container) noteDigest(view isolator.PreparedImage) error {
+	want, digest := c.spec.Image, cmp.Or(view.Index, view.Image.Digest)
+	if want.Digest != "" && want.Digest != digest && want.Digest != view.Image.Digest {
+		return fmt.Errorf("use image %.256q: the task needs %s, but the runtime has %.80s; upgrade its plugin", want.Name, want.Digest, digest)
+	}
+	if c.spec.Labels[jobproto.ImageDigestLabel] != "" && jobproto.IsDigest(digest) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.record.ImageDigest = cmp.Or(want.Digest, digest)
+	}
+	return nil
+}
+
 // defaultRegistry returns the registry for image names without a host, or "" if images come from a folder.
 func (l *Launcher) defaultRegistry() string {
 	if registry := l.config.Images.Registry; !filepath.IsAbs(registry) {
@@ -90,9 +109,13 @@ func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer
 	if err := checkImageText(i); err != nil {
 		return view, err
 	}
+	if i.Digest != "" && !jobproto.IsDigest(i.Digest) {
+		return view, fmt.Errorf("the label %s has %.80q, which isn't a digest", jobproto.ImageDigestLabel, i.Digest)
+	}
 	r := isolator.PrepareImageRequest{
 		Container: c.id, Destination: at, Name: i.Name, Appc: (*isolator.AppcImage)(i.Appc), DockerConfig: []byte(i.DockerConfig), Refresh: i.Refresh,
 		UserNamespace: c.spec.Trust == containerizer.InNamespace || c.spec.Labels[usersLabel] == "true" || l.config.Privileges.UserNamespaces,
+		Digest:        i.Digest, ByDigest: i.ByDigest, LookUp: i.LookUp,
 	}
 	ask := func(ctx context.Context) error {
 		return l.callImages(ctx, func() (err error) {

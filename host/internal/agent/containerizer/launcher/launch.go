@@ -90,7 +90,10 @@ func (l *Launcher) start(c *container, plan *merged) error {
 func (l *Launcher) announce(c *container) {
 	c.begin()
 	r := c.recorded()
-	l.emit(containerizer.Started{ID: c.id, Pid: r.Pid, Networks: r.Networks, NetClass: r.NetClass, ImageCheck: r.ImageCheck, Uncovered: r.Uncovered})
+	l.emit(containerizer.Started{
+		ID: c.id, Pid: r.Pid, Networks: r.Networks, NetClass: r.NetClass, ImageCheck: r.ImageCheck, Uncovered: r.Uncovered,
+		ImageDigest: r.ImageDigest,
+	})
 	close(c.launched) // only now, or a nested container's Started could come first
 }
 

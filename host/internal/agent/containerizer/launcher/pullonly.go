@@ -22,7 +22,9 @@ func (l *Launcher) pullOnly(ctx context.Context, c *container, plan *merged) err
 	if err := l.prepareImage(ctx, c, plan); err != nil {
 		return err
 	}
-	l.awaitImagesOnDisk(ctx)
+	if i := c.spec.Image; i == nil || !i.LookUp {
+		l.awaitImagesOnDisk(ctx)
+	}
 	return errPulled
 }
 

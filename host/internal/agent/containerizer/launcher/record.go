@@ -58,6 +58,8 @@ type record struct {
 	ImageCheck *containerizer.ImageCheck `json:"image_check,omitempty"`
 	// Uncovered is a JSON list of the image's VOLUME paths that have no mount, if the task has asked for it.
 	Uncovered string `json:"uncovered,omitempty"`
+	// ImageDigest is the digest of the image or its index, if the task has asked for it.
+	ImageDigest string `json:"image_digest,omitempty"`
 	// VolumeImages are those that it mounts as volumes.
 	VolumeImages []*imageRecord `json:"volume_images,omitempty"`
 	// Networks are the addresses that isolators gave to the container.

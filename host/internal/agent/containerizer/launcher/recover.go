@@ -155,7 +155,7 @@ func (l *Launcher) recordedState(c *container) *isolator.State {
 // resume continues managing a recovered container in the background. The told argument is the state that the runtime reported, or nil.
 func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Recovered {
 	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
-	r.Uncovered = c.record.Uncovered
+	r.Uncovered, r.ImageDigest = c.record.Uncovered, c.record.ImageDigest
 	state := cmp.Or(told, l.recordedState(c))
 	if e := c.record.Exit; e != nil {
 		status := isolator.ExitOf(e.WaitStatus)

@@ -7083,6 +7083,13 @@ type PrepareImageRequest struct {
 	Memory int64 `protobuf:"varint,7,opt,name=memory,proto3" json:"memory,omitempty"`
 	// The container gets a user namespace, so the view must work on an ID-mapped mount of the store's folder.
 	UserNamespace bool `protobuf:"varint,8,opt,name=user_namespace,json=userNamespace,proto3" json:"user_namespace,omitempty"`
+	// If set, the image must have this digest or this index, and `refresh` doesn't apply. If the name means another image by now, the
+	// call fails, unless the store still has the right one or `by_digest` is set.
+	Digest string `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The store may ask the name's repository for `digest`, even if it has never seen that the name meant that image.
+	ByDigest bool `protobuf:"varint,10,opt,name=by_digest,json=byDigest,proto3" json:"by_digest,omitempty"`
+	// Only ask the registry what the name means now. The result needs just the image's digest, `index` and the mount's destination.
+	LookUp        bool `protobuf:"varint,11,opt,name=look_up,json=lookUp,proto3" json:"look_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7169,6 +7176,27 @@ func (x *PrepareImageRequest) GetMemory() int64 {
 func (x *PrepareImageRequest) GetUserNamespace() bool {
 	if x != nil {
 		return x.UserNamespace
+	}
+	return false
+}
+
+func (x *PrepareImageRequest) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *PrepareImageRequest) GetByDigest() bool {
+	if x != nil {
+		return x.ByDigest
+	}
+	return false
+}
+
+func (x *PrepareImageRequest) GetLookUp() bool {
+	if x != nil {
+		return x.LookUp
 	}
 	return false
 }
@@ -7300,7 +7328,9 @@ type PreparedImage struct {
 	Unreadable string `protobuf:"bytes,9,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	// The folders of a copy that stands in for an overlay, because the kernel has none for a user namespace. They count as the container's
 	// disk space.
-	Copies        []string `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"`
+	Copies []string `protobuf:"bytes,10,rep,name=copies,proto3" json:"copies,omitempty"`
+	// The digest of the index from which the image was chosen, if it's one of several platforms'.
+	Index         string `protobuf:"bytes,11,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7403,6 +7433,13 @@ func (x *PreparedImage) GetCopies() []string {
 		return x.Copies
 	}
 	return nil
+}
+
+func (x *PreparedImage) GetIndex() string {
+	if x != nil {
+		return x.Index
+	}
+	return ""
 }
 
 // ImageCheck is an image's HEALTHCHECK, with the defaults filled in.
@@ -8307,7 +8344,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"containers\x18\x04 \x03(\tR\n" +
 	"containers\"G\n" +
 	"\x12OpenImagesResponse\x121\n" +
-	"\x06pulled\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06pulled\"\xa7\x02\n" +
+	"\x06pulled\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06pulled\"\xf5\x02\n" +
 	"\x13PrepareImageRequest\x12\x1c\n" +
 	"\tcontainer\x18\x01 \x01(\tR\tcontainer\x12 \n" +
 	"\vdestination\x18\x02 \x01(\tR\vdestination\x12\x12\n" +
@@ -8316,7 +8353,11 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\rdocker_config\x18\x05 \x01(\fR\fdockerConfig\x12\x18\n" +
 	"\arefresh\x18\x06 \x01(\bR\arefresh\x12\x16\n" +
 	"\x06memory\x18\a \x01(\x03R\x06memory\x12%\n" +
-	"\x0euser_namespace\x18\b \x01(\bR\ruserNamespaceB\a\n" +
+	"\x0euser_namespace\x18\b \x01(\bR\ruserNamespace\x12\x16\n" +
+	"\x06digest\x18\t \x01(\tR\x06digest\x12\x1b\n" +
+	"\tby_digest\x18\n" +
+	" \x01(\bR\bbyDigest\x12\x17\n" +
+	"\alook_up\x18\v \x01(\bR\x06lookUpB\a\n" +
 	"\x05_appc\"\x98\x01\n" +
 	"\tAppcImage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12@\n" +
@@ -8327,7 +8368,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x14PrepareImageResponse\x12\x1a\n" +
 	"\bprogress\x18\x01 \x01(\tR\bprogress\x12;\n" +
 	"\x05image\x18\x02 \x01(\v2 .mezzo.isolator.v1.PreparedImageH\x00R\x05image\x88\x01\x01B\b\n" +
-	"\x06_image\"\x80\x03\n" +
+	"\x06_image\"\x96\x03\n" +
 	"\rPreparedImage\x12.\n" +
 	"\x05mount\x18\x01 \x01(\v2\x18.mezzo.isolator.v1.MountR\x05mount\x12\x16\n" +
 	"\x06layers\x18\x02 \x03(\tR\x06layers\x12.\n" +
@@ -8342,7 +8383,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"unreadable\x18\t \x01(\tR\n" +
 	"unreadable\x12\x16\n" +
 	"\x06copies\x18\n" +
-	" \x03(\tR\x06copiesB\x0f\n" +
+	" \x03(\tR\x06copies\x12\x14\n" +
+	"\x05index\x18\v \x01(\tR\x05indexB\x0f\n" +
 	"\r_health_check\"\xea\x01\n" +
 	"\n" +
 	"ImageCheck\x12\x18\n" +
