@@ -124,6 +124,14 @@ func (j *jobs) check() {
 func (j *jobs) update() {
 	t, u := j.site.T, j.site.as(j.owner, cluster.Suite.Bin)
 	old := j.running("db")[0]
+	cluster.Within(t, 2*cluster.Timeout, "db has the digest of its running image", func() error {
+		var s api.Status
+		recorded.Must(t, json.Unmarshal([]byte(says(t, u.mezzo("job", "status", "db", "-o", "json"))), &s))
+		if !job.ValidDigest(s.Images[j.image]) {
+			return fmt.Errorf("it has %v", s.Images)
+		}
+		return nil
+	})
 	j.submit(u, 1)
 	j.check()
 	j.submit(u, 2)

@@ -178,6 +178,10 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	if err := t.prepare(ctx, &ch); err != nil {
 		return job.Receipt{}, err
 	}
+	onImages, err := pin(ctx, t, &ch)
+	if err != nil {
+		return job.Receipt{}, err
+	}
 	if len(ch.Unchanged) > 0 && len(t.stepsOf(t.state(), ch)) == 0 {
 		if err := t.Check(ctx, ch); err != nil {
 			return job.Receipt{}, err
@@ -189,6 +193,9 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 		}
 		return t.team.SubmitNormalized(ctx, ch.Submission)
 	})
+	if err == nil && onImages != "" {
+		r.Note = strings.TrimPrefix(r.Note+"; "+onImages, "; ")
+	}
 	return t.censor(ctx, r), err
 }
 

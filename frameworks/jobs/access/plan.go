@@ -22,6 +22,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 		return nil, err
 	}
 	state := t.state()
+	images := newPinning(state, &ch)
 	steps := t.stepsOf(state, ch)
 	runs, others := steps[:len(ch.Jobs)], steps[len(ch.Jobs):]
 	if len(others) > 0 || len(runs) == 0 { // authorize first, because a plan reveals whether a secret matches its stored value
@@ -33,7 +34,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	if err != nil || blind {
 		return denied.alone(runs), err
 	}
-	plans, err := t.team.Plan(ctx, ch.Submission)
+	plans, err := images.plan(ctx, t, len(denied) > 0)
 	if err != nil {
 		return nil, err
 	}

@@ -172,6 +172,9 @@ func (ch Change) operationFor(j *job.Job, spec job.Spec) operation {
 	}
 	before, count := *j.Spec(), spec.Count
 	spec.Count, spec.ReserveIn = before.Count, before.ReserveIn
+	if stored := before.Digests(); ch.Restart && !ch.Pull { // a restart includes the pulls that the job itself asks for
+		spec.SetDigests(func(t *job.Task) string { return stored[t.Image] })
+	}
 	same := sameJSON(before, spec)
 	switch {
 	case ch.Restart:

@@ -48,6 +48,8 @@ type Status struct {
 	Framework string `json:"framework_id,omitempty"`
 	// MainTask is the name of the current version's main task, if it has others.
 	MainTask string `json:"main_task,omitempty"`
+	// Images has the digests of the current version's images, by name, and those of the latest run. Lists leave it out.
+	Images job.Digests `json:"images,omitempty"`
 	// FrontDoor is set if the current version is a front door.
 	FrontDoor bool `json:"front_door,omitempty"`
 	// OldRoutes has the hosts whose front door lacks the latest routes, each with a number that grows when that door gets newer ones.
@@ -221,7 +223,10 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters
 	}
-	s.Count = *v.Spec.Count
+	s.Count, s.Mixed = *v.Spec.Count, j.MixedImage()
+	if !brief {
+		s.Images = job.Merge(j.LastRun().Digests, v.Spec.Digests())
+	}
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
 	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person

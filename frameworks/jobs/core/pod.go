@@ -51,6 +51,9 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	i.Containers = slices.Clone(i.Containers) // copy the slice, because the store still refers to the old one
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	c.noteHostname(i, s)
+	if phase == job.Running {
+		c.noteDigest(i, &c.cache.Jobs[i.Job].TaskOf(i).Members()[n].Task, s)
+	}
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.Now // count the pod as started now, because this container may already write to the volumes
 		c.cache.NoteStarted(i)

@@ -22,6 +22,8 @@ type registry struct {
 	end mesos.TaskState
 	// pulled has "IMAGE on AGENT" for each pull that has succeeded.
 	pulled []string
+	// digests has what every tag means on each agent. The other agents report no digests.
+	digests map[string]string
 }
 
 func (w *world) pull(p *process) {

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/pull"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -48,6 +49,9 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 	c.cache.Edit(i)
 	c.noteImageVolumes(i, s)
+	if phase == job.Running {
+		c.noteDigest(i, c.cache.Jobs[i.Job].TaskOf(i), s)
+	}
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.Now // set even if the instance is being killed
 		c.cache.NoteStarted(i)
@@ -77,6 +81,9 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 func updatePull(pulls *pull.Pulls, s *mesos.TaskStatus) {
 	id, phase := s.GetTaskId().GetValue(), phaseOf(s)
 	_, cause, noImage := strings.Cut(s.GetMessage(), pullonly.Failed)
+	if !phase.Active() || phase == job.Unreachable {
+		pulls.Answered(id, answerIn(s))
+	}
 	switch {
 	case phase.Active() && phase != job.Unreachable:
 	case phase == job.Failed && noImage:
@@ -99,7 +106,7 @@ func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 // Trim clears the status fields that Update doesn't read, because an executor can put megabytes into each of them.
 func Trim(s *mesos.TaskStatus) {
 	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
-	paths := imageVolumesIn(s)
+	paths, digest := imageVolumesIn(s), digestIn(s)
 	s.Data, s.Labels, s.Limitation, s.ContainerStatus, s.Message = nil, nil, nil, nil, new(job.Shorten(s.GetMessage()))
 	if ip != "" {
 		s.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: &ip}}}}}
@@ -113,6 +120,9 @@ func Trim(s *mesos.TaskStatus) {
 	if len(paths) > 0 {
 		list, _ := json.Marshal(paths) // can't fail: paths are strings
 		s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), &mesos.Label{Key: new(job.ImageVolumesLabel), Value: new(string(list))})}
+	}
+	if digest != "" {
+		s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), &mesos.Label{Key: new(jobproto.ImageDigestLabel), Value: &digest})}
 	}
 }
 

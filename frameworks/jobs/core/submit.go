@@ -157,6 +157,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 			stored = &e.Job
 			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 			inheritVolumes(&v.Spec, e.Spec())
+			v.Spec.AddDigests(e.Spec().Digests()) // the job may have got them since the submission was prepared
 			if n < len(s.Jobs) {
 				keepUnkept(&v.Spec, e)
 			}

@@ -198,7 +198,8 @@ func (w *world) list() (all []*fleet.Agent) {
 }
 
 func (w *world) report(id string, state mesos.TaskState, healthy *bool) {
-	s := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: &state, Healthy: healthy}
+	s := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: &state, Healthy: healthy, Labels: w.digestLabel(id)}
+	Trim(s)
 	if w.Update(s); !phaseOf(s).Active() {
 		delete(w.tasks, id)
 	}

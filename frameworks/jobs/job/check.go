@@ -10,7 +10,7 @@ import (
 func ChecksAtAddress(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {
-			if reflect.DeepEqual(v.Spec.Task, next.Task) {
+			if reflect.DeepEqual(v.Spec.Task.WithoutDigests(), next.Task.WithoutDigests()) {
 				return v.ChecksAtAddress
 			}
 		}

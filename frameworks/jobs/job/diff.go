@@ -13,7 +13,8 @@ import (
 func Diff(from, to *Version) (lines []string) {
 	before, after := from.Spec.settings(), to.Spec.settings()
 	for key := range Merge(before, after) {
-		if a, b := before[key], after[key]; a != b {
+		// A new image often has no digest yet. Its name shows the change.
+		if a, b := before[key], after[key]; a != b && (b != "" || !strings.HasSuffix(key, ".image_digest")) {
 			a, b = excerpts(a, b)
 			lines = append(lines, fmt.Sprintf("%.200s: %s -> %s", key, cmp.Or(a, "none"), cmp.Or(b, "none")))
 		}

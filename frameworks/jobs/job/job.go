@@ -76,6 +76,8 @@ type Job struct {
 	Holds []Hold `json:"holds,omitempty"`
 	// Unkept has the paths of its image's VOLUME at which the current version has no volume.
 	Unkept []string `json:"unkept,omitempty"`
+	// Mixed names an image that the job's versions have no digest for, because its instances run different ones.
+	Mixed string `json:"mixed_image,omitempty"`
 	// Emptied says when the job has last gone on without the data of an anonymous volume. The next deployment clears it.
 	Emptied string `json:"emptied,omitempty"`
 }
@@ -120,7 +122,7 @@ func (j *Job) LastRun() *Run {
 // TimeFormat is how instances get the time of their version, in UTC.
 const TimeFormat = "2006-01-02T15:04:05.000Z"
 
-// Version is a Spec as it was submitted. It never changes.
+// Version is a Spec as it was submitted. It never changes, except that it can gain its images' digests and volumes.
 type Version struct {
 	Number int       `json:"number"`
 	Time   time.Time `json:"time"`
@@ -207,6 +209,8 @@ type Run struct {
 	Attempts []byte `json:"attempts,omitempty"`
 	// Array replaces Attempts for an array. Only the latest run has it.
 	Array Array `json:"array,omitzero"`
+	// Digests has the digests of the images that the job pulls for each run, by name.
+	Digests Digests `json:"digests,omitempty"`
 }
 
 // Done marks an index of a Run that has succeeded.
@@ -327,6 +331,8 @@ type Submission struct {
 	Jobs []Spec `json:"jobs,omitempty"`
 	// Restart replaces the instances of Jobs even if nothing has changed, and runs batch jobs now.
 	Restart bool `json:"restart,omitempty"`
+	// Pull looks up the tags of the images of Jobs again, as if they had force_pull.
+	Pull bool `json:"pull,omitempty"`
 	// Stop names jobs to stop. With Purge, they are then forgotten.
 	Stop  []string `json:"stop,omitempty"`
 	Purge bool     `json:"purge,omitempty"`

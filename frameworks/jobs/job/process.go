@@ -19,7 +19,7 @@ func (t *Task) PullsWithSecret() bool {
 func DockerArguments(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {
-			if reflect.DeepEqual(v.Spec.Task.WithoutBackups(), next.Task.WithoutBackups()) {
+			if reflect.DeepEqual(v.Spec.Task.WithoutBackups().WithoutDigests(), next.Task.WithoutBackups().WithoutDigests()) {
 				return v.DockerArguments
 			}
 		}

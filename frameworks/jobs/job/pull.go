@@ -41,7 +41,7 @@ const PullDisk = 1
 func PullerOf(v *Version, t *Task) *Version {
 	whole := &v.Spec.Task
 	task := Task{
-		Command: "exit 0", Image: t.Image, ForcePull: t.ForcePull, User: t.User, ImageUser: t.ImageUser,
+		Command: "exit 0", Image: t.Image, ImageDigest: t.ImageDigest, ForcePull: t.ForcePull, User: t.User, ImageUser: t.ImageUser,
 		Secrets:  slices.DeleteFunc(slices.Clone(t.Secrets), func(s Secret) bool { return !s.Pull }),
 		Labels:   Merge(t.Labels, map[string]string{pullonly.Label: "true"}),
 		Networks: whole.Networks, ClusterNetwork: whole.ClusterNetwork, NetworkLabels: whole.NetworkLabels,

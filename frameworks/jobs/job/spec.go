@@ -178,7 +178,11 @@ type Task struct {
 	// Build makes `mezzo job run` build the image on your machine. If the task also has an `image`, it does so only with `--build`.
 	// See docs/images.md#build-an-image.
 	Build *Build `json:"build,omitempty" hcl:"build,block"`
-	// ForcePull asks the registry for a newer image, even if the agent has one.
+	// ImageDigest is what the tag of Image means for this version. The scheduler sets it. It keeps a value that you send only if a stored
+	// version has it for the same image.
+	ImageDigest string `json:"image_digest,omitempty"`
+	// ForcePull asks the registry for the tag's newest image each time you run or restart the job, and for each run of a job with `cron`
+	// or parameters. See docs/images.md#deploy-a-new-image-under-the-same-tag.
 	ForcePull bool `json:"force_pull,omitempty" hcl:"force_pull,optional"`
 	// Privileged runs a privileged container, as in Docker. It needs an image.
 	Privileged bool `json:"privileged,omitempty" hcl:"privileged,optional"`

@@ -53,6 +53,7 @@ func undoScheduler(s *job.Spec) {
 	if s.HostNetwork {
 		s.Task.Networks = []string{"host"}
 	}
+	s.Task = s.Task.WithoutDigests()
 	s.DispatchOf, s.ReserveIn, s.HostNetwork, s.Task.ClusterNetwork = "", "", false, false
 	s.ImageVolumePrefix, s.PreviewBy, s.Person = "", "", ""
 }

@@ -21,6 +21,7 @@ var withoutForm = map[string]string{
 	"Spec.OneOff":            "only commands that wait for the job set it",
 	"Spec.Leased":            "only commands that wait for the job set it",
 	"Spec.HostNetwork":       `it's written as networks = ["host"]`,
+	"Task.ImageDigest":       "the scheduler sets it",
 	"Task.Name":              "it's the label of the task block",
 	"Task.Containers":        "companions are further task blocks, which also do what Marathon's pods do",
 	"Task.GPUFraction":       "it's written as gpus",

@@ -123,7 +123,7 @@ func (s *session) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.watchRequest, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
-		s.watchMasters, s.watchHeads, s.watchWorkspaces,
+		s.watchMasters, s.watchHeads, s.watchWorkspaces, s.surveyImages,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {

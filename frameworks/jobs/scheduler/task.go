@@ -109,7 +109,20 @@ func (t task) labels() map[string]string {
 	if t.version.UsesImageHealthCheck() {
 		added[job.ImageHealthLabel] = "true"
 	}
-	return job.Merge(t.Labels, t.labelChecks(added))
+	return job.Merge(t.Labels, t.labelDigest(t.labelChecks(added)))
+}
+
+// labelDigest asks the agent for the task's exact image, or to report it. The image's name stays as it was written, for the policies.
+// Empty values remove the job's own labels with these keys, which could choose another image than the policies have seen.
+func (t task) labelDigest(added map[string]string) map[string]string {
+	added[jobproto.ImageDigestLabel], added[jobproto.ByDigestLabel] = "", ""
+	if t.HasTag() {
+		added[jobproto.ImageDigestLabel] = cmp.Or(t.ImageDigest, jobproto.ReportDigest)
+	}
+	if jobproto.IsDigest(t.ImageDigest) {
+		added[jobproto.ByDigestLabel] = t.ImageDigest
+	}
+	return added
 }
 
 // labelChecks adds what Mesos's messages can't say about checks.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -52,7 +53,7 @@ func TestWhatTheImageDecides(t *testing.T) {
 		info := launchOf(t, c.fields, !c.old, c.team)
 		got := []string{info.GetCommand().GetUser()}
 		for _, l := range info.GetLabels().GetLabels() {
-			if l.GetKey() != "check_details" && l.GetKey() != "check_quiet" && l.GetKey() != job.ImageVolumesLabel {
+			if l.GetKey() != "check_details" && l.GetKey() != "check_quiet" && !strings.HasPrefix(l.GetKey(), "mezzo.image_") {
 				got = append(got, l.GetKey()+"="+l.GetValue())
 			}
 		}

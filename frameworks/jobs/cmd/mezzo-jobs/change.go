@@ -104,13 +104,18 @@ func (a *app) newScale() *cobra.Command {
 }
 
 func (a *app) newRestart() *cobra.Command {
-	return a.waiting(command("restart JOB", "Replace a service's instances, or run a batch job now", "mezzo job restart web\nmezzo job restart shop/    # the services of a group",
+	var pull bool
+	restart := func(s *job.Submission) { s.Restart, s.Pull = true, pull }
+	c := a.waiting(command("restart JOB", "Replace a service's instances, or run a batch job now",
+		"mezzo job restart web\nmezzo job restart --pull web\nmezzo job restart shop/    # the services of a group",
 		func(ctx context.Context, args []string) error {
 			if isGroup(args[0]) {
-				return a.restartGroup(ctx, args[0])
+				return a.restartGroup(ctx, args[0], pull)
 			}
-			return a.suggestGroup(ctx, args[0], a.resubmit(ctx, args[0], func(s *job.Submission) { s.Restart = true }))
+			return a.suggestGroup(ctx, args[0], a.resubmit(ctx, args[0], restart))
 		}))
+	addPullFlag(c, &pull)
+	return c
 }
 
 func (a *app) newStop() *cobra.Command {

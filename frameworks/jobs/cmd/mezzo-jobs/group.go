@@ -126,12 +126,12 @@ func addressOf(i *job.Instance, p job.BoundPort) string {
 }
 
 // restartGroup replaces the instances of a group's services. It skips stopped jobs, and batch jobs, which would redo their work.
-func (a *app) restartGroup(ctx context.Context, group string) error {
+func (a *app) restartGroup(ctx context.Context, group string, pull bool) error {
 	members, err := a.jobsOf(ctx, group)
 	if err != nil {
 		return err
 	}
-	s := job.Submission{Restart: true, Expect: map[string]int{}}
+	s := job.Submission{Restart: true, Pull: pull, Expect: map[string]int{}}
 	for _, member := range members {
 		if member.Stopped || member.Type == job.Batch {
 			continue

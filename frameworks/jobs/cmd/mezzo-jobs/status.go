@@ -76,6 +76,7 @@ func (a *app) printStatus(s api.Status) {
 	if s.Deployment.Rollback {
 		say("It went %s", s.Reason)
 	}
+	printImages(s)
 	printAutoscale(s)
 	for _, note := range s.Templates {
 		say("Templates: %s", note)
@@ -224,6 +225,7 @@ func (a *app) newHistory() *cobra.Command {
 			return fetch(ctx, a, "/v1/history/"+url.PathEscape(args[0]), func(all []api.Revision) {
 				for _, v := range all {
 					say("version %d  %s  %s  %s", v.Number, clock(v.Time), cmp.Or(v.Author, "-"), v.Reason)
+					printDigests("  image", v.Spec.Digests())
 					for _, change := range v.Changes {
 						say("  %s", change)
 					}

@@ -18,7 +18,7 @@ func (im Images) Add(j *job.Job, instances []*job.Instance) {
 	for _, i := range instances {
 		if v := j.VersionOf(i); v != nil && !i.Started.IsZero() {
 			for _, t := range v.Spec.Task.WithImages() {
-				im[imageOn{t.Image, i.Agent}] = true
+				im[imageOn{t.ExactImage(), i.Agent}] = true
 			}
 		}
 	}
@@ -27,7 +27,7 @@ func (im Images) Add(j *job.Job, instances []*job.Instance) {
 // AllHave reports whether each of the given agents probably has all of a task's images.
 func (im Images) AllHave(agents []string, task *job.Task) bool {
 	return !slices.ContainsFunc(task.WithImages(), func(t *job.Task) bool {
-		return t.ForcePull || slices.ContainsFunc(agents, func(agent string) bool { return !im[imageOn{t.Image, agent}] })
+		return t.MayRefresh() || slices.ContainsFunc(agents, func(agent string) bool { return !im[imageOn{t.ExactImage(), agent}] })
 	})
 }
 

@@ -177,7 +177,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	}
 	withImages := s.Task.WithImages()
 	for _, at := range p.candidates {
-		at.lacksImage = slices.ContainsFunc(withImages, func(t *job.Task) bool { return !ps.Images[imageOn{t.Image, at.Agent.ID}] })
+		at.lacksImage = slices.ContainsFunc(withImages, func(t *job.Task) bool { return !ps.Images[imageOn{t.ExactImage(), at.Agent.ID}] })
 	}
 	ps.fleet.ChargeMatches()
 	return p

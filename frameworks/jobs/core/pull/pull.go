@@ -42,6 +42,8 @@ type Pulls struct {
 	fleet *fleet.Fleet
 	cache *cache.Cache
 	byJob map[string][]*pull
+	// lookups has the active ones, oldest first.
+	lookups []*Lookup
 }
 
 // New returns the pulls for the jobs in a cache.
@@ -92,13 +94,17 @@ func (ps *Pulls) ensure(e *cache.Entry, v *job.Version, t *job.Task, agent strin
 		return false
 	}
 	task := job.Instance{
-		ID: strings.ReplaceAll(e.Name, "/", "_") + job.PullMark + ps.NewID(), Job: e.Name,
+		ID: ps.newTaskID(e.Name), Job: e.Name,
 		Version: v.Number, Revision: e.Current().Revision, Run: e.LastRun().Number,
 		Agent: agent, Host: cmp.Or(ps.fleet.Agents[agent], &fleet.Agent{Host: agent}).Host, Phase: job.Pending, Launched: ps.Now,
 	}
 	ps.byJob[e.Name], ps.Out.Revive = append(all, &pull{Instance: task, version: job.PullerOf(v, t)}), true
 	ps.cache.Touch(e)
 	return false
+}
+
+func (ps *Pulls) newTaskID(name string) string {
+	return strings.ReplaceAll(name, "/", "_") + job.PullMark + ps.NewID()
 }
 
 // Pending returns the specs of the pulls that need an offer.
@@ -108,11 +114,17 @@ func (ps *Pulls) Pending() (specs []*job.Spec) {
 			specs = append(specs, &p.version.Spec)
 		}
 	}
+	for _, l := range ps.lookups {
+		if l.hedge.IsZero() {
+			specs = append(specs, &l.version.Spec)
+		}
+	}
 	return specs
 }
 
 // Place launches the pending pulls whose agents are among the offers.
 func (ps *Pulls) Place(offers []*placement.Site) {
+	ps.placeLookups(offers)
 	for _, p := range ps.all() {
 		for n := 0; n < len(offers) && pending(p); n++ {
 			if p.amounts = offers[n].AddPull(&p.Instance, p.version); p.amounts != (fleet.Amounts{}) {

@@ -257,7 +257,7 @@ func (ro *Rollouts) awaitsSpare(e *cache.Entry, i *job.Instance) bool {
 // withNewImages returns the tasks in the next version that use a new image, or that force a pull.
 func withNewImages(old, next *job.Task) []*job.Task {
 	return slices.DeleteFunc(next.WithImages(), func(t *job.Task) bool {
-		return !t.ForcePull && slices.ContainsFunc(old.WithImages(), func(o *job.Task) bool { return o.Image == t.Image })
+		return !t.MayRefresh() && slices.ContainsFunc(old.WithImages(), func(o *job.Task) bool { return o.ExactImage() == t.ExactImage() })
 	})
 }
 
