@@ -48,7 +48,10 @@ var (
 )
 
 // omittedFields lists the fields that the API clears from its responses.
-var omittedFields = []string{"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Job.Holds", "job.Version.Secrets"}
+var omittedFields = []string{
+	"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Job.Holds", "job.Version.Secrets",
+	"job.Release.Before", "job.Release.Queued",
+}
 
 // jobRoutes describes the API. It's checked against the server's code by checkRoutes, and against real answers by TestOpenAPI in test/jobs.
 var jobRoutes = []route{
@@ -56,6 +59,15 @@ var jobRoutes = []route{
 	{
 		pattern: "POST /v1/jobs", id: "submitJobs", summary: "Run, change or stop jobs, and set secrets. All changes are made, or none",
 		request: "job.Submission", response: "job.Receipt",
+		query: []parameter{
+			{name: "release", goType: "string", doc: "If it's present, with any value, jobs of one group are a release that waits for its turn."},
+			{name: "commit", goType: "string", doc: "The release's Git commit."},
+		},
+	},
+	{pattern: "GET /v1/releases/{name...}", id: "listReleases", summary: "List a group's releases", response: "api.History"},
+	{
+		pattern: "POST /v1/releases/{name...}", id: "rollBackGroup", summary: "Deploy an earlier release of a group", response: "job.Receipt",
+		query: []parameter{{name: "back_to", goType: "int", doc: "The release to deploy. By default, it's the good one before the current one."}},
 	},
 	{
 		pattern: "POST /v1/plan", id: "planJobs", summary: "Show what submitting jobs would do, without changing anything",

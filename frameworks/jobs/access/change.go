@@ -63,7 +63,7 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 	return none, fmt.Errorf("%w: other requests keep changing the same jobs; try again", job.ErrConflict)
 }
 
-func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (g scheduler.Grants, err error) {
+func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (g job.Grants, err error) {
 	if g.Claims, err = claimGrants(ctx, t, state, steps, verdicts); err != nil {
 		return g, err
 	}

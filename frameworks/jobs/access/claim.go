@@ -129,7 +129,7 @@ func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Versio
 }
 
 // claimGrants returns the hosts, ports and front doors that each job in an allowed request claims. It's empty if there are no policies.
-func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (scheduler.ClaimGrants, error) {
+func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (map[string]job.ClaimGrant, error) {
 	var versions []*job.Version
 	var revision string
 	for n, s := range steps {
@@ -138,16 +138,16 @@ func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, v
 		}
 	}
 	if len(versions) == 0 {
-		return scheduler.ClaimGrants{}, nil
+		return map[string]job.ClaimGrant{}, nil
 	}
 	rulings, err := newClaimant(t.team, revision).rule(ctx, versions)
 	if err == nil && len(rulings) > 0 { // the team was denied a claim, so check that the caller hasn't just lost that right too
 		_, err = t.allow(ctx, state, steps)
 	}
-	grants := scheduler.ClaimGrants{}
+	grants := map[string]job.ClaimGrant{}
 	for _, v := range versions {
 		exempt := slices.Collect(maps.Keys(rulings[v.Spec.Name].denied))
-		grants[v.Spec.Name] = scheduler.ClaimGrant{Made: v.Spec.Claimed(), Exempt: exempt}
+		grants[v.Spec.Name] = job.ClaimGrant{Made: v.Spec.Claimed(), Exempt: exempt}
 	}
 	return grants, err
 }

@@ -42,6 +42,8 @@ type Status struct {
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
+	// Released is the version that one-off commands use: the current one, or the last good release's while a later one hasn't succeeded.
+	Released int `json:"released"`
 	// Count is that of the current version.
 	Count int `json:"count,omitempty"`
 	// Framework is the ID of the team's framework. With an instance's agent and ID, it says where the sandbox is.
@@ -110,6 +112,8 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST /v1/plan":                      submission(plan),
 		"GET /v1/jobs/{name...}":             route(status),
 		"GET /v1/history/{name...}":          route(history),
+		"GET /v1/releases/{name...}":         route(listReleases),
+		"POST /v1/releases/{name...}":        route(rollBackGroup),
 		"GET /v1/file/{name...}":             route(fileOfJob),
 		"GET /v1/usage/{name...}":            route(usageOfJob),
 		"GET /v1/day/{name...}":              route(dayOfJob),
@@ -161,7 +165,11 @@ func submission[T any](call func(context.Context, *access.Team, job.Submission) 
 			return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 		}
 		s := body.Submission
-		s.Jobs = body.Jobs
+		release, err := releaseRequest(r)
+		if err != nil {
+			return nil, err
+		}
+		s.Jobs, s.Release = body.Jobs, release
 		return call(r.Context(), t, s)
 	}
 }
@@ -227,6 +235,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	if !brief {
 		s.Images = job.Merge(j.LastRun().Digests, v.Spec.Digests())
 	}
+	s.Released = cmp.Or(state.Releases.Released(j), v).Number
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
 	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person

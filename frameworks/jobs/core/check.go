@@ -96,7 +96,7 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	if err := CheckChange(len(versions), size); err != nil {
 		return err
 	}
-	memory := 0
+	memory := c.releases.Size()
 	for _, v := range versions {
 		name := v.Spec.Name
 		if specs[name] != nil || slices.Contains(s.Stop, name) {

@@ -3,11 +3,12 @@
 //
 // This package takes requests and statuses, and makes the steps. The packages below it decide. Each may import only those before it in this
 // list, the packages job, gang and packing, and the SDK's types: step, fleet, volume, placement, cache, pull, queue, and then batch,
-// rollout, autoscale and transfer.
+// rollout, release, autoscale and transfer.
 package core
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/release"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
@@ -58,6 +60,7 @@ type Core struct {
 	Rollouts  *rollout.Rollouts
 	Scalers   *autoscale.Scalers
 	Transfers *transfer.Transfers
+	releases  *release.Releases
 	volumes   *volume.Volumes
 	placers   *placement.Placers
 	cache     *cache.Cache
@@ -82,10 +85,12 @@ func New(s *job.State, seed string) *Core {
 	c.Queue = queue.New(c.State, c.Fleet, c.volumes, c.placers, c.cache, c.launch)
 	c.Runs = batch.New(c.State, c.volumes, c.cache, c.Queue, func(e *cache.Entry) { c.stop(e, false, c.NewID()) })
 	c.Rollouts = rollout.New(c.State, c.Fleet, c.volumes, c.placers, c.cache, c.Queue)
+	c.releases = release.New(c.State, c.cache)
 	c.Scalers = autoscale.New(c.State, c.cache)
 	purge := func(e *cache.Entry) { c.stop(e, true, c.NewID()) }
 	c.Transfers = transfer.New(c.State, c.Fleet, c.volumes, c.placers, c.cache, transfer.Jobs{Submit: c.Submit, Purge: purge})
 	c.cache.Secrets, c.cache.Notes = s.Secrets, s.Notes
+	maps.Copy(c.cache.Releases, s.Releases)
 	c.cache.OnEnd = func(e *cache.Entry, i *job.Instance) {
 		c.Queue.NoteFreed(e, i)
 		c.Runs.CountEnd(e, i)
@@ -116,6 +121,7 @@ func (c *Core) Step() Output {
 	for n := c.cache.Backlog(); n > 0 && c.Budget > step.Limit/2 && !c.Full(); n-- {
 		c.review(c.cache.Next())
 	}
+	c.reviewReleases()
 	answers, done := c.Queue.Schedule()
 	request, borrowing, pulling := c.Queue.Pieces(), false, len(c.Queue.Pulls.Pending()) > 0
 	wanting := c.volumes.WantsOffers() || c.Queue.Delivering() || pulling

@@ -12,27 +12,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // Job returns the job with a name, or nil. It may have changes that aren't stored yet.
-func (c *Core) Job(name string) *job.Job {
-	if e := c.cache.Jobs[name]; e != nil {
-		return &e.Job
-	}
-	return nil
-}
+func (c *Core) Job(name string) *job.Job { return c.cache.Job(name) }
 
-// Submit applies a submission whose jobs are normalized. After an error, nothing has changed.
-func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
-	s.Notes = withSetters(c.cache, s)
-	versions, err := c.prepare(s)
-	if err != nil {
-		return job.Receipt{}, err
-	}
+// apply carries out a submission. versions comes from prepare.
+func (c *Core) apply(s job.Submission, versions []*job.Version) job.Receipt {
 	c.cache.Secrets, c.cache.Notes = job.Merge(c.cache.Secrets, s.Secrets), job.Merge(c.cache.Notes, s.Notes)
 	c.Out.Change.Secrets, c.Out.Change.Notes = step.Union(c.Out.Change.Secrets, s.Secrets), step.Union(c.Out.Change.Notes, s.Notes)
 	c.Out.Added += storedSize(s.Secrets) + storedSize(s.Notes)
@@ -54,6 +43,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 			c.Rollouts.ScaleStable(e, v)
 			c.Rollouts.Deploy(e, v, r.Deployment)
 			e.Emptied, r.Note = left, cmp.Or(r.Note, left)
+			e.Outdated = e.Outdated && v.Spec.Type == job.Batch // a batch job is up to date once it has a new run
 			// Those after s.Jobs are here for their secrets, which can wait for the next run.
 			if resumes {
 				c.Runs.Resume(e)
@@ -81,7 +71,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	}
 	r.Stopped = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Versions)), func(name string) bool { return !c.cache.Jobs[name].Stopped })
 	r.Note = cmp.Or(r.Note, c.firstRival(versions))
-	return r, nil
+	return r
 }
 
 // firstRival says if one of some versions has to wait for a volume that another service holds.
@@ -201,7 +191,8 @@ func uses(e *cache.Entry, secrets map[string][]byte) bool {
 // has reports whether deploying a version would change nothing. What has failed is tried again.
 func has(e *cache.Entry, v *job.Version) bool {
 	failed := e.Deployment.Phase == job.Failed || e.CountOutcomes(job.Failed) > 0 || v.Spec.Cron == nil && e.LastRun().Phase == job.Failed
-	if len(e.Versions) == 0 || e.Stopped || failed {
+	missed := e.Outdated || e.IsUndone() && e.LastRun().Phase == job.Stopped
+	if len(e.Versions) == 0 || e.Stopped || failed || missed {
 		return false
 	}
 	spec := v.Spec
@@ -253,7 +244,7 @@ func (c *Core) Dispatch(name string, d job.Dispatch, author string) (job.Dispatc
 	if err != nil {
 		return job.Dispatched{}, err
 	}
-	from := c.cache.WithoutPurged(*source.Spec())
+	from := c.cache.WithoutPurged(cmp.Or(c.cache.Releases.Released(&source.Job), source.Current()).Spec)
 	spec, err := from.Dispatch(d)
 	switch e := c.cache.Jobs[spec.Name]; {
 	case err != nil:
@@ -267,42 +258,6 @@ func (c *Core) Dispatch(name string, d job.Dispatch, author string) (job.Dispatc
 	}
 	r, err := c.Submit(job.Submission{Jobs: []job.Spec{spec}, Author: author})
 	return job.Dispatched{Job: spec.Name, Version: r.Versions[spec.Name]}, err
-}
-
-// Rollback deploys an earlier version again.
-func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
-	e, err := c.cache.Get(name)
-	if err != nil {
-		return job.Receipt{}, err
-	}
-	earlier := r.Target(&e.Job)
-	if earlier == nil {
-		return job.Receipt{}, fmt.Errorf("earlier version of job %q: %w; see `mezzo job history %[1]s`", name, job.ErrNotFound)
-	}
-	v := *earlier
-	v.Spec, v.Author = c.cache.WithoutPurged(v.Spec), r.Author
-	v.Owner = cmp.Or(v.Spec.Person, r.Author)
-	if inheritVolumes(&v.Spec, e.Spec()); len(v.Spec.Task.Volumes) > len(earlier.Spec.Task.Volumes) {
-		v.Revision = e.RevisionOf(&v)
-	} else {
-		v.Spec.Task.Volumes = earlier.Spec.Task.Volumes // the revision stays, so its volumes must, too
-	}
-	note, err := c.Rollouts.ChooseSecrets(e, &v, r.OldSecrets)
-	if err != nil {
-		return job.Receipt{}, err
-	}
-	v.Reason = rollout.WithNote(fmt.Sprintf("back to version %d", v.Number), note)
-	if err := c.checkVersions([]*job.Version{&v}, job.Submission{}); err != nil {
-		return job.Receipt{}, err
-	}
-	id, covered, gaps := c.NewID(), c.findCovered([]*job.Version{&v}), c.findGaps(&v)
-	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
-		c.Runs.Start(e)
-	}
-	c.beginHandovers(covered, false)
-	c.releaseWorkers(e)
-	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
-	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note, Gaps: gaps}, nil
 }
 
 // Promote continues a canary or blue-green update whose new instances are healthy.

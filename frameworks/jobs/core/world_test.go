@@ -289,7 +289,7 @@ func (w *world) checkStore() {
 		}
 		field := reflect.ValueOf(c.volumes).Elem().FieldByName
 		volumes := fmt.Sprint(field("homes"), field("homesSize"), field("writers").Len(), field("holders").Len())
-		data, err := json.Marshal([]any{jobs, c.cache.Instances, volumes, c.volumes.Records.All(), fmt.Sprint(c.cache.Secrets)})
+		data, err := json.Marshal([]any{jobs, c.cache.Instances, volumes, c.volumes.Records.All(), fmt.Sprint(c.cache.Secrets), c.cache.Releases})
 		w.must(err)
 		return string(data)
 	}

@@ -89,10 +89,8 @@ func (s *State) UsedImages() map[string]bool {
 	for _, digest := range s.ImageTags() {
 		used[digest] = true
 	}
-	for _, j := range s.Jobs() {
-		for _, digest := range imageDigests(s.neededVersions(j)) {
-			used[digest] = true
-		}
+	for _, digest := range imageDigests(s.allNeededVersions()) {
+		used[digest] = true
 	}
 	return used
 }
@@ -103,6 +101,7 @@ func (s *State) neededVersions(j *Job) []*Version {
 	if stable := j.Version(j.Stable); stable != nil {
 		numbers = append(numbers, stable.Previous) // if the update is rolled back to stable, the next rollback goes to this version
 	}
+	numbers = append(numbers, s.Releases[s.Releases.Owner(j.Name)].essential().Numbers(j.Name)...)
 	running := map[int]bool{}
 	for i := range s.InstancesFrom(j.Name, 0) {
 		running[i.Revision] = running[i.Revision] || i.Phase.Active()

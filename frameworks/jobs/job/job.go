@@ -80,6 +80,10 @@ type Job struct {
 	Mixed string `json:"mixed_image,omitempty"`
 	// Emptied says when the job has last gone on without the data of an anonymous volume. The next deployment clears it.
 	Emptied string `json:"emptied,omitempty"`
+	// Undone is the number of a migration's run whose release was rolled back. Other jobs don't wait for that run.
+	Undone int `json:"undone,omitempty"`
+	// Outdated is set for a migration after a volume of its group was restored or imported. The next deployment repeats the migration.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // Current returns the latest version.
@@ -354,6 +358,8 @@ type Submission struct {
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 	// Setters names the Secrets that Author changes only by its rights as a deployer.
 	Setters map[string]Deployer `json:"-"`
+	// Release is set if the submission is to be a release.
+	Release *ReleaseRequest `json:"-"`
 	// Notes sets texts that another API keeps with the team's jobs. An empty value deletes one.
 	Notes  map[string]string `json:"-"`
 	Author string            `json:"-"`
@@ -386,6 +392,9 @@ type Receipt struct {
 	Note string `json:"note,omitempty"`
 	// Gaps says, by job, why an old instance stops before its replacement is ready.
 	Gaps map[string]string `json:"gaps,omitempty"`
+	// Release is set if the request was for a release, and has made one. With Queued, it waits for its turn, and Versions is empty.
+	Release ReleaseID `json:"release,omitzero"`
+	Queued  bool      `json:"queued,omitempty"`
 }
 
 // Event reports that an instance has changed, or else that a deployment has entered a phase.

@@ -47,12 +47,19 @@ func (s *State) history(digestsOf func([]*Version) []string) (all []Former) {
 // NeededUploads returns the digests of the uploads that must be kept, because a current, previous or running version uses them.
 func (s *State) NeededUploads() map[string]bool {
 	needed := map[string]bool{}
-	for _, j := range s.Jobs() {
-		for _, digest := range uploadDigests(s.neededVersions(j)) {
-			needed[digest] = true
-		}
+	for _, digest := range uploadDigests(s.allNeededVersions()) {
+		needed[digest] = true
 	}
 	return needed
+}
+
+// allNeededVersions returns the needed versions of all jobs, and those that wait for their release's turn.
+func (s *State) allNeededVersions() []*Version {
+	all := s.Releases.waitingVersions()
+	for _, j := range s.Jobs() {
+		all = append(all, s.neededVersions(j)...)
+	}
+	return all
 }
 
 func uploadDigests(versions []*Version) (digests []string) {

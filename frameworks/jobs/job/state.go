@@ -22,6 +22,8 @@ type State struct {
 	Homes map[string][]Home
 	// Volumes has the records of the local volumes, by their keys.
 	Volumes map[string]*LocalVolume
+	// Releases has the releases of each group that was deployed as a whole.
+	Releases Groups
 	// Clones has the host names, by ID, of the agents that were listed together with another of that name and port, as cloned machines can be.
 	// None of them is the successor of an agent, or has one.
 	Clones map[string]string
@@ -67,6 +69,9 @@ type Change struct {
 	// History says which of their earlier runs and ended instances jobs keep. Those come before the ones in Jobs.
 	History map[string]History `json:"history,omitempty"`
 	Removed []string           `json:"removed,omitempty"`
+	// Releases replace those with the same group and number. After that, RemovedGroups lose all their releases.
+	Releases      []*Release `json:"releases,omitempty"`
+	RemovedGroups []string   `json:"removed_groups,omitempty"`
 	// Instances that have ended are removed.
 	Instances []*Instance `json:"instances,omitempty"`
 	// Time is when the Instances have changed. Without it, the usage of those that end isn't counted.
@@ -99,7 +104,7 @@ func extend[T any](old []T, s Span, more []T) []T {
 
 // IsEmpty reports whether nothing has changed.
 func (c Change) IsEmpty() bool {
-	return c.Framework == nil && c.Choice == nil && c.Owner == nil && c.Metered.IsZero() &&
+	return c.Framework == nil && c.Choice == nil && c.Owner == nil && c.Metered.IsZero() && len(c.Releases)+len(c.RemovedGroups) == 0 &&
 		len(c.Homes)+len(c.Volumes)+len(c.Clones)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
 }
 
@@ -162,7 +167,7 @@ func values[T any](tree *iradix.Tree[T]) (all []T) {
 // Export returns the change that makes this state out of a new one.
 func (s *State) Export() Change {
 	c := Change{Framework: &s.Framework, Homes: s.Homes, Clones: s.Clones, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
-	c.Volumes = s.Volumes
+	c.Volumes, c.Releases = s.Volumes, s.Releases.All()
 	c.Metered, c.Ledger = s.meter.until, s.meter.ledger
 	if s.Choice != (Choice{}) {
 		c.Choice = &s.Choice
@@ -202,7 +207,7 @@ func (s *State) Apply(c Change) *State {
 	}
 	next := &State{
 		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), mergeVolumes(s.Volumes, c.Volumes),
-		Merge(s.Clones, c.Clones), s.Choice, s.Owner,
+		s.Releases.After(c), Merge(s.Clones, c.Clones), s.Choice, s.Owner,
 		jobs.Commit(), instances.Commit(), names.Commit(), s.indexAliases(c), s.indexHosts(c), s.meterAfter(c),
 	}
 	if c.Choice != nil {

@@ -17,6 +17,7 @@ func (r record) encode(write func([]byte)) error {
 	for n, team := range slices.Sorted(maps.Keys(teams)) {
 		rest := teams[team]
 		rest.Jobs, rest.Instances, rest.Secrets, rest.Notes, rest.Homes, rest.Volumes, rest.Ledger = nil, nil, nil, nil, nil, nil, nil
+		rest.Releases = nil
 		e.item(n, team)
 		e.text(":")
 		e.open(rest)
@@ -26,6 +27,9 @@ func (r record) encode(write func([]byte)) error {
 		encodeMap(e, `"notes":`, teams[team].Notes)
 		encodeList(e, `"jobs":`, teams[team].Jobs)
 		encodeList(e, `,"instances":`, teams[team].Instances)
+		if releases := teams[team].Releases; len(releases) > 0 {
+			encodeList(e, `,"releases":`, releases)
+		}
 		if periods := teams[team].Ledger; len(periods) > 0 {
 			encodeList(e, `,"ledger":`, periods)
 		}

@@ -20,14 +20,15 @@ import (
 
 func (a *app) newRollback() *cobra.Command {
 	var oldSecrets bool
-	c := command("rollback JOB [VERSION]", "Go back to an earlier version of a job or a group",
-		"mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3\nmezzo job rollback shop/    # a whole group",
+	c := command("rollback JOB [NUMBER]", "Go back to an earlier version of a job, or an earlier release of a group",
+		"mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3\n"+
+			"mezzo job rollback shop/    # the good release before\nmezzo job rollback shop/ 7",
 		func(ctx context.Context, args []string) error {
-			if isGroup(args[0]) && (len(args) > 1 || oldSecrets) {
-				return errors.New("a version and --old-secrets are for one job; leave them out, or name a job")
+			if isGroup(args[0]) && oldSecrets {
+				return errors.New("--old-secrets is for one job; leave it out, or name a job")
 			}
 			if isGroup(args[0]) {
-				return rollBackGroup(ctx, a, args[0])
+				return rollBackGroup(ctx, a, args)
 			}
 			all, err := a.history(ctx, args[0])
 			if err != nil {

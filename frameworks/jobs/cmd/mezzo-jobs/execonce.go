@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -54,7 +55,11 @@ func oneOffFor(ctx context.Context, a *app, name string, command []string) (job.
 	if why := refusals["stop"]; why != "" {
 		return job.Spec{}, fmt.Errorf("a one-off command needs the right to stop jobs: %s", why)
 	}
-	spec := oneOffLike(all[len(all)-1].Version, command)
+	v := all[len(all)-1].Version
+	if n := slices.IndexFunc(all, func(r api.Revision) bool { return r.Number == s.Released }); n >= 0 {
+		v = all[n].Version
+	}
+	spec := oneOffLike(v, command)
 	borrowVolumes(&spec, len(s.Instances) > 0 || s.Type != job.Batch && s.Wanted > 0)
 	return spec, nil
 }

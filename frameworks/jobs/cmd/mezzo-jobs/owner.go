@@ -64,8 +64,9 @@ func warnOfRun(s api.Status) {
 // the job is probably shared on purpose. Cron jobs, jobs in a group and jobs that a deployer submits all count as shared.
 func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
 	var names []string
+	migrations := migrationsOf(submission)
 	for _, spec := range submission.Jobs {
-		if spec.Type == job.Batch {
+		if spec.Type == job.Batch && !migrations[spec.Name] { // a release waits for a migration
 			names = append(names, spec.Name)
 		}
 	}

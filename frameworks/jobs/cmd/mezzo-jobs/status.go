@@ -220,8 +220,12 @@ func (a *app) history(ctx context.Context, name string) (all []api.Revision, err
 }
 
 func (a *app) newHistory() *cobra.Command {
-	return command("history JOB", "List a job's versions and what they changed", "mezzo job history web\nmezzo job history web -o json    # with all settings",
+	return command("history JOB", "List a job's versions and what they changed, or a group's releases",
+		"mezzo job history web\nmezzo job history web -o json    # with all settings\nmezzo job history shop/          # a group's releases",
 		func(ctx context.Context, args []string) error {
+			if isGroup(args[0]) {
+				return listReleases(ctx, a, args[0])
+			}
 			return fetch(ctx, a, "/v1/history/"+url.PathEscape(args[0]), func(all []api.Revision) {
 				for _, v := range all {
 					say("version %d  %s  %s  %s", v.Number, clock(v.Time), cmp.Or(v.Author, "-"), v.Reason)

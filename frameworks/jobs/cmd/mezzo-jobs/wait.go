@@ -45,6 +45,9 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 		return err
 	}
 	s, _ := body.(job.Submission)
+	if r.Release.Number != 0 {
+		return followRelease(ctx, a, s, r)
+	}
 	return a.follow(ctx, goalsOf(s, r))
 }
 
@@ -53,46 +56,78 @@ const arrayPause = 5 * time.Second
 
 // follow shows the progress of some jobs, until all have reached their goals or one can't.
 func (a *app) follow(ctx context.Context, goals map[string]*goal) error {
-	said, saidAt, began := map[string]string{}, map[string]time.Time{}, time.Now()
-	pulls, nextPull := map[string]string{}, began.Add(time.Second)
-	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(goals) > 0; {
-		if err := pause.Wait(ctx); err != nil {
+	return newWatch(a, goals).finish(ctx)
+}
+
+// watch shows the progress of some jobs. It drops each goal that has been reached.
+type watch struct {
+	app   *app
+	goals map[string]*goal
+	pause backoff.Backoff
+	began time.Time
+	// said has the last line about each job, and saidAt its time. pulls has the last line about each job's image pull.
+	said, pulls map[string]string
+	saidAt      map[string]time.Time
+	nextPull    time.Time
+}
+
+func newWatch(a *app, goals map[string]*goal) *watch {
+	return &watch{
+		app: a, goals: goals, pause: backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}, began: time.Now(),
+		said: map[string]string{}, pulls: map[string]string{}, saidAt: map[string]time.Time{}, nextPull: time.Now().Add(time.Second),
+	}
+}
+
+func (w *watch) names() []string { return slices.Sorted(maps.Keys(w.goals)) }
+
+// finish waits until all goals are reached, or one can't be.
+func (w *watch) finish(ctx context.Context) error {
+	for len(w.goals) > 0 {
+		if err := w.pause.Wait(ctx); err != nil {
 			return err
 		}
-		for _, name := range slices.Sorted(maps.Keys(goals)) {
-			var s api.Status
-			line, done, err := a.progress(ctx, &s, name, goals[name], time.Since(began))
-			if err != nil {
+		for _, name := range w.names() {
+			if _, err := w.check(ctx, name); err != nil {
 				return err
 			}
-			hushed := !done && s.LastRun().Array.Count > 0 && time.Since(saidAt[name]) < arrayPause
-			if line != said[name] && !hushed && a.output != "json" {
-				say("%s: %s", name, line)
-				said[name], saidAt[name] = line, time.Now()
-			}
-			if done {
-				a.reportDone(s)
-				delete(goals, name)
-			}
 		}
-		if a.output != "json" && time.Now().After(nextPull) {
-			showPulls(ctx, a.client, goals, pulls)
-			nextPull = time.Now().Add(min(time.Second+time.Since(began)/5, 30*time.Second)) // a long pull must not flood a log
-		}
+		w.showPulls(ctx)
 	}
 	return nil
 }
 
+// check shows a job's progress, if it has changed. It returns an error if the job can't reach its goal.
+func (w *watch) check(ctx context.Context, name string) (s api.Status, _ error) {
+	line, done, err := w.app.progress(ctx, &s, name, w.goals[name], time.Since(w.began))
+	if err != nil {
+		return s, err
+	}
+	hushed := !done && s.LastRun().Array.Count > 0 && time.Since(w.saidAt[name]) < arrayPause
+	if line != w.said[name] && !hushed && w.app.output != "json" {
+		say("%s: %s", name, line)
+		w.said[name], w.saidAt[name] = line, time.Now()
+	}
+	if done {
+		w.app.reportDone(s)
+		delete(w.goals, name)
+	}
+	return s, nil
+}
+
 // showPulls prints the progress of the jobs' image pulls, if it differs from what was shown last.
-func showPulls(ctx context.Context, client *api.Client, goals map[string]*goal, shown map[string]string) {
-	for _, name := range slices.Sorted(maps.Keys(goals)) {
+func (w *watch) showPulls(ctx context.Context) {
+	if w.app.output == "json" || time.Now().Before(w.nextPull) {
+		return
+	}
+	for _, name := range w.names() {
 		var s api.Status
-		err := client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief&pull", &s)
-		if err == nil && s.PullProgress != "" && s.PullProgress != shown[name] {
+		err := w.app.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief&pull", &s)
+		if err == nil && s.PullProgress != "" && s.PullProgress != w.pulls[name] {
 			say("%s: %s", name, s.PullProgress)
-			shown[name] = s.PullProgress
+			w.pulls[name] = s.PullProgress
 		}
 	}
+	w.nextPull = time.Now().Add(min(time.Second+time.Since(w.began)/5, 30*time.Second)) // a long pull must not flood a log
 }
 
 // reportDone says what to know about the volumes of a job that has been deployed, and where it can be reached or why it can't.

@@ -22,9 +22,9 @@ const (
 
 // beginArray prepares a new run of an array. The run keeps any progress from the previous run, unless the count has
 // changed or a dependency has run again.
-func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
+func (rs *Runs) beginArray(e *cache.Entry, run *job.Run, count int) {
 	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
-	if count := *e.Spec().Count; stale || run.Array.Count != count {
+	if stale || run.Array.Count != count {
 		run.Array, run.Succeeded = job.Array{Count: count, Since: rs.Now}, 0
 	}
 }

@@ -40,9 +40,7 @@ func (rs *Runs) Review(e *cache.Entry) {
 		rs.cache.Dismiss(i, "its run has ended")
 	}
 	if run.Phase == job.Pending && len(others) == 0 {
-		if e.Waiting = rs.cache.Blocker(e); e.Waiting == "" {
-			rs.beginRun(e, run)
-		}
+		rs.beginRun(e, run)
 	}
 	if e.Wanted = 0; run.Phase != job.Running {
 		return
@@ -62,12 +60,23 @@ func (rs *Runs) Review(e *cache.Entry) {
 	}
 }
 
+// beginRun begins a pending run, unless the job has to wait. A cron job runs the version of the last good release.
 func (rs *Runs) beginRun(e *cache.Entry, run *job.Run) {
-	run.Phase, run.Started, run.Version = job.Running, rs.Now, e.Current().Number
-	if e.ForgetFailures(); e.Spec().IsArray() {
-		rs.beginArray(e, run)
+	v := e.Current()
+	if v.Spec.Cron != nil {
+		v = rs.cache.Releases.Released(&e.Job)
+	}
+	if e.Waiting = rs.cache.Blocker(e); v == nil {
+		e.Waiting = "the release that has added it hasn't succeeded yet"
+	}
+	if e.Waiting != "" {
+		return
+	}
+	run.Phase, run.Started, run.Version = job.Running, rs.Now, v.Number
+	if e.ForgetFailures(); v.Spec.IsArray() {
+		rs.beginArray(e, run, *v.Spec.Count)
 	} else {
-		run.Attempts, run.Array, run.Succeeded = make([]byte, *e.Spec().Count), job.Array{}, 0
+		run.Attempts, run.Array, run.Succeeded = make([]byte, *v.Spec.Count), job.Array{}, 0
 	}
 }
 
@@ -95,7 +104,7 @@ func (rs *Runs) trigger(e *cache.Entry) {
 func (rs *Runs) hasNewInput(e *cache.Entry) (found bool) {
 	for _, name := range e.Spec().After {
 		if before := rs.cache.Jobs[name]; before != nil && before.Spec().Type == job.Batch {
-			if run := before.LastRun(); run.Phase != job.Succeeded || !run.Ended.After(e.LastRun().Started) {
+			if run := before.LastRun(); run.Phase != job.Succeeded || before.IsUndone() || !run.Ended.After(e.LastRun().Started) {
 				return false
 			}
 			found = true
@@ -107,6 +116,7 @@ func (rs *Runs) hasNewInput(e *cache.Entry) (found bool) {
 // Start stops the active run, if any, and adds a pending run. A parameterized job gets no new run.
 func (rs *Runs) Start(e *cache.Entry) {
 	rs.End(e, job.Stopped, "replaced by the next run")
+	e.Outdated = false
 	if e.LastRun().Array = (job.Array{}); e.Spec().IsParameterized() {
 		return
 	}

@@ -26,6 +26,7 @@ type Cache struct {
 	Instances map[string]*job.Instance
 	Secrets   map[string][]byte
 	Notes     map[string]string
+	Releases  job.Groups
 	// OnEnd is called when an instance has ended.
 	OnEnd func(*Entry, *job.Instance)
 
@@ -42,7 +43,7 @@ type Cache struct {
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes) *Cache {
 	return &Cache{
 		State: s, fleet: fl, volumes: vs,
-		Jobs: map[string]*Entry{}, Instances: map[string]*job.Instance{},
+		Jobs: map[string]*Entry{}, Instances: map[string]*job.Instance{}, Releases: job.Groups{},
 		dependents: map[string][]*Entry{}, changed: map[string]*Entry{}, edited: map[string]job.Event{},
 	}
 }

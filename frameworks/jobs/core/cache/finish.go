@@ -34,10 +34,21 @@ func (e *Entry) noteOutcome(i *job.Instance) {
 // ForgetOutcomes lets a new deployment start finished indexes again. An index that succeeded stays finished if its task is unchanged.
 func (e *Entry) ForgetOutcomes() {
 	maps.DeleteFunc(e.Outcomes, func(s job.Slot, outcome job.Phase) bool {
-		return outcome != job.Succeeded || e.Stopped || !s.Of(e.Current().Revision) || e.Spec().Restart.When != job.OnFailure
+		return outcome != job.Succeeded || e.Stopped || e.Outdated || !s.Of(e.Current().Revision) || e.Spec().Restart.When != job.OnFailure
 	})
 	if len(e.Outcomes) == 0 {
 		e.Outcomes = nil
+	}
+}
+
+// CountAsFinished keeps the instances of a service's current version from starting, as if they had all succeeded.
+func (e *Entry) CountAsFinished() {
+	if s := e.Spec(); s.Restart.When != job.OnFailure || *s.Count == 0 {
+		return
+	}
+	e.Outcomes = map[job.Slot]job.Phase{}
+	for index := range *e.Spec().Count {
+		e.Outcomes[(&job.Instance{Revision: e.Current().Revision, Index: index}).Slot()] = job.Succeeded
 	}
 }
 

@@ -15,22 +15,41 @@ func (c *Cache) Blocker(e *Entry) string {
 	for n, name := range s.Predecessors() {
 		before, d := c.Jobs[name], s.DependencyOn(name)
 		phase := before.phaseFor(n >= len(s.After))
-		var broken string
-		switch {
-		case phase == job.Stopped:
-			broken = "is stopped"
-		case phase == job.Failed:
-			broken = "has failed"
-		case e.lagsRollbackOf(before):
-			broken = "was rolled back"
-		case phase != job.Succeeded && !c.outwaited(e, before, d.Timeout.Value()):
+		switch broken := e.brokenBy(name, before, phase); {
+		case broken != "" && !d.Optional:
+			return broken
+		case broken == "" && phase != job.Succeeded && !c.outwaited(e, before, d.Timeout.Value()):
 			return "it comes after " + name
-		}
-		if broken != "" && !d.Optional {
-			return fmt.Sprintf("it comes after %s, which %s", name, broken)
 		}
 	}
 	return e.Unrendered(e.Current())
+}
+
+// BrokenDependency describes a dependency that keeps a job from starting until somebody steps in. It returns "" if there is none.
+func (c *Cache) BrokenDependency(e *Entry) string {
+	s := e.Spec()
+	for n, name := range s.Predecessors() {
+		before := c.Jobs[name]
+		if broken := e.brokenBy(name, before, before.phaseFor(n >= len(s.After))); broken != "" && !s.DependencyOn(name).Optional {
+			return broken
+		}
+	}
+	return ""
+}
+
+func (e *Entry) brokenBy(name string, before *Entry, phase job.Phase) string {
+	var broken string
+	switch {
+	case phase == job.Stopped:
+		broken = "is stopped"
+	case phase == job.Failed:
+		broken = "has failed"
+	case e.lagsRollbackOf(before):
+		broken = "was rolled back"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("it comes after %s, which %s", name, broken)
 }
 
 // phaseFor returns the phase that dependent jobs see. A nil entry counts as Stopped. If the dependent job only waits for
@@ -39,7 +58,7 @@ func (e *Entry) phaseFor(onlyStart bool) job.Phase {
 	switch {
 	case e == nil || e.Stopped:
 		return job.Stopped
-	case onlyStart && e.hasStarted():
+	case onlyStart && e.hasStarted(), e.IsUndone():
 		return job.Succeeded
 	case e.Spec().Type != job.Batch:
 		return e.Deployment.Phase

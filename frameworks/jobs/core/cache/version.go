@@ -20,20 +20,22 @@ func (c *Cache) AddVersion(e *Entry, v *job.Version) {
 	if len(e.Versions) > 0 {
 		c.unlink(e)
 	}
-	e.remember(v)
+	e.remember(v, c.Releases[c.Releases.Owner(e.Name)].Numbers(e.Name))
 	c.link(e)
 	c.Out.Added += SizeOf([]*job.Version{v})
 	c.Jobs[e.Name] = e
 }
 
-func (e *Entry) remember(v *job.Version) {
+// remember adds a version, and drops the old ones that aren't in use and whose numbers aren't among those of releases.
+func (e *Entry) remember(v *job.Version, released []int) {
 	needed := map[int]bool{}
 	for _, i := range e.Instances {
 		needed[i.Revision] = true
 	}
 	kept := []*job.Version{v}
 	for _, o := range slices.Backward(e.Versions) {
-		if len(kept) < KeptVersions || needed[o.Revision] || o.Number == e.Stable || o.Number == e.LastRun().Version {
+		inUse := needed[o.Revision] || o.Number == e.Stable || o.Number == e.LastRun().Version
+		if len(kept) < KeptVersions || inUse || slices.Contains(released, o.Number) {
 			kept, needed[o.Revision] = append(kept, o), false
 		}
 	}
@@ -78,9 +80,9 @@ func (e *Entry) RevisionOf(v *job.Version) int {
 	return 0
 }
 
-// HasRoomFor reports whether the total size of the team's versions would stay within MaxHistory if v were added.
-func (c *Cache) HasRoomFor(v *job.Version) bool {
-	size := SizeOf([]*job.Version{v})
+// HasRoomFor reports whether the total size of the team's versions would stay within MaxHistory if some were added.
+func (c *Cache) HasRoomFor(versions ...*job.Version) bool {
+	size := SizeOf(versions)
 	for _, e := range c.Jobs {
 		size += e.Size
 	}

@@ -201,7 +201,7 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	default:
 		return
 	}
-	back := *u.AutoRollback && e.CanGoBack()
+	back := *u.AutoRollback && e.CanGoBack() && !ro.cache.GoesBackWhole(e)
 	if back && !ro.cache.HasRoomFor(e.Version(e.Stable)) { // a rollback stores another copy of the stable version
 		back, why = false, fmt.Sprintf("%s; there is no room to roll back, because a team can have %d MiB of versions", why, cache.MaxHistory>>20)
 	}

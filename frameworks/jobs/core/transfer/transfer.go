@@ -241,6 +241,11 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 			}
 		}
 		ts.resetDelays(old)
+		if run.Kind != job.MoveVolume {
+			for _, name := range ts.jobsOf(old) {
+				ts.cache.RepeatMigrations(name)
+			}
+		}
 	}
 	return ts.Enter(id, job.StepSwitching)
 }
