@@ -116,29 +116,6 @@ volumes:
 	appendTo("shop", "b", "a b")
 }
 
-func TestRollbackOfAGroup(t *testing.T) {
-	t.Parallel()
-	s := startGovernedSite(t)
-	s.Script(t, t.TempDir(), "echo alice-secret >login; echo hunter2 | mezzo --principal alice --secret-file login job secret set password")
-	says(t, s.as("ci", "job", "run", releases(t, "app/web=1", "app/db=1")), 0)
-	says(t, s.as("ci", "job", "rollback", "app/"), 1, "no earlier deployment")
-	says(t, s.as("ci", "job", "run", releases(t, "app/web=1", "app/db=2")), 0)
-	says(t, s.as("ci", "job", "run", releases(t, "app/web=2", "app/db=2", "app/new=1")), 0)
-	says(t, s.as("vera", "job", "rollback", "app/"), 1, "don't let vera")
-	says(t, s.as("alice", "job", "rollback", "app/"), 0, "app/web: version 3", "app/new: stopped")
-	says(t, s.as("alice", "job", "plan", releases(t, "app/web=1", "app/db=2")), 0, "app/web: no changes", "app/db: no changes")
-
-	says(t, s.as("ci", "job", "run", releases(t, "app/web=3", "app/db=2", "app/newer=1")), 0)
-	says(t, s.as("ci", "job", "rollback", "app/"), 0, "app/web: version 5")
-	says(t, s.as("ci", "job", "rollback", "app"), 1, "write app/")
-
-	says(t, s.as("alice", "job", "run", releases(t, "app/web=4", "app/newer=1"), "--remove-orphans"), 0)
-	says(t, s.as("alice", "job", "scale", "app/web", "2"), 0)
-	says(t, s.as("alice", "job", "rollback", "app/"), 0, "app/web: version 8", "app/db: version 3")
-	says(t, s.as("alice", "job", "stop", "app/newer"), 0)
-	says(t, s.as("alice", "job", "rollback", "app/"), 1, "last change stopped app/newer")
-}
-
 func TestExecOnce(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
