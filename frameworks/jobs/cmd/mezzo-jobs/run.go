@@ -109,7 +109,7 @@ func (a *app) newRun() *cobra.Command {
 				return err
 			}
 			s.Force = force
-			if err := a.submit(ctx, s); err != nil {
+			if err := release(ctx, a, l.Dir, s); err != nil {
 				return err
 			}
 			a.printPorts(ctx, l.Jobs)
