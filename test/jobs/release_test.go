@@ -132,7 +132,7 @@ func TestReleasesOutliveTheirClientsAndTheLeader(t *testing.T) {
 	hold := cluster.Write(t, dir, "hold", "")
 	bad := u.inBackground(run("bad")...)
 	u.await("app/migrate", "the migration runs", func(s api.Status) bool { return s.Number == 2 && s.Serving == 1 })
-	says(t, u.mezzo("job", "exec-once", "app/worker", "--", "sh", "-c", "test $RELEASE = one"), 0)
+	says(t, c.Mezzo("job", "exec-once", u.flags[0], "app/worker", "--", "sh", "-c", "test $RELEASE = one"), 0)
 	skipped := u.inBackground(run("three")...)
 	skipped.await("release 3: waiting for the migration app/migrate")
 	says(t, u.mezzo(append(run("four"), "--detach")...), 0, "release 4: accepted")
