@@ -75,6 +75,7 @@ func (ro *Rollouts) Begin(e *cache.Entry, d job.Deployment, phase job.Phase) {
 
 // Deploy makes v the job's current version, and begins its deployment.
 func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
+	ro.orderUploads(e, v)
 	v.Number, v.Time, v.Previous = 1, ro.Now, e.Stable
 	promoted := false
 	if len(e.Versions) > 0 {
