@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -25,6 +26,8 @@ type goal struct {
 	version int
 	// run is the number of the run that the command follows, or 0 until it has seen one. A cron job's next run has the same version.
 	run int
+	// down is when the command first saw a deployed service without a ready instance.
+	down time.Time
 }
 
 // goalsOf returns the goals of a request, by job. s is empty unless the request was a submission.
@@ -72,6 +75,23 @@ func (g *goal) judge(s api.Status) (reached bool, _ error) {
 		return false, fmt.Errorf("%s%s", summary(s), g.hint(s))
 	}
 	return !d.Phase.Active() || d.Phase == job.Paused, nil // a batch job's run comes later
+}
+
+// outagePatience is how long a command waits for a service that was deployed earlier, and that is down now.
+const outagePatience = 30 * time.Second
+
+// judgeOutage is for a job that has reached its goal. An unchanged service does that at once, even if none of its instances works.
+func (g *goal) judgeOutage(s api.Status, now time.Time) (reached bool, _ error) {
+	if g.aim != aimDeployed || s.Type != job.Service || s.Wanted == 0 || s.Serving > 0 {
+		return true, nil
+	}
+	if g.down.IsZero() {
+		g.down = now
+	}
+	if now.Sub(g.down) < outagePatience {
+		return false, nil
+	}
+	return false, fmt.Errorf("no instance is ready: %s%s", summary(s), g.hint(s))
 }
 
 // judgeRun is judge for a batch job. It needs the followed run in s.Runs.

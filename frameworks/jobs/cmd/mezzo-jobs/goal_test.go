@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -106,5 +107,21 @@ func TestWaitingSucceedsOnlyWithTheResult(t *testing.T) {
 				t.Errorf("got the error %v, want %q", err, c.failure)
 			}
 		})
+	}
+}
+
+func TestServiceThatStaysDownIsNotDeployed(t *testing.T) {
+	t.Parallel()
+	g, began := &goal{version: 2}, time.Now()
+	down := api.Status{Type: job.Service, Number: 2, Job: job.Job{Wanted: 2, Deployment: job.Deployment{Phase: job.Succeeded}}}
+	if reached, err := g.judgeOutage(down, began); reached || err != nil {
+		t.Errorf("at first: got %t, %v, want to wait", reached, err)
+	}
+	if _, err := g.judgeOutage(down, began.Add(outagePatience)); err == nil {
+		t.Error("later: got no error")
+	}
+	down.Serving = 1
+	if reached, err := g.judgeOutage(down, began.Add(outagePatience)); !reached || err != nil {
+		t.Errorf("with a ready instance: got %t, %v", reached, err)
 	}
 }

@@ -158,7 +158,10 @@ func (a *app) progress(ctx context.Context, s *api.Status, name string, g *goal,
 	if s.Waiting == job.WaitingForOffers && waited < 10*time.Second { // it's normal for a moment
 		s.Waiting = ""
 	}
-	if done, err = g.judge(*s); err != nil {
+	if done, err = g.judge(*s); done {
+		done, err = g.judgeOutage(*s, time.Now())
+	}
+	if err != nil {
 		return "", false, fmt.Errorf("%s: %w", name, err)
 	}
 	return summary(*s), done, nil
