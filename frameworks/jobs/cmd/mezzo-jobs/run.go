@@ -34,6 +34,7 @@ type deployment struct {
 
 	removeOrphans bool
 	buildAll      bool
+	pull          bool
 }
 
 func (a *app) newDeployment() *deployment {
@@ -43,6 +44,7 @@ func (a *app) newDeployment() *deployment {
 func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolVar(&d.removeOrphans, "remove-orphans", false, "stop the jobs in the file's group that the file doesn't have")
 	c.Flags().BoolVar(&d.buildAll, "build", false, "also build the images that could be pulled or kept: those of services with both build and image")
+	addPullFlag(c, &d.pull)
 	return d.source.addFlags(c)
 }
 
@@ -53,6 +55,7 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 		return nil, job.Submission{}, err
 	}
 	s := l.submission()
+	s.Pull = d.pull
 	if !d.buildAll {
 		if err := a.skipNeedlessBuilds(ctx, s.Jobs); err != nil {
 			return nil, s, err
@@ -79,6 +82,7 @@ func deniedJobs(ctx context.Context, a *app, l *loaded, words string) (names []s
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
 		s.Jobs[n].Task.Uploads, s.Jobs[n].Task.Build = nil, nil // they haven't been packed or built yet
+		s.Jobs[n].Task.ForcePull = false                        // a lookup would only take time
 	}
 	var plans []job.Plan
 	if a.client.Post(ctx, "/v1/plan", s, &plans) != nil { // the real request reports the same

@@ -123,7 +123,7 @@ func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 }
 
 // Resumes reports whether a new version continues an unfinished or failed array, instead of starting it over. The version must do
-// the same work. Its resources, secrets, constraints and limits may differ, because users change those to fix the failing indexes.
+// the same work. Its resources, secrets, constraints, limits and digests may differ, because users change those to fix failing indexes.
 func Resumes(e *cache.Entry, v *job.Version) bool {
 	run, next := e.LastRun(), &v.Spec
 	if e.Purge || run.Phase == job.Succeeded || run.Array.Count == 0 || run.Array.Count != *next.Count || !next.IsArray() || next.Cron != nil {
@@ -132,7 +132,7 @@ func Resumes(e *cache.Entry, v *job.Version) bool {
 	before := e.Version(run.Version).Spec
 	t := &before.Task
 	t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction = next.Task.CPUs, next.Task.Mem, next.Task.Disk, next.Task.GPUs, next.Task.GPUFraction
-	return reflect.DeepEqual(*t, next.Task) && reflect.DeepEqual(before.Parameters, next.Parameters)
+	return reflect.DeepEqual(t.WithoutDigests(), next.Task.WithoutDigests()) && reflect.DeepEqual(before.Parameters, next.Parameters)
 }
 
 // Resume continues the latest run with the current version. If that run has ended, it starts a new run for the
