@@ -40,6 +40,8 @@ touch done
 wait $client
 echo "the client has seen: $(awk '!seen[$0]++' answers | paste -sd,)"
 step production-ci logs
+step production-ci rollback
+echo "after the rollback: $(get 1 shop.example.com)"
 
 commit branch
 step preview-ci preview
