@@ -6,6 +6,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -22,7 +23,7 @@ func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidat
 	i.Ports, i.Standby = s.Room.Take(s.Need, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !c.Rollouts.InPlace(e)
 	s.Ports += len(i.Ports)
 	c.volumes.Bind(&e.Job, i, v, s.Agent.Port, s.Reservation)
-	v = withFiles(e, i, v).ForRun(e.LastRun())
+	v = rollout.WithOrder(e, withFiles(e, i, v)).ForRun(e.LastRun())
 	if e.InArray(i) {
 		i.Failures = e.LastRun().Array.Take(i.Index)
 	}

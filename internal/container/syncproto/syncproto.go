@@ -21,6 +21,7 @@ const Variable = "MEZZO_SYNC"
 type Order struct {
 	// Deployed is when the uploads were deployed. They never replace uploads that were deployed later.
 	Deployed int64 `json:"deployed"`
-	// Restores is set by a rollback, to the time of the version that it goes back to.
+	// Restores is set by a rollback, to the time of the version that it goes back to. It equals Deployed once the deployment is
+	// over. Only a launch without it fails at a conflict.
 	Restores int64 `json:"restores,omitempty"`
 }

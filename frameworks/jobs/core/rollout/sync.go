@@ -15,6 +15,10 @@ func (ro *Rollouts) orderUploads(e *cache.Entry, v *job.Version) {
 	if len(digests) == 0 || v.Spec.OneOff { // a one-off command takes the volume as it is
 		return
 	}
+	if source := ro.cache.Jobs[v.Spec.DispatchOf]; source != nil { // a dispatch is no deployment, so it must not undo a later one
+		v.Sync = cmp.Or(ro.cache.Releases.Released(&source.Job), source.Current()).Sync
+		return
+	}
 	if len(e.Versions) > 0 {
 		current = e.Current()
 	}
@@ -34,4 +38,16 @@ func (ro *Rollouts) orderUploads(e *cache.Entry, v *job.Version) {
 		// another job, such as a migration, may have put the current version's files into their volume.
 		v.Revision = 0
 	}
+}
+
+// WithOrder returns the version to launch an instance with. Once a revision has been deployed, a conflict must not keep its instances
+// from starting, as it would after a restore or a crash: nothing would go back, and `mezzo cp` needs an instance.
+func WithOrder(e *cache.Entry, v *job.Version) *job.Version {
+	stable := e.Version(e.Stable)
+	if stable == nil || stable.Revision != v.Revision || v.Sync.Deployed == 0 || v.Sync.Restores != 0 {
+		return v
+	}
+	v = new(*v)
+	v.Sync.Restores = v.Sync.Deployed
+	return v
 }
