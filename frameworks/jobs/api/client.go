@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -142,7 +143,7 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 		case status.Status == http.StatusUnauthorized:
 			return fmt.Errorf("sign in at %s: %w; use --principal and --secret-file, or --token-file", u.Host, plainError{status})
 		case status.Status != http.StatusServiceUnavailable:
-			return plainError{status}
+			return explain(status)
 		}
 		c.turn.Add(1)
 		if attempt == len(schedulers) && !lookedUp {
@@ -184,6 +185,18 @@ func (c *Client) send(ctx context.Context, u *url.URL, r leader.Request, patienc
 	limit.Reset(time.Minute)
 	c.reached.Store(true)
 	return leader.Read(answer)
+}
+
+// olderScheduler matches the refusals of a scheduler that doesn't know a field, a path, or how to scale any job.
+var olderScheduler = regexp.MustCompile(`json: unknown field "|^404 page not found|doesn't autoscale; change its count`)
+
+// explain returns a scheduler's refusal. If the user can't tell from it that the scheduler is too old, explain says so.
+func explain(status *leader.StatusError) error {
+	if olderScheduler.MatchString(status.Text) {
+		return fmt.Errorf("the job scheduler is older than this program, and has refused the request (%w); "+
+			"upgrade the job schedulers, or use the `mezzo` of their release", plainError{status})
+	}
+	return plainError{status}
 }
 
 // plainError has only the scheduler's words.

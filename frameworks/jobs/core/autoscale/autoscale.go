@@ -243,7 +243,7 @@ func (ss *Scalers) CheckScale(s job.Submission) error {
 		case e.Stopped:
 			return fmt.Errorf("%w: job %q is stopped; start it with `mezzo job restart %[2]s`", job.ErrConflict, name)
 		case e.Spec().Autoscale == nil:
-			return fmt.Errorf("%w: job %q doesn't autoscale; change its count", job.ErrConflict, name)
+			return fmt.Errorf("%w: job %q doesn't autoscale, so you need the right to view it", job.ErrConflict, name)
 		case e.Spec().Autoscale.Limit(n) != n:
 			return fmt.Errorf("%w: job %q autoscales between %d and %d instances; for %d, change min or max in its file",
 				job.ErrConflict, name, e.Spec().Autoscale.Min, e.Spec().Autoscale.Max, n)
