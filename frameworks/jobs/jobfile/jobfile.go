@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
@@ -50,9 +51,14 @@ type Variable struct {
 	Default *hcl.Attribute `hcl:"default,optional"`
 	// Type is such as `number` or `list(string)`.
 	Type *hcl.Attribute `hcl:"type,optional"`
-	// Sensitive keeps `mezzo install` from showing the value.
+	// Sensitive keeps `mezzo install` from showing the value. A name such as `password`, `secret`, `token` or `api_key` does, too.
 	Sensitive bool `hcl:"sensitive,optional"`
 }
+
+var sensitiveName = regexp.MustCompile(`(?i)pass(w|phrase|$)|secret|token|credential|(^|[_-])key$`)
+
+// IsSensitive reports whether the variable's value must not be shown.
+func (v Variable) IsSensitive() bool { return v.Sensitive || sensitiveName.MatchString(v.Name) }
 
 // HasVariable reports whether the file declares a variable.
 func (f *File) HasVariable(name string) bool {

@@ -85,7 +85,7 @@ func storedSettings(f *jobfile.File, specs []*job.Spec) (values map[string]strin
 func recordSettings(f *jobfile.File, values map[string]string) string {
 	recorded := map[string]*string{}
 	for _, v := range f.Variables {
-		if value, chosen := values[v.Name]; chosen && v.Sensitive {
+		if value, chosen := values[v.Name]; chosen && v.IsSensitive() {
 			recorded[v.Name] = nil
 		} else if chosen {
 			recorded[v.Name] = &value
@@ -134,7 +134,7 @@ func showSetting(f *jobfile.File, v jobfile.Variable, values map[string]string) 
 	switch value, chosen := values[v.Name]; {
 	case !chosen:
 		return strconv.Quote(f.DefaultOf(v)) + " (default)"
-	case v.Sensitive:
+	case v.IsSensitive():
 		return "(hidden)"
 	default:
 		return strconv.Quote(job.Shorten(value))

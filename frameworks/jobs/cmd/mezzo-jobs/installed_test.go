@@ -115,3 +115,15 @@ func TestStoredSettings(t *testing.T) {
 		t.Error("an unknown setting can be reset")
 	}
 }
+
+func TestPasswordsAreHiddenByTheirNames(t *testing.T) {
+	t.Parallel()
+	for name, hidden := range map[string]bool{"db_password": true, "API_TOKEN": true, "api_key": true, "keyboard": false, "passes": false} {
+		f, values := &jobfile.File{Variables: []jobfile.Variable{{Name: name}}}, map[string]string{name: "hunter2"}
+		for _, text := range append(installed{values: values}.changes(f, values), recordSettings(f, values)) {
+			if strings.Contains(text, "hunter2") == hidden {
+				t.Errorf("%s: got %s, want hidden = %t", name, text, hidden)
+			}
+		}
+	}
+}
