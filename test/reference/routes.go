@@ -67,7 +67,10 @@ var jobRoutes = []route{
 	{pattern: "GET /v1/releases/{name...}", id: "listReleases", summary: "List a group's releases", response: "api.History"},
 	{
 		pattern: "POST /v1/releases/{name...}", id: "rollBackGroup", summary: "Deploy an earlier release of a group", response: "job.Receipt",
-		query: []parameter{{name: "back_to", goType: "int", doc: "The release to deploy. By default, it's the good one before the current one."}},
+		query: []parameter{
+			{name: "back_to", goType: "int", doc: "The release to deploy. By default, it's the good one before the current one."},
+			{name: "expect", goType: "int", doc: "The number that the group's newest release must have. If it has another, the status is 409."},
+		},
 	},
 	{
 		pattern: "POST /v1/plan", id: "planJobs", summary: "Show what submitting jobs would do, without changing anything",

@@ -69,8 +69,9 @@ func censorRelease(r job.Release, hidden map[string]bool) *job.Release {
 }
 
 // RollBackGroup brings a group back to a release, or by default to the good one before. The caller must be allowed to roll back each job
-// that changes. The jobs that were added since are stopped if the caller may stop them.
-func RollBackGroup(ctx context.Context, t *Team, group string, number int) (job.Receipt, error) {
+// that changes. The jobs that were added since are stopped if the caller may stop them. Unless expect is 0, it must be the number of
+// the group's newest release.
+func RollBackGroup(ctx context.Context, t *Team, group string, number, expect int) (job.Receipt, error) {
 	state := t.state()
 	if _, err := hiddenOfGroup(ctx, t, state, group, state.ReleasesOf(group)); err != nil {
 		return job.Receipt{}, err
@@ -78,6 +79,9 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number int) (job.
 	back, err := state.PlanRollback(group, number)
 	if err != nil {
 		return job.Receipt{}, err
+	}
+	if newest := back.Releases.NextNumber() - 1; expect != 0 && expect != newest {
+		return job.Receipt{}, fmt.Errorf("%w: %s is at release %d, not %d", job.ErrConflict, group, newest, expect)
 	}
 	kept, err := dropDeniedStops(ctx, t, state, &back)
 	if err != nil {

@@ -49,5 +49,9 @@ func rollBackGroup(t *access.Team, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, rest.NewError(http.StatusBadRequest, "the release must be a number")
 	}
-	return access.RollBackGroup(r.Context(), t, groupIn(r), number)
+	expect, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("expect"), "0"))
+	if err != nil {
+		return nil, rest.NewError(http.StatusBadRequest, "expect must be the number of a release")
+	}
+	return access.RollBackGroup(r.Context(), t, groupIn(r), number, expect)
 }
