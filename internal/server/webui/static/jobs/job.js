@@ -10,7 +10,10 @@ import { atMaster, pathOf, useData } from './data.js';
 import { Day } from './day.js';
 import { File } from './file.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
-import { Meter, brief, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
+import {
+  Meter, brief, digestsOf, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, releasesOf, resourcesOf, sizeOf,
+  stateOf, stateOfInstance,
+} from './status.js';
 import { Usage } from './usage.js';
 import { Versions } from './versions.js';
 
@@ -33,6 +36,7 @@ function Problems({ job, session }) {
     ${job.waiting && html`<${Notice} tone="warn">
       ${job.position ? html`<a href=${link(['queue'])}>Number ${job.position} in the queue:</a>` : html`<b>Waiting:</b>`} ${brief(job.waiting, 1000)}<//>`}
     ${job.not_ready && !failed && html`<${Notice} tone="warn"><b>Not ready:</b> ${brief(job.not_ready, 500)}<//>`}
+    ${job.mixed_image && html`<${Notice} tone="warn"><b>Its instances run different images</b> for ${brief(job.mixed_image)}. A restart gives them all the newest one.<//>`}
     ${job.routes?.filter(r => r.problem).map(r => html`<${Notice} tone="warn"><b>Route ${r.url} isn't served:</b> ${brief(r.problem)}<//>`)}
     ${job.certificates?.filter(c => c.problem).map(c => html`<${Notice} tone="warn"><b>Certificate for ${c.host}:</b> ${brief(c.problem)}<//>`)}
     ${job.volumes?.map(text => html`<${Notice} tone="warn"><b>Volume:</b> ${brief(text, 1000)}<//>`)}
@@ -77,7 +81,8 @@ function autoscaling({ autoscale: a, scaling: s = {} }) {
 
 const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"><${Facts} of=${{
   Owner: job.owner && `${brief(job.owner)}${job.person ? ' (personal job)' : ''}`,
-  Image: code(brief(task.image)), Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
+  Image: code(brief(task.image)), Digests: digestsOf(Object.entries(job.images ?? {})),
+  Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
   Resources: resourcesOf(task), Priority: spec.priority, Scheduling: chips(traitsOf(spec)), ...autoscaling(job),
   'At once': spec.max_parallel && count(spec.max_parallel, 'instance'), 'Dispatched from': spec.dispatch_of && jobLink({ name: spec.dispatch_of }),
   Parameters: chips(spec.parameter?.map(p => brief('default' in p ? `${p.name}=${p.default}` : p.name))),
@@ -161,6 +166,7 @@ function Known({ job, tab, session, params }) {
   const shown = Object.hasOwn(tabs, tab) ? tab : '';
   return html`
     <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
+      ${releasesOf(job) && html`<a class="button" href=${releasesOf(job)}>Releases</a>`}
       ${changes.map(change => html`
         <button key=${change.label} class="button ${change.label === 'Promote' ? 'primary' : ''}" title=${refusals?.[change.change]}
           disabled=${history.at(-1).number !== job.version || change.change in (refusals ?? {})} onClick=${() => ask(change)}>${change.label}</button>`)}

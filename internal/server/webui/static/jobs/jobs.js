@@ -5,7 +5,7 @@ import { Ago, Card, Choice, Head, Notice, Search, State, Waiting } from '../part
 import { link, route } from '../route.js';
 import { Pager, Table, pageSize } from '../table.js';
 import { useData } from './data.js';
-import { Meter, brief, groupOf, isDeploying, jobLink, noteOf, progressOf, stateOf } from './status.js';
+import { Meter, brief, groupOf, isDeploying, jobLink, noteOf, progressOf, releasesOf, stateOf } from './status.js';
 
 // Paged is a table that shows one page of its rows. arrange can add headings to those.
 export function Paged({ noun, rows, arrange = shown => shown, ...table }) {
@@ -34,7 +34,9 @@ const byGroup = (a, b) => groupOf(a) === groupOf(b) ? 0 : groupOf(a) < groupOf(b
 
 function Heading({ group, jobs }) {
   const failed = jobs.filter(filters.failed).length;
-  return html`<a href=${link(['jobs'], { q: group })}>${group}</a> <small>Group of ${count(jobs.length, 'job')}${failed > 0 && `, ${number(failed)} failing`}</small>`;
+  const releases = jobs.map(releasesOf).find(Boolean);
+  return html`<a href=${link(['jobs'], { q: group })}>${group}</a> <small>Group of ${count(jobs.length, 'job')}${failed > 0 && `, ${number(failed)} failing`}</small>
+    ${' '}${releases && html`<a class="link" href=${releases} aria-label="Releases of ${group}">Releases</a>`}`;
 }
 
 // withHeadings puts a heading above the jobs of each group on a page.

@@ -1,7 +1,7 @@
 // What the status of a job means.
 import { amounts, number, ratio } from '../format.js';
 import { html } from '../html.js';
-import { Bar, tones } from '../parts.js';
+import { Bar, code, tones } from '../parts.js';
 import { link } from '../route.js';
 
 tones.good.push('succeeded', 'served');
@@ -57,6 +57,15 @@ export function noteOf(job) {
 
 // groupOf returns the path before a job's last name, such as "shop/".
 export const groupOf = ({ name }) => name.slice(0, name.lastIndexOf('/') + 1);
+
+// releasesOf returns the address of the releases of a job's group. Dispatches and one-off commands belong to none.
+export const releasesOf = job => groupOf(job) && !job.dispatch_of && !job.one_off && link(['jobs', groupOf(job)]);
+
+// digestsOf lists the images whose digests are known. It takes pairs of a name and a digest.
+export function digestsOf(images) {
+  const known = new Set(images.filter(([, digest]) => digest).map(([name, digest]) => `${brief(name)}@${digest}`));
+  return code([...known].join('\n'));
+}
 
 export const resourcesOf = ({ cpus, mem, disk, gpus, gpu_fraction }) => amounts([cpus, mem, disk, gpus || gpu_fraction]);
 export const jobLink = ({ name }) => html`<a href=${link(['jobs', name])} title=${name}>${name}</a>`;

@@ -6,9 +6,13 @@ import { Table } from '../table.js';
 import { team, useData } from './data.js';
 import { Job } from './job.js';
 import { Deployments, Jobs } from './jobs.js';
+import { Releases } from './releases.js';
 import { Volumes } from './volumes.js';
 
-export const jobPages = { jobs: { all: Jobs, one: Job, ids: 1 }, deployments: { all: Deployments }, volumes: { all: Volumes } };
+// As on the command line, a name that ends with a slash is a group's.
+const JobOrGroup = page => html`<${page.path[0].endsWith('/') ? Releases : Job} ...${page} />`;
+
+export const jobPages = { jobs: { all: Jobs, one: JobOrGroup, ids: 1 }, deployments: { all: Deployments }, volumes: { all: Volumes } };
 
 export const atTeam = (name, hash) => `/${query({ team: name })}${hash}`;
 

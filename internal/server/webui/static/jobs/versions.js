@@ -3,7 +3,7 @@ import { capital, count } from '../format.js';
 import { html, useState } from '../html.js';
 import { Ago, Card } from '../parts.js';
 import { rollBack } from './change.js';
-import { brief } from './status.js';
+import { brief, digestsOf } from './status.js';
 
 const mostChanges = 100;
 
@@ -20,6 +20,7 @@ function Settings({ spec }) {
 
 function Version({ job, version: { number, time, author, reason, spec, changes = [] }, before, ask }) {
   const marks = html`${number === job.version && html`<span class="state busy">Current</span>`} ${number === job.stable && html`<span class="state good">Stable</span>`}`;
+  const digests = digestsOf([spec, ...spec.task.containers ?? []].map(({ task }) => [task.image, task.image_digest]));
   return html`<${Card} title=${html`Version ${number} ${marks}`}
     more=${number < job.version && html`<button class="button" onClick=${() => ask(rollBack(job, number))}>Roll back to ${number}</button>`}>
     <div class="version">
@@ -27,6 +28,7 @@ function Version({ job, version: { number, time, author, reason, spec, changes =
         ${before && (changes.length ? ` Compared with version ${before.number}:` : ` It has the same settings as version ${before.number}.`)}</p>
       ${changes.length > 0 && html`<ul class="changes">${changes.slice(0, mostChanges).map(line => html`<${Change} line=${line} />`)}</ul>`}
       ${changes.length > mostChanges && html`<p>And ${count(changes.length - mostChanges, 'more change')}.</p>`}
+      ${digests && html`<p class="digests">${digests}</p>`}
       <${Settings} spec=${spec} />
     </div>
   <//>`;
