@@ -18,5 +18,5 @@ func TestBuildsAsUnderCompose(t *testing.T) {
 	t.Log(lan.RunMachines(t, t.TempDir(), fmt.Sprintf("cache=%q", buildersFolder(t))+builderPrelude+buildsScript,
 		`^names: 9, 9 one, one$`, `^unchanged: 1 1 1 1$`, `^secrets shown: shown:0 log-mezzo:0; local names: 1$`,
 		`^pulled: nothing$`, `^kept: one in version 2, and one for a new service$`, `^another name: nothing$`,
-		`^check: \["CMD-SHELL","true"\]$`))
+		`^after --pull: nothing$`, `^absent: one one in version 1$`, `^check: \["CMD-SHELL","true"\]$`))
 }

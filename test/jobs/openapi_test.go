@@ -174,6 +174,7 @@ func TestOpenAPI(t *testing.T) {
 	c.call("submitJobs", "", "", web(1000))
 	deployment(job.Succeeded)
 	c.call("planJobs", "", "", web(1001))
+	c.call("findMissingImages", "", "", web(1001))
 	c.call("submitJobs", "", "", web(1001))
 	deployment(job.Paused)
 	c.call("getJob", "shop%2Fweb", "", "")

@@ -61,6 +61,7 @@ var samples = []sample{
 	{"GET /v1/images", ""},
 	{"GET /v1/endpoints/private/app?wait=1ms", ""},
 	{"POST /v1/jobs", named(privateJob, "new")},
+	{"POST /v1/missing-images", named(privateJob, "new")},
 	{"POST /v1/plan", `{"stop": ["private/job"]}`},
 	{"POST /v1/rollback/private/job?version=1", ""},
 	{"POST /v1/releases/private?back_to=1", ""},

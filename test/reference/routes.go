@@ -77,6 +77,10 @@ var jobRoutes = []route{
 		request: "job.Submission", response: "[]job.Plan",
 	},
 	{
+		pattern: "POST /v1/missing-images", id: "findMissingImages", summary: "Find out which of some jobs' images agents can't get, and why",
+		request: "job.Submission", response: "map[string]string",
+	},
+	{
 		pattern: "GET /v1/jobs/{name...}", id: "getJob", summary: "Get a job's status and instances", response: "api.Status",
 		query: []parameter{
 			{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."},

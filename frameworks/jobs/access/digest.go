@@ -129,17 +129,7 @@ func (p *pinning) runsOnce() bool {
 // uses the team's credentials. If the change asks for an image that can't be found, lookUp returns an error, since the jobs would
 // otherwise seem to be up to date.
 func (p *pinning) lookUp(ctx context.Context, t *Team, notes map[string]string) error {
-	admit.From(ctx).Pause() // the team's other changes must not wait for a registry
-	var group errgroup.Group
-	secrets := job.Merge(p.state.Secrets, p.Secrets)
-	for _, l := range p.lookups {
-		v := &job.Version{Spec: *l.spec, ImageDefaults: job.ImageDefaults(p.state.Job(l.spec.Name)), Secrets: secrets}
-		group.Go(func() (err error) {
-			l.answer, err = scheduler.LookUp(ctx, t.team, v, l.task, !l.asked)
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+	if err := p.ask(ctx, t); err != nil {
 		return err
 	}
 	for _, image := range slices.Sorted(maps.Keys(p.lookups)) {
@@ -154,6 +144,21 @@ func (p *pinning) lookUp(ctx context.Context, t *Team, notes map[string]string) 
 	}
 	p.apply()
 	return nil
+}
+
+// ask fills in the answers of the lookups.
+func (p *pinning) ask(ctx context.Context, t *Team) error {
+	admit.From(ctx).Pause() // the team's other changes must not wait for a registry
+	var group errgroup.Group
+	secrets := job.Merge(p.state.Secrets, p.Secrets)
+	for _, l := range p.lookups {
+		v := &job.Version{Spec: *l.spec, ImageDefaults: job.ImageDefaults(p.state.Job(l.spec.Name)), Secrets: secrets}
+		group.Go(func() (err error) {
+			l.answer, err = scheduler.LookUp(ctx, t.team, v, l.task, !l.asked)
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 // apply gives the jobs the digests that the lookups have found.

@@ -110,6 +110,7 @@ func (t *Team) routes() map[string]http.Handler {
 		"GET /v1/jobs":                       route(list),
 		"POST /v1/jobs":                      submission(submit),
 		"POST /v1/plan":                      submission(plan),
+		"POST /v1/missing-images":            submission(missingImages),
 		"GET /v1/jobs/{name...}":             route(status),
 		"GET /v1/history/{name...}":          route(history),
 		"GET /v1/releases/{name...}":         route(listReleases),
@@ -222,6 +223,10 @@ func submit(ctx context.Context, t *access.Team, s job.Submission) (job.Receipt,
 
 func plan(ctx context.Context, t *access.Team, s job.Submission) ([]job.Plan, error) {
 	return t.Plan(ctx, access.Change{Submission: s})
+}
+
+func missingImages(ctx context.Context, t *access.Team, s job.Submission) (map[string]string, error) {
+	return t.MissingImages(ctx, s.Jobs)
 }
 
 func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {

@@ -69,12 +69,6 @@ func Find(ctx context.Context, output io.Writer) (*Builder, error) {
 	return b, nil
 }
 
-// Installed reports whether this machine has a builder.
-func Installed() bool {
-	_, err := findProgram()
-	return err == nil
-}
-
 func findProgram() (string, error) {
 	if name := os.Getenv(Variable); name != "" {
 		program, err := exec.LookPath(name)

@@ -67,6 +67,21 @@ echo "kept: $(has kept/web /code) in version $(version kept/web), and $(has kept
 cp shared/box:latest.tar shared/box:2.tar
 laptop env IMAGE=box:2 mezzo job run kept
 echo "another name: $(has kept/web /code)"
+m job run kept --build
+teammate job run kept --pull
+echo "after --pull: $(has kept/web /code)"
+
+# An image that the registry lacks is built. A plan builds it too, and changes nothing.
+project absent <<'END'
+  web: {<<: *app, image: absent, build: {dockerfile_inline: "FROM plain\nCOPY code /"}}
+  worker: {<<: *app, image: absent, depends_on: [web]}
+END
+echo one >absent/code
+refused 'no image builder' teammate job run absent
+m job plan absent | grep 'building absent/web'
+m job run absent
+teammate job run absent
+echo "absent: $(has absent/web /code) $(has absent/worker /code) in version $(version absent/web)"
 
 # Podman under the name docker keeps the HEALTHCHECK.
 project alias <<'END'

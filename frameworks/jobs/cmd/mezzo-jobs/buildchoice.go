@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 
@@ -72,9 +73,9 @@ func namedBuilds(spec *job.Spec) (tasks []*job.Task) {
 	return tasks
 }
 
-// skipNeedlessBuilds removes the build from each task that also names an image. The task keeps an image that was built
-// for that name earlier. Otherwise, agents pull it.
-func (a *app) skipNeedlessBuilds(ctx context.Context, jobs []job.Spec) error {
+// skipNeedlessBuilds decides, as Compose does, about each task that has both a build and an image. The task keeps an image
+// that was built for that name earlier, unless it has to pull. Otherwise, it gets the registry's. If there is none, its build stays.
+func (a *app) skipNeedlessBuilds(ctx context.Context, jobs []job.Spec, pull bool) error {
 	built, err := a.deployedBuilds(ctx, jobs)
 	if err != nil {
 		return err
@@ -83,9 +84,17 @@ func (a *app) skipNeedlessBuilds(ctx context.Context, jobs []job.Spec) error {
 	var kept, pulled []string
 	for n := range jobs {
 		for _, t := range namedBuilds(&jobs[n]) {
-			if image, isBuilt := built[compose.ImageName(t.Image)]; isBuilt && !t.ForcePull {
+			if image, isBuilt := built[compose.ImageName(t.Image)]; isBuilt && !t.ForcePull && !pull {
 				image.giveTo(&jobs[n], t, agents())
 				kept = append(kept, jobs[n].Name)
+			}
+		}
+	}
+	missing := a.missingImages(ctx, jobs)
+	for n := range jobs {
+		for _, t := range namedBuilds(&jobs[n]) {
+			if problem, isMissing := missing[t.Image]; isMissing {
+				warn("note: %s needs a build, because agents can't get the image %s: %s", jobs[n].Name, t.Image, job.OneLine(problem))
 			} else {
 				t.Build, pulled = nil, append(pulled, jobs[n].Name)
 			}
@@ -98,4 +107,16 @@ func (a *app) skipNeedlessBuilds(ctx context.Context, jobs []job.Spec) error {
 		warn("note: agents pull the image of %s; to build it instead, pass --build", strings.Join(pulled, ", "))
 	}
 	return nil
+}
+
+// missingImages says why agents can't get the images that could also be built. Only agents have the credentials and mirrors.
+func (a *app) missingImages(ctx context.Context, jobs []job.Spec) (problems map[string]string) {
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(s job.Spec) bool { return len(namedBuilds(&s)) == 0 })
+	for n := range jobs {
+		jobs[n].Task.Uploads, jobs[n].Task.Build = nil, nil // they haven't been packed or built yet
+	}
+	if len(jobs) > 0 {
+		_ = a.client.Post(ctx, "/v1/missing-images", job.Submission{Jobs: jobs}, &problems) // the real request reports a refusal
+	}
+	return problems
 }

@@ -57,7 +57,7 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 	s := l.submission()
 	s.Pull = d.pull
 	if !d.buildAll {
-		if err := a.skipNeedlessBuilds(ctx, s.Jobs); err != nil {
+		if err := a.skipNeedlessBuilds(ctx, s.Jobs, d.pull); err != nil {
 			return nil, s, err
 		}
 	}
