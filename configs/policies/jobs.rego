@@ -46,8 +46,13 @@ allow if {
 	fits_job_pattern(input.object.labels["mezzo.job"], pattern)
 }
 
-# Deployers need no rule for secrets. The job scheduler lets one set a secret if it may run every job that uses the secret, a member
-# may set it, and no deny rule for change_secret applies.
+# They may set the secrets of their jobs. With this operation, the job scheduler also asks for run_job on every job that uses the secret.
+allow if {
+	input.action == "change_secret"
+	input.object.operation == "deploy"
+	some [team, _] in deployed_patterns
+	input.object.team == team
+}
 
 deployed_patterns contains [team, pattern] if {
 	some team

@@ -223,6 +223,7 @@ var kinds = []KindInfo{
 	{SecretKind, "a secret that the job scheduler keeps; policies never see its value", []FieldInfo{
 		text("team", "the team it belongs to"),
 		text("name", "its name"),
+		text("operation", "deploy if a deployer changes it, and must be allowed to run every job that uses it; otherwise empty"),
 		membership,
 	}},
 	{SchedulerKind, "the job scheduler itself", []FieldInfo{

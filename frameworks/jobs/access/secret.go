@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -13,7 +12,7 @@ import (
 // opFeed is asked for each job that uses a secret which a deployer sets. A new value restarts the job.
 var opFeed = operation{authorizer.RunJob, "restart", "SET_SECRET", "run every job that uses the"}
 
-// markSetters sets ch.Setters for the secrets that the caller can only change as a deployer, because no rule allows or denies it.
+// markSetters sets ch.Setters for the secrets that the caller may change only as a deployer, if at all.
 func markSetters(ctx context.Context, t *Team, ch *Change) error {
 	if ch.Setters = nil; len(ch.Secrets) == 0 || len(t.standing.Deploys) == 0 || t.standing.IsMember() {
 		return nil
@@ -26,17 +25,11 @@ func markSetters(ctx context.Context, t *Team, ch *Change) error {
 	verdicts, err := t.decide(ctx, authorizer.ChangeSecret, objects)
 	ch.Setters = map[string]job.Deployer{}
 	for n, v := range verdicts {
-		if lacksRule(v) && isDeployersSecret(state, ch, names[n], t.caller.Principal) {
+		if !v.allowed && isDeployersSecret(state, ch, names[n], t.caller.Principal) {
 			ch.Setters[names[n]] = job.Deployer{Principal: t.caller.Principal, Jobs: t.standing.Deploys}
 		}
 	}
 	return err
-}
-
-// lacksRule reports whether a request is denied only because nothing allows it.
-func lacksRule(v verdict) bool {
-	const noAllowRule = "no rule in package " // as authorizer-opa says it
-	return !v.allowed && (v.revision == "" || strings.HasPrefix(v.reason, noAllowRule))
 }
 
 // isDeployersSecret reports whether the jobs that use a secret decide if a deployer may change it. They don't if somebody else has set
@@ -51,15 +44,14 @@ func isDeployersSecret(state *job.State, ch *Change, name, deployer string) bool
 }
 
 // secretSteps returns the steps that set or delete a secret. A deployer needs the right to run each job that uses the secret. The
-// policies are then asked as if it were a member, so that those of earlier releases work, and it never gets more than a member.
+// policies then see the operation "deploy". Under an authorizer that doesn't know jobs, that right is enough.
 func secretSteps(t *Team, state *job.State, ch Change, name string) []step {
 	change := t.onSecret(choose(len(ch.Secrets[name]) > 0, opSetSecret, opDeleteSecret), name)
 	if _, asDeployer := ch.Setters[name]; !asDeployer {
 		return []step{change}
 	}
-	member := *t
-	member.standing = Standing{Membership: authorizer.MembershipMember}
-	change.object = member.named(name)
+	fields := map[string]any{"team": t.team.Name, "name": name, "operation": "deploy", "membership": t.standing.Membership}
+	change.object = plainObject{authorizer.FieldsOf(present(fields)), Standing{Membership: authorizer.MembershipMember}}
 	steps, feed := []step{change}, opFeed
 	feed.record = change.record
 	for _, j := range state.Jobs() {
