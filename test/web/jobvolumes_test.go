@@ -25,7 +25,8 @@ func TestVolumesOfJobs(t *testing.T) {
 		"command": "head -c 30M /dev/urandom >data/rows; sync data/rows; exec sleep 1000", "volume": [
 		{"path": "data", "name": "default_db", "size": "64MiB", "backup": {"secret": "backups", "image": "%s/restic"}},
 		{"path": "files", "name": "default_files", "size": "16MiB"}]}}]}`, secret, nowhere))
-	p.shows("default_db Present shop/db node-1", "% of 64 MB Never", "default_files Present shop/db node-1")
+	p.shows("default_db Present shop/db node-1", "default_files Present shop/db node-1")
+	p.until(`/ [4-6]\d%% of [56][\d.]+ MB Never/.test(%s)`, pageText) // the file system takes some of the 64 MB
 
 	post(t, s.scheduler, "/v1/volumes/backup", `{"volume": "default_db"}`)
 	p.shows("default_db Problem", "its last backup failed")
