@@ -19,6 +19,7 @@ const (
 	changesLast    rule = "no acknowledged change is lost or undone"
 	rowsLast       rule = "no committed row is lost, and a volume never has two writers or starts empty"
 	copiesExact    rule = "a volume's files come through each move, backup and restore, and a pushed image runs as it was sent"
+	releasesWhole  rule = "once a deployment has ended, every instance runs the current release, and no deployment kills a migration"
 	runsCount      rule = "nothing runs more often than it should, and every index of an array succeeds"
 	teamsApart     rule = "no team reaches the other's containers"
 	clientsServed  rule = "with one machine sick, clients are served again within 20 s"
@@ -51,6 +52,8 @@ type game struct {
 	// sicknesses are the periods with a single fault that affected at most one machine. harms are the periods in which a fault
 	// could end a machine's tasks. absences are the periods in which a machine had left the cluster.
 	sicknesses, harms, absences []sickness
+	// longRounds are the periods in which a round had lasted so long that the master might give up on any machine. Their machine is 0.
+	longRounds []sickness
 	// tunnelCuts has the times at which a machine lost only its tunnel.
 	tunnelCuts []time.Duration
 	// outdated is set while the cluster runs the latest release, before its upgrade.
@@ -101,6 +104,11 @@ func (g *game) addCopies() {
 	for _, w := range []workload{&files{game: g}, &pushes{game: g}} {
 		g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: w})
 	}
+}
+
+// addReleases adds the workload for the rule releasesWhole. Short games leave it out.
+func (g *game) addReleases() {
+	g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: &releases{game: g, project: &project{game: g}}})
 }
 
 // breach reports that a rule was broken. The same report counts only once.

@@ -28,6 +28,9 @@ const (
 	commandTime = 30 * time.Second
 )
 
+// systemPath lets a command find Git.
+const systemPath = "PATH=/usr/bin:/bin"
+
 // login is a person outside the cluster. Their requests follow redirects, but are never repeated.
 type login struct {
 	world        *world
@@ -134,7 +137,7 @@ func (l *login) mezzoWithin(ctx context.Context, limit time.Duration, args ...st
 	dir := l.world.dir
 	cmd := exec.CommandContext(ctx, filepath.Join(*l.world.bin.Load(), "mezzo"), args...)
 	cmd.Env = []string{
-		"HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(l.world.allMasters(), ","),
+		systemPath, "HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(l.world.allMasters(), ","),
 		"MEZZO_CA_FILE=" + filepath.Join(dir, "ca.pem"), "MEZZO_PRINCIPAL=" + l.name, "MEZZO_SECRET_FILE=" + filepath.Join(dir, l.name),
 	}
 	var complaint strings.Builder

@@ -73,6 +73,13 @@ func plantedBugs() []planted {
 			{"plugins/volume-local", "internal/encoding/archive/walk.go", `s.Mode & 0o7777`, `s.Mode & 0o777`},
 		},
 		breaks: copiesExact,
+	}, {
+		name: "a release doesn't wait for its services",
+		edits: []edit{
+			{jobScheduler, "frameworks/jobs/core/release/review.go", `!p.phases[job.Pending] && !p.phases[job.Running] &&`, `!p.phases[job.Pending] &&`},
+		},
+		rounds: []round{{{fault: killAgent, target: anyMachine, hold: time.Minute}}},
+		breaks: releasesWhole,
 	}}
 }
 
@@ -89,8 +96,11 @@ func TestPlantedBugs(t *testing.T) {
 	for _, bug := range plantedBugs() {
 		t.Run(bug.name, func(t *testing.T) {
 			g := newReportedGame(t, "planted", bug.build(t))
-			if g.wanted = bug.breaks; g.wanted == copiesExact {
+			switch g.wanted = bug.breaks; g.wanted {
+			case copiesExact:
 				g.addCopies()
+			case releasesWhole:
+				g.addReleases()
 			}
 			g.play(inOrder(bug.rounds))
 			if len(g.broken[bug.breaks]) == 0 {

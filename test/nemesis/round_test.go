@@ -12,6 +12,9 @@ import (
 // recoveryTime is how long the workloads have to return to full strength after all faults have ended.
 const recoveryTime = 2 * time.Minute
 
+// longRound is the least time in which the master gives up on an agent that is cut off. The agent's tasks may go on running.
+const longRound = time.Minute
+
 // forever is the end of a period that hasn't ended yet.
 const forever = time.Duration(math.MaxInt64)
 
@@ -40,6 +43,7 @@ func (g *game) play(next func() round) {
 		return
 	}
 	for r := next(); r != nil; r = next() {
+		g.longRounds = append(g.longRounds, sickness{period{g.now() + longRound, forever}, 0})
 		g.strike(r)
 		repaired = g.now()
 		g.announceRepair()
@@ -49,6 +53,7 @@ func (g *game) play(next func() round) {
 		endPeriods(g.sicknesses, g.now())
 		endPeriods(g.harms, g.now())
 		endPeriods(g.absences, g.now())
+		endPeriods(g.longRounds, g.now())
 	}
 	close(g.stopping)
 	g.await("all work ends", g.now(), func(w workload) error { return w.finish(g.t.Context()) })
