@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 )
 
@@ -13,7 +14,8 @@ const apiDescription = "Runs and shows the jobs of a Mezzo cluster. Sign in as a
 
 func openAPI() string {
 	checkRoutes(jobRoutes, parseFiles(jobsAPIDir))
-	s := newSchemas(append(parseFiles(jobsDir), parseFiles("internal/cluster/team/group")...), omittedFields)
+	files := slices.Concat(parseFiles(jobsDir), parseFiles("internal/cluster/team/group"), parseFiles("internal/container/syncproto"))
+	s := newSchemas(files, omittedFields)
 	paths := map[string]object{}
 	for _, r := range jobRoutes {
 		method, path, _ := strings.Cut(strings.ReplaceAll(r.pattern, "...}", "}"), " ")
