@@ -240,11 +240,11 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 
 // censor removes hidden jobs from a receipt. Otherwise, the client would wait for those jobs and conclude that they were deleted.
 func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
-	var names []string
 	var objects []object
 	state := t.state()
-	for name := range r.Versions {
-		names, objects = append(names, name), append(objects, t.storedOrNot(state.Job(name), "", name))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(r.Versions)), maps.Keys(r.Gaps)) // a release that waits has only gaps
+	for _, name := range names {
+		objects = append(objects, t.storedOrNot(state.Job(name), "", name))
 	}
 	if len(names) == 0 {
 		return r

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -96,7 +97,8 @@ type releaseWatch struct {
 }
 
 // followRelease shows the progress of a release until it has ended or waits for promotion. It then follows the runs of the batch jobs
-// that aren't migrations, and the unchanged services that are down, since those aren't part of the release.
+// that aren't migrations, the unchanged services that are down, and the other jobs that restart, as for a secret. The release's result
+// doesn't cover those.
 func followRelease(ctx context.Context, a *app, s job.Submission, receipt job.Receipt) error {
 	w := &releaseWatch{watch: newWatch(a, goalsOf(s, receipt)), id: receipt.Release, batch: map[string]bool{}}
 	if a.detach {
@@ -120,7 +122,10 @@ func followRelease(ctx context.Context, a *app, s job.Submission, receipt job.Re
 	w.look(ctx)
 	w.say(resultOf(r))
 	migrations := migrationsOf(s)
-	maps.DeleteFunc(w.goals, func(name string, g *goal) bool { return !w.batch[name] && g.down.IsZero() || migrations[name] })
+	maps.DeleteFunc(w.goals, func(name string, g *goal) bool {
+		open := g.aim == aimRun || w.batch[name] || !g.down.IsZero() || !slices.Contains(r.Jobs, name)
+		return !open || migrations[name]
+	})
 	return w.finish(ctx)
 }
 
