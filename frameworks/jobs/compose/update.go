@@ -55,7 +55,7 @@ func (s *service) updateConfig() {
 	case "pause":
 		u.AutoRollback = new(false)
 	case "continue":
-		u.MaxFailures = new(0)
+		u.MaxFailures, u.AutoRollback = new(0), new(false)
 	}
 }
 
