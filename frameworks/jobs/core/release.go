@@ -33,7 +33,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 		return job.Receipt{Time: c.Now, Versions: map[string]int{}, Gaps: c.findGaps(versions...), Release: id, Queued: true}, nil
 	}
 	receipt := c.apply(s, versions)
-	if c.releases.ChangesMoreThanCounts(d) {
+	if c.releases.ChangesMoreThanCounts(d) || c.releases.IsUnrecorded(d) {
 		d.Note = receipt.Note
 		receipt.Release = job.ReleaseID{Group: group, Number: c.releases.Begin(d).Number}
 	}
@@ -119,7 +119,10 @@ func (c *Core) reviewReleases() {
 		c.undoRelease(r)
 	}
 	for _, r := range due {
-		c.beginQueued(r)
+		// One change can't both remove a job and add it again, so such a release begins in the next step.
+		if !slices.ContainsFunc(c.Out.Change.Removed, func(name string) bool { return slices.Contains(r.Jobs, name) }) {
+			c.beginQueued(r)
+		}
 	}
 	if len(failed)+len(due) > 0 { // the next release may not have to wait for this one
 		c.WakeAt(c.Now)

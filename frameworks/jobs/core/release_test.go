@@ -294,6 +294,9 @@ func TestNewReleaseReplacesOneThatCannotGoOn(t *testing.T) {
 	for name, edit := range map[string]func(*shop){
 		"a canary": func(s *shop) { s.webUpdate = `strategy = "canary"` },
 		"no room":  func(s *shop) { s.more = `job "shop/new" { task { command = "new"; cpus = 100 } }` },
+		"both": func(s *shop) {
+			s.webUpdate, s.more = `strategy = "canary"`, `job "shop/new" { task { command = "new"; cpus = 100 } }`
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

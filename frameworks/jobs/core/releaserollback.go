@@ -33,9 +33,9 @@ func (c *Core) RollBackGroup(back job.GroupRollback) (job.Receipt, error) {
 	if err != nil {
 		return receipt, err
 	}
-	d := c.releases.DraftRollback(back, namesOfRollback(back, versions))
+	d := c.releases.DraftRollback(back, c.namesOfRollback(back, versions))
 	receipt.Gaps = c.findGaps(versions...)
-	migrations := c.cache.Migrations(group)
+	migrations := c.migrationsAmong(group, slices.AppendSeq(slices.Clone(back.Stop), maps.Keys(back.Target.Versions)))
 	maps.Copy(migrations, back.Target.Migrations(c.Job))
 	c.restoreVersions(versions, back.Stop, migrations, receipt.Deployment)
 	for _, v := range versions {
@@ -51,14 +51,27 @@ func (c *Core) RollBackGroup(back job.GroupRollback) (job.Receipt, error) {
 	return receipt, nil
 }
 
-func namesOfRollback(back job.GroupRollback, versions []*job.Version) []string {
+// namesOfRollback returns the jobs that a rollback waits for: those that it changes, and those that are on their way back already.
+func (c *Core) namesOfRollback(back job.GroupRollback, versions []*job.Version) []string {
 	names := slices.Clone(back.Stop)
+	for name := range back.Target.Versions {
+		if j := c.Job(name); j != nil && !j.Stopped && j.Deployment.Phase.Active() {
+			names = append(names, name)
+		}
+	}
 	for _, v := range versions {
 		if strings.HasPrefix(v.Spec.Name, back.Target.Group) {
 			names = append(names, v.Spec.Name)
 		}
 	}
 	return names
+}
+
+// migrationsAmong returns those of some jobs of a group that are migrations. The group's others may belong to another project.
+func (c *Core) migrationsAmong(group string, names []string) map[string]bool {
+	migrations := c.cache.Migrations(group)
+	maps.DeleteFunc(migrations, func(name string, _ bool) bool { return !slices.Contains(names, name) })
+	return migrations
 }
 
 // prepareRollback checks a rollback, and returns the versions that it results in. They have the current values of their secrets.
@@ -85,7 +98,7 @@ func (c *Core) prepareRollback(back job.GroupRollback) (versions []*job.Version,
 func (c *Core) undoRelease(r *job.Release) {
 	var versions []*job.Version
 	var added []string
-	migrations := c.cache.Migrations(r.Group)
+	migrations := c.migrationsAmong(r.Group, r.Jobs)
 	for _, name := range slices.Sorted(maps.Keys(r.Before)) {
 		switch e, number := c.cache.Jobs[name], r.Before[name]; {
 		case e == nil || e.Purge || e.Stopped && r.Versions[name] != 0 && !migrations[name]: // somebody else has stopped it

@@ -54,6 +54,7 @@ type Release struct {
 	// Fallback is the good release that the group goes back to if this one fails, or 0.
 	Fallback int `json:"fallback,omitempty"`
 	// Before has the version that each of Jobs then goes back to, or 0 if it stops. It's dropped once that is settled.
+	// An inferred release has none, so each of its jobs goes back by itself.
 	Before map[string]int `json:"before,omitempty"`
 	// Queued is the request of a release that waits. It has secrets, so the API never shows it.
 	Queued *QueuedSubmission `json:"queued,omitempty"`

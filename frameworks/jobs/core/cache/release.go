@@ -21,7 +21,7 @@ func (e *Entry) IsUndone() bool { return e.Undone != 0 && e.Undone == e.LastRun(
 // GoesBackWhole reports whether a job belongs to a release that is under way, and that decides what goes back if the job fails.
 func (c *Cache) GoesBackWhole(e *Entry) bool {
 	r := c.Releases[c.Releases.Owner(e.Name)].Latest()
-	return r != nil && r.UnderWay() && r.Fallback != 0 && slices.Contains(r.Jobs, e.Name) && r.Before[e.Name] != r.Versions[e.Name]
+	return r != nil && r.UnderWay() && r.Before != nil && slices.Contains(r.Jobs, e.Name) && r.Before[e.Name] != r.Versions[e.Name]
 }
 
 // Migrations returns the batch jobs of a group that its services come after, or did in its latest release.
@@ -52,6 +52,9 @@ func (c *Cache) RepeatMigrations(name string) {
 	for _, e := range c.Find(func(e *Entry) bool {
 		return migrations[e.Name] || strings.HasPrefix(e.Name, group) && e.CountOutcomes(job.Succeeded) > 0
 	}) {
+		if owner := c.Releases.Owner(e.Name); owner != group && c.Releases[owner] != nil { // another project, in a subgroup
+			continue
+		}
 		e.Outdated = true
 		c.Modify(e)
 	}

@@ -1,7 +1,9 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -36,7 +38,9 @@ func (rs *Releases) Skip(group, why string, match func(*job.Release) bool) {
 func (rs *Releases) NoteStopped(names []string) {
 	for _, name := range names {
 		rs.Skip(rs.cache.Releases.Owner(name), "the group was stopped", func(r *job.Release) bool {
-			return slices.Contains(r.Jobs, name) && !rs.anyRuns(r.Jobs)
+			latest := cmp.Or(rs.cache.Releases[r.Group].Latest(), r)
+			concerned := slices.Contains(r.Jobs, name) || latest.Versions[name] != 0 && !rs.anyRuns(slices.Collect(maps.Keys(latest.Versions)))
+			return concerned && !rs.anyRuns(r.Jobs)
 		})
 	}
 }
@@ -81,8 +85,8 @@ func (rs *Releases) RunningMigrations(group string, names []string) (running []s
 	return running
 }
 
-// isStuck reports whether all unfinished jobs of a release have been waiting for a while, as for room. The next release then replaces it,
-// since that one may be the remedy.
+// isStuck reports whether all unfinished jobs of a release have been waiting for a while, as for room or for promotion. The next release
+// then replaces it, since that one may be the remedy.
 func (rs *Releases) isStuck(r *job.Release) bool {
 	migrations, since := r.Migrations(rs.cache.Job), r.Time
 	for _, name := range r.Jobs {
@@ -91,7 +95,7 @@ func (rs *Releases) isStuck(r *job.Release) bool {
 			continue
 		}
 		moving := e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Pulling != (job.Pull{})
-		if moving && phaseIn(e, migrations).Active() {
+		if phase := phaseIn(e, migrations); moving && phase.Active() && phase != job.Paused {
 			return false
 		}
 		since = slices.MaxFunc([]time.Time{since, e.Deployment.Progress, e.LastRun().Ended}, time.Time.Compare)
@@ -105,18 +109,19 @@ func (rs *Releases) isStuck(r *job.Release) bool {
 
 // reviewQueue returns the first release that waits, if its turn has come. It keeps the messages of the others up to date.
 func (rs *Releases) reviewQueue(group string) *job.Release {
-	var ahead *job.Release
-	for _, r := range rs.cache.Releases[group].Waiting() {
-		why := rs.Blocker(group, r.Jobs)
-		if ahead != nil {
-			why = fmt.Sprint("release ", ahead.Number)
-		}
-		if ahead = r; why == "" {
+	waiting := rs.cache.Releases[group].Waiting()
+	if len(waiting) == 0 {
+		return nil
+	}
+	why := rs.Blocker(group, waiting[0].Jobs)
+	for _, r := range waiting {
+		if why == "" {
 			return r
 		}
 		if why != r.Message {
 			rs.Edit(r, func(r *job.Release) { r.Message = why })
 		}
+		why = fmt.Sprint("release ", r.Number)
 	}
 	return nil
 }

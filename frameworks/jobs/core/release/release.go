@@ -160,6 +160,19 @@ func (rs *Releases) ChangesMoreThanCounts(d *Draft) bool {
 	})
 }
 
+// IsUnrecorded reports whether a job of the draft runs code that neither the last good release has, nor one that is under way.
+// That happens if a release is replaced by one of other jobs, and its own jobs then finish their updates.
+func (rs *Releases) IsUnrecorded(d *Draft) bool {
+	if latest := d.history.Latest(); latest == nil || latest.UnderWay() {
+		return false
+	}
+	good := d.history.LastGood()
+	return slices.ContainsFunc(d.Jobs, func(name string) bool {
+		j := rs.cache.Job(name)
+		return j != nil && !j.Stopped && !job.SameRelease(good.VersionOf(j), j.Current())
+	})
+}
+
 // Begin records a draft, whose jobs have now changed, as a running release. It ends the release that was under way. A draft without
 // a number hasn't waited for its turn, so it also skips the releases that wait.
 func (rs *Releases) Begin(d *Draft) *job.Release {
@@ -213,7 +226,7 @@ func (rs *Releases) before(d *Draft, good *job.Release) map[string]int {
 	before := map[string]int{}
 	for _, name := range d.Jobs {
 		switch v, was := good.VersionOf(rs.cache.Job(name)), d.former[name]; {
-		case v == nil:
+		case v == nil, was.stopped && rs.cache.Jobs[name].Stopped:
 			before[name] = 0
 		case job.SameRelease(v, was.good):
 			before[name] = was.good.Number

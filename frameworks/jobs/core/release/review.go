@@ -121,16 +121,17 @@ func (rs *Releases) fail(r *job.Release, p progress) *job.Release {
 			r.Culprit = e.LastFailure.ID
 		}
 	})
-	if r.Fallback == 0 || p.culprit != nil && !p.culprit.Stopped && !RollsBack(p.culprit) {
+	if r.Before == nil || p.culprit != nil && !p.culprit.Stopped && !RollsBack(p.culprit) {
 		rs.End(r, job.Failed, p.why)
 		return nil
 	}
 	return r
 }
 
-// RollsBack reports whether a job's settings let the scheduler undo its update.
+// RollsBack reports whether a job's settings let the scheduler undo its update. One that hasn't begun is always undone,
+// or it would begin without its migration.
 func RollsBack(e *cache.Entry) bool {
-	return e.Spec().Type == job.Batch || *e.Spec().Update.AutoRollback
+	return e.Spec().Type == job.Batch || e.Deployment.Phase == job.Pending || *e.Spec().Update.AutoRollback
 }
 
 // reviewRollback ends a release whose jobs have gone back, or can't.
