@@ -73,7 +73,8 @@ func censorRelease(r job.Release, hidden map[string]bool) *job.Release {
 // the group's newest release.
 func RollBackGroup(ctx context.Context, t *Team, group string, number, expect int) (job.Receipt, error) {
 	state := t.state()
-	if _, err := hiddenOfGroup(ctx, t, state, group, state.ReleasesOf(group)); err != nil {
+	hidden, err := hiddenOfGroup(ctx, t, state, group, state.ReleasesOf(group))
+	if err != nil {
 		return job.Receipt{}, err
 	}
 	back, err := state.PlanRollback(group, number)
@@ -88,6 +89,7 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number, expect in
 		return job.Receipt{}, err
 	}
 	back.Author = t.caller.Principal
+	back.Stopped = slices.DeleteFunc(back.Stopped, func(name string) bool { return hidden[name] })
 	describe := func(state *job.State) []step { return groupRollbackSteps(t, state, back) }
 	r, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) { return scheduler.RollBackGroup(ctx, t.team, back) })
 	if len(kept) > 0 {
