@@ -38,9 +38,9 @@ func (rs *Releases) Skip(group, why string, match func(*job.Release) bool) {
 func (rs *Releases) NoteStopped(names []string) {
 	for _, name := range names {
 		rs.Skip(rs.cache.Releases.Owner(name), "the group was stopped", func(r *job.Release) bool {
-			latest := cmp.Or(rs.cache.Releases[r.Group].Latest(), r)
-			concerned := slices.Contains(r.Jobs, name) || latest.Versions[name] != 0 && !rs.anyRuns(slices.Collect(maps.Keys(latest.Versions)))
-			return concerned && !rs.anyRuns(r.Jobs)
+			released := slices.Collect(maps.Keys(cmp.Or(rs.cache.Releases[r.Group].Latest(), r).Versions))
+			wasLast := slices.Contains(released, name) && !rs.anyRuns(released)
+			return (wasLast || slices.Contains(r.Jobs, name)) && !rs.anyRuns(r.Jobs)
 		})
 	}
 }
