@@ -20,9 +20,15 @@ var (
 func BenchmarkCopies(b *testing.B) {
 	script := fmt.Sprintf("cluster 2; teams shop\nfiles=%d kib=%d\n%s%s%s", *copyFiles, *copyKiB, volumesPrelude,
 		content(b, "testdata/backups/prelude.sh"), content(b, "testdata/backups/times.sh"))
+	reportTimes(b, func() string { return lan.RunMachines(b, withRestic(b), script, "took import") })
+}
+
+// reportTimes runs a benchmark whose rounds print lines such as "took backup 1200", with milliseconds.
+func reportTimes(b *testing.B, round func() string) {
+	b.Helper()
 	totals := map[string]float64{}
 	for b.Loop() {
-		for line := range strings.Lines(lan.RunMachines(b, withRestic(b), script, "took import")) {
+		for line := range strings.Lines(round()) {
 			var operation string
 			var milliseconds float64
 			if _, err := fmt.Sscanf(line, "took %s %f", &operation, &milliseconds); err == nil {

@@ -20,6 +20,7 @@ export function stateOf(job) {
   if (job.stopped) return isActive(phase) ? 'stopping' : 'stopped';
   if (isParameterized(job)) return 'parameterized';
   if (job.position && !job.serving && !lastRun(job).succeeded) return 'queued';
+  if (job.undone && job.undone === lastRun(job).number && !isActive(lastRun(job).phase)) return 'idle'; // its release has gone back
   if (isBatch(job)) return lastRun(job).phase || (job.next_run ? 'scheduled' : 'idle');
   if (phase === 'succeeded') return job.serving < job.wanted ? 'degraded' : job.wanted ? 'running' : 'idle';
   if (phase === 'running') return rollback ? 'rolling back' : 'deploying';
