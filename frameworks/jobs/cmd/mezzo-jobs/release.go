@@ -141,7 +141,7 @@ func migrationsOf(s job.Submission) map[string]bool {
 func (w *releaseWatch) await(ctx context.Context, reached func(*job.Release) bool) (*job.Release, error) {
 	for {
 		var h api.History
-		if err := w.app.client.Get(ctx, releasesPath(w.id.Group), &h); err != nil {
+		if err := poll(ctx, w.app.client, releasesPath(w.id.Group), &h); err != nil {
 			return nil, fmt.Errorf("follow release %d: %w", w.id.Number, err)
 		}
 		r := h.Releases.Get(w.id.Number)

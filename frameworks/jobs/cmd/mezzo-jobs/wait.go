@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -143,7 +144,7 @@ func (a *app) progress(ctx context.Context, s *api.Status, name string, g *goal,
 	if a.detach {
 		return fmt.Sprintf("accepted; to follow version %d: mezzo job status %s", g.version, name), true, nil
 	}
-	err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", s)
+	err := poll(ctx, a.client, "/v1/jobs/"+url.PathEscape(name)+"?brief", s)
 	if err == nil && g.run != 0 && g.run != s.LastRun().Number { // a brief status has only the latest run
 		*s, err = a.statusOf(ctx, name)
 	}
@@ -165,4 +166,21 @@ func (a *app) progress(ctx context.Context, s *api.Status, name string, g *goal,
 		return "", false, fmt.Errorf("%s: %w", name, err)
 	}
 	return summary(*s), done, nil
+}
+
+// pollPatience is how long a command that follows a change waits for a scheduler to answer again. The change goes on meanwhile.
+const pollPatience = 2 * time.Minute
+
+// poll is like Client.Get, but outlasts an outage of the schedulers or the masters.
+func poll(ctx context.Context, client *api.Client, path string, into any) error {
+	for began := time.Now(); ; {
+		err := client.Get(ctx, path, into)
+		status, answered := errors.AsType[*leader.StatusError](err)
+		if err == nil || answered && status.Status != http.StatusServiceUnavailable || time.Since(began) > pollPatience {
+			return err
+		}
+		if backoff.Sleep(ctx, time.Second) != nil {
+			return err
+		}
+	}
 }
