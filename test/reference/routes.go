@@ -50,7 +50,7 @@ var (
 // omittedFields lists the fields that the API clears from its responses.
 var omittedFields = []string{
 	"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Job.Holds", "job.Version.Secrets",
-	"job.Release.Before", "job.Release.Queued",
+	"job.Release.Before", "job.Release.Secrets", "job.Release.Queued",
 }
 
 // jobRoutes describes the API. It's checked against the server's code by checkRoutes, and against real answers by TestOpenAPI in test/jobs.

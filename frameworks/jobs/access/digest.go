@@ -85,12 +85,13 @@ func (p *pinning) settle(s *job.Spec) {
 		return t.ImageDigest
 	})
 	sent, current := s.Digests(), p.current(s)
-	s.AddDigests(current)
 	for image := range sent {
-		if _, stored := current[image]; !stored && path.Dir(s.Name) != "." {
+		// A stopped job may have the image of a release that has failed.
+		if _, stored := current[image]; (!stored || p.state.Job(s.Name).Stopped) && path.Dir(s.Name) != "." {
 			s.AddDigests(job.Digests{image: p.index().groups[path.Dir(s.Name)][image]})
 		}
 	}
+	s.AddDigests(current)
 	for _, t := range s.Pinnable() {
 		_, stored := current[t.Image]
 		copied := sent[t.Image] != "" || slices.Contains(p.Scaled, s.Name)

@@ -63,7 +63,7 @@ func censorRelease(r job.Release, hidden map[string]bool) *job.Release {
 		r.Message, r.Note, r.Culprit = "it has jobs that you may not view", "", ""
 	}
 	r.Jobs, r.Migrated = slices.DeleteFunc(slices.Clone(r.Jobs), isHidden), slices.DeleteFunc(slices.Clone(r.Migrated), isHidden)
-	r.Versions, r.Before, r.Queued = maps.Clone(r.Versions), nil, nil
+	r.Versions, r.Before, r.Secrets, r.Queued = maps.Clone(r.Versions), nil, nil, nil
 	maps.DeleteFunc(r.Versions, func(name string, _ int) bool { return hidden[name] })
 	return &r
 }

@@ -98,3 +98,30 @@ func commonDigests(e *cache.Entry, running map[string]job.Digests) (common job.D
 	maps.DeleteFunc(common, func(image, _ string) bool { return open[image] })
 	return common, mixed
 }
+
+// withCurrentDigests returns the jobs of a release that has waited. Unless they pull, they keep the images that run when its turn comes.
+// The digests that they were submitted with may be those of a release that has failed since.
+func (c *Core) withCurrentDigests(s job.Submission) []job.Spec {
+	running := job.Digests{}
+	for _, spec := range s.Jobs {
+		if e := c.cache.Jobs[spec.Name]; e != nil && !e.Stopped {
+			running = job.Merge(running, e.Spec().Digests())
+		}
+	}
+	pulled := map[string]bool{}
+	jobs := slices.Clone(s.Jobs)
+	for n := range jobs {
+		for _, t := range jobs[n].Pinnable() {
+			pulled[t.Image] = pulled[t.Image] || s.Pull || t.ForcePull
+		}
+	}
+	for n := range jobs {
+		jobs[n].SetDigests(func(t *job.Task) string {
+			if t.ImageDigest == "" || pulled[t.Image] {
+				return t.ImageDigest
+			}
+			return cmp.Or(running[t.Image], t.ImageDigest)
+		})
+	}
+	return jobs
+}

@@ -24,8 +24,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	if group == "" {
 		return c.applyAtOnce(s, versions)
 	}
-	d := c.releases.Draft(group, namesIn(s), s.Author)
-	d.Commit = s.Release.Commit
+	d := c.draftOf(group, s, s.Release.Commit)
 	if c.releases.MustWait(d) {
 		size := cache.SizeOf(versions) + storedSize(s.Secrets)
 		r := c.releases.Enqueue(d, job.QueuedSubmission{Submission: s, Setters: s.Setters, Size: size})
@@ -38,6 +37,17 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 		receipt.Release = job.ReleaseID{Group: group, Number: c.releases.Begin(d).Number}
 	}
 	return receipt, nil
+}
+
+func (c *Core) draftOf(group string, s job.Submission, commit string) *release.Draft {
+	d := c.releases.Draft(group, namesIn(s), s.Author)
+	d.Commit = commit
+	for _, name := range slices.Sorted(maps.Keys(s.Secrets)) {
+		if !slices.Equal(s.Secrets[name], c.cache.Secrets[name]) {
+			d.Secrets = append(d.Secrets, name)
+		}
+	}
+	return d
 }
 
 func namesIn(s job.Submission) []string {
@@ -133,15 +143,16 @@ func (c *Core) beginQueued(r *job.Release) {
 	s := r.Queued.Submission
 	s.Author, s.Setters = r.Author, r.Queued.Setters
 	s.Notes = withSetters(c.cache, s)
+	s.Jobs = c.withCurrentDigests(s)
 	s.Stop = slices.DeleteFunc(slices.Clone(s.Stop), func(name string) bool { return c.cache.Jobs[name] == nil })
 	versions, err := c.prepare(s)
 	if err != nil {
 		c.releases.End(r, job.Failed, "it couldn't begin: "+err.Error())
 		return
 	}
-	d := c.releases.Draft(r.Group, namesIn(s), r.Author)
+	d := c.draftOf(r.Group, s, r.Commit)
 	receipt := c.apply(s, versions)
-	d.Number, d.Commit, d.Note = r.Number, r.Commit, receipt.Note
+	d.Number, d.Note = r.Number, receipt.Note
 	c.releases.Begin(d)
 	c.Grant(receipt, r.Queued.Grants)
 }

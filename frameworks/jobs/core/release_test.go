@@ -424,3 +424,67 @@ func TestAllInstancesRunTheCurrentRelease(t *testing.T) {
 		w.wantCurrent(good.Number, good.VersionOf(w.state.Job("shop/web")).Spec.Task.Env["CODE"])
 	})
 }
+
+func TestRollbackOfACanaryTakesItsReleaseBack(t *testing.T) {
+	t.Parallel()
+	w := newShop(t)
+	w.deploy(goodShop("two").with(func(s *shop) { s.webUpdate = `strategy = "canary"` }))
+	r, err := w.Rollback("shop/web", job.Rollback{})
+	w.done(r, err)
+	w.pass(90)
+	w.wantPhases(job.Succeeded, job.RolledBack)
+	w.wantCurrent(1, "one")
+	if got := w.state.Job("shop/web").Current().Number; got != r.Versions["shop/web"] {
+		t.Errorf("version %d has replaced the one that the command follows", got)
+	}
+}
+
+func TestFailedReleaseGivesItsSecretsBack(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "r")
+	for _, project := range []shop{goodShop("one"), badShop("two")} {
+		project.more = `job "shop/client" { task { command = "call"; secret "key" { env = "KEY" } } }`
+		s := w.parse(project.String())
+		s.Release, s.Secrets = &job.ReleaseRequest{}, map[string][]byte{"key": []byte(project.code)}
+		w.done(w.Submit(s))
+		w.pass(90)
+	}
+	w.wantCurrent(1, "one")
+	if team, client := w.state.Secrets["key"], w.state.Job("shop/client").Current().Secrets["key"]; string(team)+string(client) != "oneone" {
+		t.Errorf("the team has the key %q, and the client %q", team, client)
+	}
+}
+
+func TestWaitingReleaseDoesNotInheritAFailedImage(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "r")
+	good, broken := "sha256:"+strings.Repeat("1", 64), "sha256:"+strings.Repeat("2", 64)
+	release := func(project shop, digest string) {
+		project.more = `job "shop/app" { task { image = "app"; command = "serve"; ENV } }`
+		s := w.parse(project.String())
+		s.Release, s.Jobs[len(s.Jobs)-1].Task.ImageDigest = &job.ReleaseRequest{}, digest
+		w.done(w.Submit(s))
+	}
+	release(goodShop("one"), good)
+	w.pass(90)
+	release(badShop("two"), broken)
+	release(goodShop("three"), broken)
+	w.pass(180)
+	w.wantCurrent(3, "three")
+	if got := w.state.Job("shop/app").Spec().Task.ImageDigest; got != good {
+		t.Errorf("the release runs %s", got)
+	}
+}
+
+func TestRemovedServiceOutlastsTheMigration(t *testing.T) {
+	t.Parallel()
+	w := newShop(t)
+	w.release(jobText(strings.ReplaceAll(slowShop("two").String(), "shop/worker", "shop/renamed")), "shop/worker")
+	w.pass(120)
+	if got := w.serving("shop/worker"); got["work"] != 1 {
+		t.Fatalf("during the migration, the worker has %v", got)
+	}
+	w.endMigration()
+	w.pass(90)
+	w.wantCurrent(2, "two")
+}

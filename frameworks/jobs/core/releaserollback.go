@@ -103,6 +103,8 @@ func (c *Core) undoRelease(r *job.Release) {
 		switch e, number := c.cache.Jobs[name], r.Before[name]; {
 		case e == nil || e.Purge || e.Stopped && r.Versions[name] != 0 && !migrations[name]: // somebody else has stopped it
 		case !e.Stopped && (number == r.Versions[name] || !release.RollsBack(e)):
+		case !e.Stopped && job.SameRelease(e.Version(number), e.Current()) && !job.SameRelease(r.VersionOf(&e.Job), e.Current()):
+			// Somebody has rolled it back already.
 		case e.Version(number) == nil:
 			added = append(added, name)
 		default:
@@ -114,6 +116,7 @@ func (c *Core) undoRelease(r *job.Release) {
 			r.Message, cache.MaxHistory>>20))
 		return
 	}
+	secrets := c.secretsBefore(r)
 	c.restoreVersions(versions, added, migrations, c.NewID())
 	for _, v := range versions {
 		e := c.cache.Jobs[v.Spec.Name]
@@ -124,6 +127,28 @@ func (c *Core) undoRelease(r *job.Release) {
 			c.Rollouts.SetPhase(e, job.Running, "") // a rollback doesn't wait for other jobs
 		}
 	}
+	s := job.Submission{Secrets: secrets}
+	if users, err := c.prepare(s); err == nil && len(secrets) > 0 { // without room for the versions, the new values stay
+		c.apply(s, users)
+	}
+}
+
+// secretsBefore returns the earlier values of the secrets that a release has changed, and that nobody has changed since.
+func (c *Core) secretsBefore(r *job.Release) map[string][]byte {
+	secrets := map[string][]byte{}
+	for _, name := range r.Jobs {
+		j := c.Job(name)
+		released := r.VersionOf(j)
+		if released == nil || j.Version(r.Before[name]) == nil {
+			continue
+		}
+		for secret, old := range j.Version(r.Before[name]).Secrets {
+			if slices.Contains(r.Secrets, secret) && slices.Equal(released.Secrets[secret], c.cache.Secrets[secret]) {
+				secrets[secret] = old
+			}
+		}
+	}
+	return secrets
 }
 
 // versionBefore returns the version that a job gets when a release fails. It has the secrets that the job had before the release,

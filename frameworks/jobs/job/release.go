@@ -45,7 +45,9 @@ type Release struct {
 	Jobs []string `json:"jobs,omitempty"`
 	// Versions has the version of each job that belongs to the release, also of those that it hasn't changed.
 	Versions map[string]int `json:"versions,omitempty"`
-	// Migrated names the migrations that have run in the release, whether or not they have succeeded.
+	// Secrets names the secrets that the release has changed. It's dropped with Before.
+	Secrets []string `json:"secrets,omitempty"`
+	// Migrated names the migrations that have started in the release, whether or not they have succeeded.
 	Migrated []string `json:"migrated,omitempty"`
 	// Restores is set for a rollback. It's the release that has first deployed these versions.
 	Restores int `json:"restores,omitempty"`

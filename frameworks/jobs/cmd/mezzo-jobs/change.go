@@ -48,6 +48,9 @@ func (a *app) newRollback() *cobra.Command {
 func (a *app) newPromote() *cobra.Command {
 	return a.waiting(command("promote JOB", "Finish a canary or blue-green update", "mezzo job promote web",
 		func(ctx context.Context, args []string) error {
+			if isGroup(args[0]) {
+				return errors.New("name the job to promote; `mezzo job status " + args[0] + "` shows which are on trial")
+			}
 			return a.change(ctx, "/v1/promote/"+url.PathEscape(args[0]), nil)
 		}))
 }

@@ -198,6 +198,19 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 			warn("warning: wait for %s: %v", name, err)
 		}
 	}
+	if o.Kind != job.MoveVolume && len(jobs) > 0 {
+		reportOutdated(ctx, a, job.GroupOf(jobs[0]))
+	}
+}
+
+// reportOutdated names the migrations of a group that have to run again, because a volume now has other data.
+func reportOutdated(ctx context.Context, a *app, group string) {
+	all, _ := a.jobsBelow(ctx, group) // it's only advice
+	for _, s := range all {
+		if s.Outdated && group != "" {
+			a.tell("The data may be older than the code. To repeat %s, run the project's file again.", s.Name)
+		}
+	}
 }
 
 // replacedBy returns the old copies that an operation has left. Their names have only whole seconds, and an earlier operation's

@@ -83,6 +83,9 @@ func resultOf(r *job.Release) string {
 	if r.Restores != 0 {
 		text += fmt.Sprintf(" (a rollback to release %d)", r.Restores)
 	}
+	if r.Restores == 0 && r.Phase == job.Succeeded && len(r.Jobs) == 1 && len(r.Versions) > 1 {
+		text += " (only " + r.Jobs[0] + ")"
+	}
 	return job.OneLine(text)
 }
 
@@ -196,7 +199,7 @@ func (w *releaseWatch) say(line string) {
 func releaseError(r *job.Release) error {
 	lines := []string{fmt.Sprintf("%s: release %d %s", r.Group, r.Number, resultOf(r))}
 	if r.Phase == job.RolledBack && len(r.Migrated) > 0 {
-		lines = append(lines, "These migrations have run, and weren't undone: "+strings.Join(r.Migrated, ", "))
+		lines = append(lines, "These migrations have started, and weren't undone: "+strings.Join(r.Migrated, ", "))
 	}
 	if r.Phase == job.Failed && r.Fallback != 0 {
 		lines = append(lines, fmt.Sprintf("To take the whole group back to release %d: mezzo job rollback %s", r.Fallback, r.Group))

@@ -176,13 +176,21 @@ func summary(s api.Status) (text string) {
 	case d.Phase == job.Failed:
 		return fmt.Sprintf("version %d failed: %s", s.Number, d.Message)
 	case d.Phase == job.Paused:
-		text = fmt.Sprintf("version %d is on trial with %d ready; next: mezzo job promote %s, or mezzo job rollback %[3]s", s.Number, s.Updated, s.Name)
+		back := s.Name
+		if s.Released != 0 && s.Released != s.Number {
+			back = job.GroupOf(s.Name)
+		}
+		text = fmt.Sprintf("version %d is on trial with %d ready; next: mezzo job promote %s, or mezzo job rollback %s",
+			s.Number, s.Updated, s.Name, back)
 	case d.Rollback:
 		text = fmt.Sprintf("rolling back, %d of %d ready", s.Updated, s.Wanted)
 	default:
 		if text = fmt.Sprintf("deploying version %d, %d of %d ready", s.Number, s.Updated, s.Wanted); s.Old > 0 {
 			text += fmt.Sprintf(", %d old", s.Old)
 		}
+	}
+	if s.Outdated {
+		text += "; the next deployment repeats it"
 	}
 	if s.Position > 0 && s.Waiting != "" {
 		text += fmt.Sprintf("; number %d in the queue", s.Position)

@@ -59,3 +59,19 @@ func (c *Cache) RepeatMigrations(name string) {
 		c.Modify(e)
 	}
 }
+
+// awaitedMigration returns the unfinished migration of the release that removes a job, or "". A job that came after the migration keeps
+// running until that ends, like the release's other services. Otherwise, a renamed service would be down for as long.
+func (c *Cache) awaitedMigration(e *Entry) string {
+	r := c.Releases[c.Releases.Owner(e.Name)].Latest()
+	if r == nil || r.Phase != job.Running || r.Versions[e.Name] != 0 || !e.StopTime.Equal(r.Time) {
+		return ""
+	}
+	for _, name := range e.Spec().After {
+		if o := c.Jobs[name]; o != nil && slices.Contains(r.Jobs, name) && o.Spec().Type == job.Batch && o.LastRun().Phase.Active() {
+			c.Due(e, c.Now.Add(stopMargin)) // nothing else wakes e if the release ends first
+			return name
+		}
+	}
+	return ""
+}

@@ -13,6 +13,9 @@ const stopMargin = 10 * time.Second
 // StopBlocker describes a dependent job that must end before this job can stop. It returns "" if there is none. Jobs
 // stop in the reverse of their start order so that, for example, a worker can still save its work to a database.
 func (c *Cache) StopBlocker(e *Entry) string {
+	if migration := c.awaitedMigration(e); migration != "" {
+		return "it stops after " + migration
+	}
 	stopping := c.stoppedDependents(e)
 	if slices.Contains(stopping, e) { // a rollback can create a dependency cycle, and waiting would then deadlock
 		return ""

@@ -43,7 +43,7 @@ func (rs *Releases) End(r *job.Release, phase job.Phase, message string) {
 	rs.Edit(r, func(r *job.Release) {
 		r.Phase, r.Message, r.Ended, r.Queued = phase, message, rs.Now, nil
 		if phase == job.Succeeded || phase == job.RolledBack {
-			r.Before = nil
+			r.Before, r.Secrets = nil, nil
 		}
 		if phase == job.Succeeded {
 			r.Culprit = ""
@@ -67,7 +67,7 @@ func (rs *Releases) Size() (size int) {
 }
 
 func sizeOf(r *job.Release) int {
-	size := step.MapSize + len(r.Message) + 2*step.ItemSize*(len(r.Versions)+len(r.Jobs)+len(r.Before))
+	size := step.MapSize + len(r.Message) + 2*step.ItemSize*(len(r.Versions)+len(r.Jobs)+len(r.Before)+len(r.Secrets))
 	if r.Queued != nil {
 		size += r.Queued.Size
 	}

@@ -161,7 +161,9 @@ func (rs *Releases) noteMigrations(r *job.Release) *job.Release {
 	var migrated []string
 	for name := range r.Migrations(rs.cache.Job) {
 		e := rs.cache.Jobs[name]
-		ran := func(i *job.Instance) bool { return i.Run == e.LastRun().Number && !i.Launched.Before(r.Time) }
+		ran := func(i *job.Instance) bool {
+			return i.Run == e.LastRun().Number && !i.Launched.Before(r.Time) && (!i.Started.IsZero() || i.Phase == job.Succeeded)
+		}
 		if slices.Contains(r.Migrated, name) || slices.ContainsFunc(e.Instances, ran) || slices.ContainsFunc(e.Ended, ran) {
 			migrated = append(migrated, name)
 		}
