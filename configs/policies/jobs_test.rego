@@ -49,6 +49,14 @@ test_deployers_remove_only_their_previews if {
 	}
 }
 
+test_deployers_set_only_the_secrets_of_their_jobs if {
+	secret := {"team": "web", "name": "key", "operation": "deploy"}
+	granted(person("ci"), {"change_secret", "view_secret"}, secret) == {"change_secret"}
+	granted(person("ci"), {"change_secret"}, object.remove(secret, {"operation"})) == set()
+	granted(person("ci"), {"change_secret"}, object.union(secret, {"team": "db"})) == set()
+	granted(person("stranger"), {"change_secret"}, secret) == set()
+}
+
 test_deployers_read_only_the_output_of_their_versions if {
 	labels := {"mezzo.author": "ci", "mezzo.job": "blog/db"}
 	sandbox := {"framework": {"principal": "web"}, "labels": labels, "output": "stderr"}

@@ -76,7 +76,10 @@ func plantedBugs() []planted {
 	}, {
 		name: "a release doesn't wait for its services",
 		edits: []edit{
-			{jobScheduler, "frameworks/jobs/core/release/review.go", `!p.phases[job.Pending] && !p.phases[job.Running] &&`, `!p.phases[job.Pending] &&`},
+			{
+				jobScheduler, "frameworks/jobs/core/release/review.go",
+				`!p.phases[job.Pending] && !p.phases[job.Running] &&`, `!p.phases[job.Pending] &&`,
+			},
 		},
 		rounds: []round{{{fault: killAgent, target: anyMachine, hold: time.Minute}}},
 		breaks: releasesWhole,

@@ -30,7 +30,9 @@ red() { as red-dev "$@"; }
 head=slurm/head volume=
 s() { red exec $head -- "$@"; }
 head -c 48 /dev/urandom | base64 | red job secret set slurm-munge-key
-install_slurm() { red install slurm --yes --reset idle_timeout --set mem=512 --set max_workers=3 --set drain_timeout=10 $volume "$@" >installed; }
+install_slurm() {
+	red install slurm --yes --reset idle_timeout --set mem=512 --set max_workers=3 --set drain_timeout=10 $volume "$@" >installed
+}
 submit() { s sbatch --parsable "$@"; }
 job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }

@@ -27,7 +27,8 @@ func (s *listedScene) release(t *testing.T, digit, migration, more string) {
 	body := fmt.Sprintf(storeProject, migration, "echo commit "+digit+"; exec sleep 100000", more)
 	path := "/ui/jobs/v1/jobs?release=true&commit=" + strings.Repeat(digit, 40)
 	cluster.Eventually(t, "the scheduler takes a release", func() error {
-		if r := cluster.Ask(t, http.MethodPost, s.Address, path, "application/json", []byte(body), member.Header()...); r.Status != http.StatusOK {
+		r := cluster.Ask(t, http.MethodPost, s.Address, path, "application/json", []byte(body), member.Header()...)
+		if r.Status != http.StatusOK {
 			return fmt.Errorf("%d %s", r.Status, r.Body)
 		}
 		return nil

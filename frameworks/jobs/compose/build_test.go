@@ -49,7 +49,8 @@ secrets:
 	for _, name := range []string{"shop/full", "shop/reuser"} {
 		wantJob(t, p, name, `'image':'app','build':{'context':'api','dockerfile':'docker/prod','args':{'A':'1','FROM_ENV':'x'},'target':'final',`+
 			`'options':['--label=a=1','--label=b=2','--add-host=db:10.0.0.1','--cache-from=app:cache','--network=host','--no-cache','--pull',`+
-			`'--secret=id=npm,src=.npmrc','--secret=id=t,env=FROM_ENV','--ssh=default','--build-context=lib=../lib'],'tags':['app:latest','other:latest']}`)
+			`'--secret=id=npm,src=.npmrc','--secret=id=t,env=FROM_ENV','--ssh=default','--build-context=lib=../lib'],`+
+			`'tags':['app:latest','other:latest']}`)
 	}
 	if len(p.Secrets) > 0 {
 		t.Errorf("a build's secret would be sent to the cluster: %s", p.Secrets[0].Name)

@@ -450,7 +450,8 @@ func TestFailedReleaseGivesItsSecretsBack(t *testing.T) {
 		w.pass(90)
 	}
 	w.wantCurrent(1, "one")
-	if team, client := w.state.Secrets["key"], w.state.Job("shop/client").Current().Secrets["key"]; string(team)+string(client) != "oneone" {
+	team, client := w.state.Secrets["key"], w.state.Job("shop/client").Current().Secrets["key"]
+	if string(team) != "one" || string(client) != "one" {
 		t.Errorf("the team has the key %q, and the client %q", team, client)
 	}
 }

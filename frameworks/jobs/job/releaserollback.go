@@ -29,7 +29,8 @@ func (s *State) PlanRollback(group string, number int) (GroupRollback, error) {
 	case back.Target == nil:
 		return back, fmt.Errorf("release %d of %.130s: %w; see `mezzo job history %.130[2]s`", number, group, ErrNotFound)
 	case back.Target.Phase != Succeeded:
-		return back, fmt.Errorf("%w: release %d of %s hasn't succeeded; choose another from `mezzo job history %[3]s`", ErrConflict, number, group)
+		return back, fmt.Errorf("%w: release %d of %s hasn't succeeded; choose another from `mezzo job history %[3]s`",
+			ErrConflict, number, group)
 	}
 	if err := back.addVersions(s.Job); err != nil {
 		return back, err

@@ -230,7 +230,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 	t.Parallel()
 	l := &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("k"), Value: proto.String("1")}, {Key: proto.String("k"), Value: proto.String("2")}}}
 	f := &Framework{ID: "i", Name: "n", User: "u", Principal: "p", Roles: []string{"r"}, Labels: func() *mesos.Labels { return l }}
-	x := &Executor{ID: "i", Name: "n", User: "u", Agent: "a", Labels: l, Framework: f}
+	x := &Executor{Output: "stdout", ID: "i", Name: "n", User: "u", Agent: "a", Labels: l, Framework: f}
 	options := &mesos.Parameters{Parameter: []*mesos.Parameter{{Key: proto.String("size"), Value: proto.String("1")}}}
 	csi := &mesos.Volume_Source_CSIVolume_StaticProvisioning{
 		VolumeId: proto.String("disk"), VolumeContext: map[string]string{"server": "s"},

@@ -43,7 +43,8 @@ func (a *app) newDeployment() *deployment {
 
 func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolVar(&d.removeOrphans, "remove-orphans", false, "stop the jobs in the file's group that the file doesn't have")
-	c.Flags().BoolVar(&d.buildAll, "build", false, "also build the images that could be pulled or kept: those of services with both build and image")
+	c.Flags().BoolVar(&d.buildAll, "build", false,
+		"also build the images that could be pulled or kept: those of services with both build and image")
 	addPullFlag(c, &d.pull)
 	return d.source.addFlags(c)
 }

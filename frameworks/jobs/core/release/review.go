@@ -150,7 +150,8 @@ func (rs *Releases) reviewRollback(r *job.Release, p progress, done bool) {
 		}
 	}
 	if len(stayed) > 0 {
-		rs.End(r, job.Failed, fmt.Sprintf("%s; all has gone back but %.1000s, whose update doesn't roll back", r.Message, strings.Join(stayed, ", ")))
+		names := strings.Join(stayed, ", ")
+		rs.End(r, job.Failed, fmt.Sprintf("%s; all has gone back but %.1000s, whose update doesn't roll back", r.Message, names))
 		return
 	}
 	rs.End(r, job.RolledBack, r.Message)
