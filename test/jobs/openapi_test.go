@@ -183,6 +183,8 @@ func TestOpenAPI(t *testing.T) {
 	c.call("promoteJob", "shop/web", "?expect=2", "")
 	deployment(job.Succeeded)
 	c.call("rollBackJob", "shop/web", "?version=1&expect=2&old_secrets=true", "")
+	c.call("rollBackGroup", "shop", "?back_to=2", "")
+	c.call("listReleases", "shop", "", "")
 	for _, id := range []string{"getHistory", "getJobFile", "getUsage", "getRefusals", "getDay"} {
 		c.call(id, "shop/web", "", "")
 	}
