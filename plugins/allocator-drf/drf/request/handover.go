@@ -67,6 +67,7 @@ func (r *Request) isNextFor(resources, held vector.Vector) bool {
 }
 
 // MaxRepeats is how many times a request's resources on an agent are offered again after the framework has returned them unused.
+// A repeat doesn't count if the room is still split, because the framework may have to return that offer, too, to get it merged.
 const MaxRepeats = 2
 
 // offerAgain offers a request's resources again after they've come back unused, because the framework may still want them. It
@@ -87,11 +88,14 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 		r.offeredPlan = nil
 		return nil
 	}
+	q.topUp(parts, q.quotaLeft(r).AtMost(r.shareLeft()))
 	if waits, err := q.awaitRest(now, r, parts); waits || err != nil {
 		return err
 	}
 	for _, pr := range parts {
-		pr.repeats++
+		if !pr.isSplit() {
+			pr.repeats++
+		}
 		pr.Agent.DropFilters(r.Client)
 		if _, err := q.offerTaken(now, r, pr); err != nil {
 			return err
@@ -104,7 +108,7 @@ func (q *Queue) offerAgain(now time.Time, r *Request) error {
 // can come back one by one, and would never be merged if each were repeated right away. So the repeat waits, for up to one
 // allocation interval, until the framework has returned its other offers on the same agent.
 func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress) (bool, error) {
-	split := slices.ContainsFunc(parts, func(pr *allocationProgress) bool { return !pr.offered.AtMost(pr.want).IsZero() })
+	split := slices.ContainsFunc(parts, (*allocationProgress).isSplit)
 	if split && r.joinUntil.IsZero() {
 		r.joinUntil = now.Add(q.cluster.Interval)
 	}
@@ -119,6 +123,9 @@ func (q *Queue) awaitRest(now time.Time, r *Request, parts []*allocationProgress
 	}
 	return true, nil
 }
+
+// isSplit reports whether the framework holds another offer with a part of what the request needs on the agent.
+func (pr *allocationProgress) isSplit() bool { return !pr.offered.AtMost(pr.want).IsZero() }
 
 // isGuaranteed reports whether the role's unmet guarantee covers the full requested amount of at least one resource.
 func (r *Request) isGuaranteed() bool {
