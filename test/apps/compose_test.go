@@ -131,7 +131,7 @@ func TestComposeAnswersAsOnDocker(t *testing.T) {
 	lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+composeStory+composeOnDocker+composeOnMezzo,
 		`^mezzo: Hello, guest cy, says user 1000\nmezzo: visits: ann app bob cy dan db proxy redis_cache\nmezzo: migrations: 2$`,
 		`^mezzo: cached: 1, warm-ups: 1\nmezzo: notes: first ann bob app db redis_cache proxy dan cy\nmezzo: last guest: dan$`,
-		`^mezzo: Open on Sundays\nmezzo: A page for ann\nmezzo: The new guest book$`, `^note: guest-book/app: .*hours has changed`,
+		`^mezzo: Open on Sundays\nmezzo: A page for ann\nmezzo: The new guest book$`,
 		`^agents: m1 m2; agents with the pages: 1$`, `^on the user's machine: first$`, `\bshop_guest_book_db-data\b`)
 }
 

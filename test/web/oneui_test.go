@@ -188,7 +188,8 @@ func (s *listedScene) jobPage(p *page) {
 }
 
 func (s *listedScene) failures(p *page) {
-	s.run(fmt.Sprintf(shopJob, "store/worker", "exec sleep 1000", "") + fmt.Sprintf(shopJob, "store/mail", "exit 3", ""))
+	mail := strings.Replace(fmt.Sprintf(shopJob, "store/mail", "exit 3", ""), "update {", "update {\nauto_rollback = false", 1)
+	s.run(fmt.Sprintf(shopJob, "store/worker", "exec sleep 1000", "") + mail)
 	p.visit("/jobs", "tools Idle", "store/ Group of 3 jobs", "1 old still serving", "status 3")
 	p.inspect("one-jobs")
 	p.use(phone)
