@@ -5,7 +5,7 @@ timed() {
 	as shop-dev job "${@:2}" >/dev/null
 	echo "took $1 $(($(date +%s%3N) - began))"
 }
-runs() { [ "$(as shop-dev exec shop/s1 -- busybox printenv RELEASE)" = "$1" ]; }
+runs() { [ "$(as shop-dev exec shop/s1 -- busybox sh -c 'echo $RELEASE')" = "$1" ]; }
 
 cat >compose.yaml <<'END'
 name: shop
