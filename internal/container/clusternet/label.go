@@ -16,6 +16,7 @@ type Labels struct {
 	Routed    []uint16
 	// FrontDoor is empty unless the container is a front door.
 	FrontDoor []Forward
+	Private   Private
 }
 
 // ParseLabels parses a task's network labels. It ignores unknown labels.
@@ -30,6 +31,12 @@ func ParseLabels(labels map[string]string) (Labels, error) {
 	}
 	if parsed.FrontDoor, err = ParseFrontDoor(labels[FrontDoorLabel]); err != nil {
 		return Labels{}, fmt.Errorf("label %s: %w", FrontDoorLabel, err)
+	}
+	if parsed.Private, err = ParsePrivate(labels[PrivateLabel]); err != nil {
+		return Labels{}, fmt.Errorf("label %s: %w", PrivateLabel, err)
+	}
+	if len(parsed.FrontDoor) > 0 && !parsed.Private.IsZero() {
+		return Labels{}, fmt.Errorf("label %s: a front door can't have private networks", PrivateLabel)
 	}
 	return parsed, nil
 }
@@ -50,7 +57,7 @@ func FormatExposures(exposures []Exposure) string {
 }
 
 // ParseRouted reads the value of RoutedLabel.
-func ParseRouted(value string) ([]uint16, error) { return parseList(value, parsePort) }
+func ParseRouted(value string) ([]uint16, error) { return parseList(withoutGuard(value), parsePort) }
 
 // FormatRouted returns the value of RoutedLabel.
 func FormatRouted(ports []uint16) string {

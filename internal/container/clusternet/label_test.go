@@ -31,6 +31,11 @@ func TestBadLabels(t *testing.T) {
 		{RoutedLabel, "80,", "isn't a port"},
 		{RoutedLabel, "65536", "isn't a port"},
 		{RoutedLabel, strings.Repeat("80,", maxItems) + "80", "too many"},
+		{PrivateLabel, ";sealed", "needs a network"},
+		{PrivateLabel, "a,", "doesn't name a network"},
+		{PrivateLabel, "a/intern", "doesn't name a network"},
+		{PrivateLabel, "a;seald", "doesn't name a network"},
+		{PrivateLabel, strings.Repeat("a,", MaxPrivateNetworks) + "a", "too many"},
 		{FrontDoorLabel, "80", "such as 80:8080"},
 		{FrontDoorLabel, "80:1, 80:2", "listed twice"},
 	} {
