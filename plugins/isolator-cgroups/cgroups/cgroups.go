@@ -75,6 +75,7 @@ type Isolator struct {
 	classes   *classes // nil without the controller net_cls
 
 	slab func() int64 // see reclaimableSlab
+	proc string       // the path of /proc
 
 	mu      sync.Mutex
 	records map[string]*record          // by group
@@ -101,7 +102,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	i := &Isolator{
 		config: c, hierarchy: h, log: host.Logger, machine: machine, free: freeRemains, plenty: machine / 4, pids: usablePids(machinePids()),
 		records: map[string]*record{}, members: map[string]map[*member]bool{}, owners: map[string]string{},
-		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}}, slab: reclaimableSlab,
+		accounts: accounts{byPath: map[string]*account{}, byContainer: map[string]*account{}}, slab: reclaimableSlab, proc: "/proc",
 	}
 	if v1, ok := h.(*separate); ok && v1.uses("net_cls") {
 		i.classes = &classes{folder: v1.at["net_cls"], taken: map[uint16]string{}}
@@ -131,6 +132,7 @@ type handle struct {
 	Account     string `json:"account,omitempty"`     // see group
 	Memory      int64  `json:"memory,omitempty"`      // how many bytes it has requested at its start
 	WithSwap    int64  `json:"with_swap,omitempty"`   // see settings
+	Pids        int64  `json:"pids,omitempty"`        // see pidsLabel
 	SurviveOOM  bool   `json:"survive_oom,omitempty"` // see surviveLabel
 }
 
@@ -222,7 +224,8 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		return i.shared(s.Container)
 	}
 	set := i.settingsOf(s.Resources, s.Limits)
-	set.withSwap = withSwapOf(s.Labels)
+	set.withSwap = numberLabel(s.Labels, swapLabel)
+	set.lowerPids(numberLabel(s.Labels, pidsLabel))
 	tenant := cmp.Or(s.Principal, s.Framework)
 	if tenant != "" {
 		g.account = accountName(tenant)
@@ -250,7 +253,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	h, err := newHandle(handle{
 		Root: g.root, OOMScoreAdj: set.oomScoreAdj(memoryOf(s.Resources.NonRevocable()), i.machine), Devices: i.config.LimitDevices, Class: class,
 		Tenant: tenant, Account: g.account, Memory: memoryOf(s.Resources), WithSwap: set.withSwap,
-		SurviveOOM: s.Labels[surviveLabel] == "true",
+		SurviveOOM: s.Labels[surviveLabel] == "true", Pids: numberLabel(s.Labels, pidsLabel),
 	})
 	if err != nil {
 		return isolator.Plan{}, err
@@ -306,6 +309,7 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 	}
 	set := i.settingsOf(r.Resources, r.Limits)
 	set.withSwap = h.WithSwap
+	set.lowerPids(h.Pids)
 	if err = i.hierarchy.apply(g, set, false); sdk.CodeOf(err) == sdk.ResourceExhausted {
 		set.memory = unlimited // it has more than its request
 	}

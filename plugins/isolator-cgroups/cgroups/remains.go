@@ -68,7 +68,7 @@ func (i *Isolator) audit(a *account) {
 			return
 		}
 		b := i.excuse(i.balance(a.group, claims), excused)
-		if b.excess > 0 && meminfo("MemAvailable") > i.plenty {
+		if b.excess > 0 && availableMemory(i.proc) > i.plenty {
 			b.excess = 0
 		}
 		if checks == 0 {
@@ -157,8 +157,10 @@ func (i *Isolator) excuse(b balance, most int64) balance {
 func reclaimableSlab() int64 { return meminfo("SReclaimable") }
 
 // meminfo returns a figure from /proc/meminfo in bytes, or 0 if it's unknown.
-func meminfo(name string) int64 {
-	_, rest, _ := strings.Cut(read("/proc", "meminfo"), name+":")
+func meminfo(name string) int64 { return meminfoIn("/proc", name) }
+
+func meminfoIn(proc, name string) int64 {
+	_, rest, _ := strings.Cut(read(proc, "meminfo"), name+":")
 	size, _, _ := strings.Cut(rest, "kB")
 	n, _ := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
 	return n << 10

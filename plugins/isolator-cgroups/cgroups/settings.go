@@ -3,6 +3,7 @@
 package cgroups
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -47,10 +48,21 @@ type settings struct {
 // swapLabel is the task's label with withSwap. The Docker parameter memory-swap sets it.
 const swapLabel = "memory_swap"
 
-// withSwapOf returns 0 unless the label is a number of bytes.
-func withSwapOf(labels map[string]string) int64 {
-	n, _ := strconv.ParseInt(labels[swapLabel], 10, 64)
+// pidsLabel is the task's label with the most processes and threads that it wants to have. The Docker parameter pids-limit sets it.
+const pidsLabel = "pids_limit"
+
+// numberLabel returns 0 unless the label is a positive number.
+func numberLabel(labels map[string]string, name string) int64 {
+	n, _ := strconv.ParseInt(labels[name], 10, 64)
 	return max(n, 0)
+}
+
+// lowerPids applies a task's own limit on processes, unless that is 0. It never raises the agent's limit.
+func (s *settings) lowerPids(wanted int64) {
+	const mostPids = 1 << 21 // the kernel refuses limits near twice that
+	if wanted > 0 {
+		s.pids = min(wanted, cmp.Or(s.pids, mostPids))
+	}
 }
 
 // swapLimit returns the limit on memory and swap together, if there is one to write into a cgroup's file. The setting limit_swap always

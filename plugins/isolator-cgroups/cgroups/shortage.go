@@ -61,7 +61,7 @@ func (i *Isolator) preventShortage(ctx context.Context, parent group) {
 // in that cgroup, or in one of its ancestors. Low means less than the headroom. The result is negative during a shortage.
 func (i *Isolator) spareMemory(parent group) int64 {
 	headroom := func(limit int64) int64 { return min(limit/headroomShare, mostHeadroom) }
-	spare := meminfo("MemAvailable") - headroom(i.machine)
+	spare := availableMemory(i.proc) - headroom(i.machine)
 	for folder := i.hierarchy.memory(parent); !missing(filepath.Join(folder, "memory.stat")); folder = filepath.Dir(folder) {
 		if limit := cmp.Or(count(folder, "memory.max"), count(folder, "memory.limit_in_bytes")); limit > 0 && limit < i.machine {
 			spare = min(spare, limit-headroom(limit)-i.inUse(folder))

@@ -295,3 +295,22 @@ func TestPinnedInodesAreExcused(t *testing.T) {
 		t.Errorf("got %+v", <-watch)
 	}
 }
+
+// A task can lower its limit on processes, also across an update by a restarted plugin, but can't raise it.
+func TestV1PidsLabel(t *testing.T) {
+	t.Parallel()
+	for label, want := range map[string]int64{"20": 20, "5000": 100, "-1": 100} {
+		r := newFixture(t, func(c *Config) { c.PidsLimit = 100 })
+		s := r.spec("label"+label, 100, 64000)
+		s.Labels = map[string]string{"pids_limit": label}
+		c := r.prepare(s)
+		first := c.file("pids", "pids.max")
+		r.restart()
+		if err := r.i.Update(t.Context(), isolator.UpdateRequest{Container: c.Container, Resources: given(t, 100, 128000, false)}); err != nil {
+			t.Fatal(err)
+		}
+		if later := c.file("pids", "pids.max"); first != strconv.FormatInt(want+initThreadsV1, 10) || later != first {
+			t.Errorf("with the label %s, the limit is %s and then %s, want %d for the task", label, first, later, want)
+		}
+	}
+}
