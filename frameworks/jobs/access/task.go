@@ -83,6 +83,7 @@ func (d *demands) addTask(t *mesos.TaskInfo) {
 	d.addGPUPart(t.GetLabels())
 	d.addVolumes(c)
 	d.addPrivileges(c)
+	d.add("capabilities", docker.Requested(t, true)...) // a job's input doesn't say how its tasks will run, so assume the most rights
 	d.addProfile(c)
 }
 
@@ -147,9 +148,6 @@ func (d *demands) addPrivileges(c *mesos.ContainerInfo) {
 		if asked {
 			d.add("privileges", name)
 		}
-	}
-	for _, capability := range slices.Concat(linux.GetEffectiveCapabilities().GetCapabilities(), linux.GetBoundingCapabilities().GetCapabilities()) {
-		d.add("capabilities", "CAP_"+capability.String())
 	}
 	for _, l := range c.GetRlimitInfo().GetRlimits() {
 		d.add("rlimits", "RLIMIT_"+strings.TrimPrefix(l.GetType().String(), "RLMT_"))

@@ -107,7 +107,7 @@ func hosts(all []docker.Host) (out []containerizer.Host) {
 // addOptions adds what only containers of type DOCKER can ask for, besides their image.
 func addOptions(s *containerizer.Spec, d *mesos.ContainerInfo_DockerInfo) {
 	o, _ := docker.OptionsOf(d) // checkDocker has checked them
-	s.Linux.Privileged, s.Linux.Devices = d.GetPrivileged(), o.Devices
+	s.Linux.Privileged, s.Linux.Devices, s.Linux.NoNewPrivileges = d.GetPrivileged(), o.Devices, o.NoNewPrivileges
 	for _, m := range o.Memory {
 		s.LocalVolumes = append(s.LocalVolumes, containerizer.LocalVolume{Memory: m.Options, Path: m.Path})
 	}

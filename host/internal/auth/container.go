@@ -2,9 +2,11 @@ package auth
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -49,18 +51,13 @@ func cleanPath(p string) string {
 }
 
 // capabilities returns the capabilities that a task asks for, whether it gets them itself or only programs that it runs.
-// With AsRoot, a task that asks for none gets two that a policy may want to deny.
+// It leaves out those that the task could have without asking; the launcher's askedCapabilities keeps that true.
+// With AsRoot, a task that asks for no others counts as one that gets the default, with two that a policy may want to deny.
 func capabilities(info *mesos.TaskInfo, trust containerizer.Trust) authorizer.Value {
-	linux := info.GetContainer().GetLinuxInfo()
-	var names []string
-	seen := map[mesos.CapabilityInfo_Capability]bool{}
-	for _, set := range []*mesos.CapabilityInfo{linux.GetEffectiveCapabilities(), linux.GetBoundingCapabilities(), linux.GetCapabilityInfo()} { //nolint:staticcheck // agents accept the old field
-		for _, c := range set.GetCapabilities() {
-			if !seen[c] {
-				seen[c] = true
-				names = append(names, "CAP_"+c.String())
-			}
-		}
+	names := docker.Requested(info, trust == containerizer.AsUser)
+	if linux := info.GetContainer().GetLinuxInfo(); trust == containerizer.InNamespace &&
+		linux.GetEffectiveCapabilities() == nil && linux.GetCapabilityInfo() == nil {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == docker.AuditWrite })
 	}
 	if trust == containerizer.AsRoot && names == nil {
 		names = []string{"CAP_MKNOD", "CAP_NET_RAW"}

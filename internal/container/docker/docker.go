@@ -25,6 +25,8 @@ type Options struct {
 	WorkingDir string
 	// ReadOnly is about the root filesystem.
 	ReadOnly bool
+	// NoNewPrivileges keeps setuid programs and file capabilities from giving rights.
+	NoNewPrivileges bool
 	// StopSignal replaces the image's, unless it's 0.
 	StopSignal syscall.Signal
 	// Devices are paths of devices, which the agent has to allow.
@@ -71,6 +73,7 @@ var translated = map[string]parameter{
 	"memory-swap":  (*translation).memorySwap,
 	"network":      (*translation).network,
 	"pid":          (*translation).pid,
+	"pids-limit":   (*translation).pidsLimit,
 	"privileged":   (*translation).privileged,
 	"rm":           ignore, // containers are always removed
 	"security-opt": (*translation).securityOption,
@@ -92,7 +95,7 @@ var instead = map[string]string{
 	"cpu-period": "the task's resources and limits", "cpu-quota": "the task's resources and limits",
 	"cpus": "the task's resources and limits", "gpus": gpuResource,
 	"memory": "the task's resources and limits", "memory-reservation": "the task's resources and limits",
-	"storage-opt": "the task's resource disk, which isolator-disk enforces", "pids-limit": "the setting pids_limit of isolator-cgroups",
+	"storage-opt":   "the task's resource disk, which isolator-disk enforces",
 	"network-alias": "the name of a job, which other jobs resolve, or add-host in the tasks that need the name",
 	"publish":       "docker.port_mappings", "sysctl": "the CNI plugin tuning in the network's configuration on the agent",
 	"dns": "the network's configuration on the agent", "dns-search": "the network's configuration on the agent",

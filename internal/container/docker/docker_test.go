@@ -28,6 +28,7 @@ func task(parameters ...string) *mesos.TaskInfo {
 // Each parameter with an ordinary field ends up there, and nowhere else.
 func TestTranslate(t *testing.T) {
 	t.Parallel()
+	const addsRaw = `labels{labels{key:"added_capabilities" value:"CAP_NET_RAW"}}`
 	for parameters, want := range map[string]string{
 		"hostname=web":                               `container{hostname:"web"}`,
 		"env=A=b=c e=D=":                             `command{environment{variables{name:"A" value:"b=c"} variables{name:"D" value:""}}}`,
@@ -46,7 +47,9 @@ func TestTranslate(t *testing.T) {
 		"privileged=true":                            `container{docker{privileged:true}}`,
 		"privileged=false init= rm=true":             ``,
 		"cap-drop=ALL":                               `container{linux_info{bounding_capabilities{}}}`,
-		"cap-add=NET_RAW cap-drop=all":               `container{linux_info{effective_capabilities{capabilities:NET_RAW}}}`,
+		"cap-add=NET_RAW cap-drop=all":               `container{linux_info{bounding_capabilities{capabilities:NET_RAW}}} ` + addsRaw,
+		"pids-limit=50":                              `labels{labels{key:"pids_limit" value:"50"}}`,
+		"pids-limit=-1 pids-limit=0":                 ``,
 		"cap-drop=NET_ADMIN":                         `labels{labels{key:"dropped_capabilities" value:"CAP_NET_ADMIN"}}`, // policies must see no request
 		"memory-swap=8g":                             `labels{labels{key:"memory_swap" value:"8589934592"}}`,
 		"memory-swap=-1":                             ``,
@@ -87,6 +90,7 @@ func TestRefusals(t *testing.T) {
 		"add-host=db:fe80::1%x\n192.0.2.7 other": "want NAME:ADDRESS", "network=container:db": "use a task group", "net-alias=db": "use the name of a job",
 		"cgroupns=host": "host path /sys/fs/cgroup", "gpus=all": "resource gpus", "runtime=nvidia": "resource gpus", "runtime=": "one of isolator-oci's",
 		"storage-opt=size=1g": "resource disk", "sysctl=net.core.somaxconn=9": "CNI plugin tuning", "ulimit=nofile=2:1": "above the hard limit",
+		"pids-limit=-2": "number of processes", "security-opt=no-new-privileges:perhaps": "true or false",
 		"volume=db:/data:shared": "unknown option", "tmpfs=run": "absolute path", "tmpfs=/run:suid": "unknown option", "tmpfs=/run:mode=x": "unknown option",
 	} {
 		got := task(parameter)

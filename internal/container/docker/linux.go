@@ -92,14 +92,14 @@ func size(value string) (uint64, error) {
 	return n * unit, nil
 }
 
-// securityOption takes what chooses a seccomp profile.
+// securityOption takes what chooses a seccomp profile. It leaves the rest to Options.securityOption.
 func (t *translation) securityOption(value string) error {
-	profile, ok := strings.CutPrefix(strings.Replace(value, ":", "=", 1), "seccomp=")
-	if !ok || profile == "" {
-		return errors.New("only seccomp=PROFILE and seccomp=unconfined are supported")
+	name, profile := SplitSecurityOption(value)
+	if name != "seccomp" || profile == "" {
+		return errSecurityOption
 	}
 	if t.Container.GetLinuxInfo().GetSeccomp() != nil {
-		return errors.New("the task has another seccomp profile")
+		return errSecondProfile
 	}
 	if profile == "unconfined" {
 		t.linux().Seccomp = &mesos.SeccompInfo{Unconfined: proto.Bool(true)}
@@ -155,7 +155,8 @@ func addCapability(list *[]string, name string) error {
 	return nil
 }
 
-// addCapabilities changes the capabilities that containers have by default. Without additions, the user keeps those that are left.
+// addCapabilities changes the capabilities that containers have by default. As under Docker, the result is the bounding set, which
+// root has in full. An effective set would give all of it to other users, too.
 func (t *translation) addCapabilities() {
 	has := slices.Clone(DefaultCapabilities)
 	if slices.Contains(t.drop, every) {
@@ -180,9 +181,11 @@ func (t *translation) addCapabilities() {
 	for _, c := range has {
 		info.Capabilities = append(info.Capabilities, mesos.CapabilityInfo_Capability(mesos.CapabilityInfo_Capability_value[strings.TrimPrefix(c, "CAP_")]))
 	}
-	if len(t.add) > 0 {
-		t.linux().EffectiveCapabilities = info
-	} else {
-		t.linux().BoundingCapabilities = info
+	t.linux().BoundingCapabilities = info
+	if !slices.Contains(t.add, every) {
+		has = slices.DeleteFunc(has, func(c string) bool { return !slices.Contains(t.add, c) })
+	}
+	if len(has) > 0 {
+		t.addLabel(AddedLabel, strings.Join(has, " "))
 	}
 }

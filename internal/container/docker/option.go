@@ -10,15 +10,16 @@ import (
 
 // options are the parameters that have no ordinary field, by their long names.
 var options = map[string]func(o *Options, value string) error{
-	"add-host":    (*Options).host,
-	"device":      (*Options).device,
-	"entrypoint":  func(o *Options, v string) error { o.Entrypoint = &v; return nil },
-	"group-add":   (*Options).group,
-	"read-only":   func(o *Options, v string) (err error) { o.ReadOnly, err = truth(v); return err },
-	"runtime":     (*Options).runtime,
-	"stop-signal": func(o *Options, v string) (err error) { o.StopSignal, err = ParseSignal(v); return err },
-	"tmpfs":       (*Options).tmpfs,
-	"workdir":     (*Options).workdir,
+	"add-host":     (*Options).host,
+	"device":       (*Options).device,
+	"entrypoint":   func(o *Options, v string) error { o.Entrypoint = &v; return nil },
+	"group-add":    (*Options).group,
+	"read-only":    func(o *Options, v string) (err error) { o.ReadOnly, err = truth(v); return err },
+	"runtime":      (*Options).runtime,
+	"security-opt": (*Options).securityOption,
+	"stop-signal":  func(o *Options, v string) (err error) { o.StopSignal, err = ParseSignal(v); return err },
+	"tmpfs":        (*Options).tmpfs,
+	"workdir":      (*Options).workdir,
 }
 
 func (o *Options) group(value string) error {

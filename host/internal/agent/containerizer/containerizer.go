@@ -345,11 +345,14 @@ type Linux struct {
 	Devices []string
 	// Privileged gives root in a container with an image the rights and the devices of root on the machine.
 	Privileged bool
+	// NoNewPrivileges keeps setuid programs and file capabilities from giving rights.
+	NoNewPrivileges bool
 }
 
 // Asks reports whether any field is set.
 func (l *Linux) Asks() bool {
-	return l.Bounding != nil || l.Effective != nil || l.SeccompProfile != "" || l.Unconfined || l.ShareIPC || l.ShmSize != 0 || l.Privileged || l.SharePID || l.Devices != nil
+	return l.Bounding != nil || l.Effective != nil || l.SeccompProfile != "" || l.Unconfined || l.ShareIPC || l.ShmSize != 0 ||
+		l.Privileged || l.SharePID || l.Devices != nil || l.NoNewPrivileges
 }
 
 // Command is what a container runs. If Shell is set, that's `/bin/sh -c Value`. Otherwise Value is the program, looked up

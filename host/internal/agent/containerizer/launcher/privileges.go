@@ -72,7 +72,8 @@ func (m *merged) addPrivileges(c *isolator.Confinement, namespaces bool, site Pr
 		return nil, err
 	}
 	// Root in a user namespace can leave a setuid-root program in a host path. A task that ran it would become root on the machine.
-	c.NoNewPrivileges = site.NoNewPrivs || m.owner != nil && m.trust == containerizer.AsUser && (site.UserNamespaces || m.misleadsPrograms(s))
+	c.NoNewPrivileges = site.NoNewPrivs || s.Linux.NoNewPrivileges ||
+		m.owner != nil && m.trust == containerizer.AsUser && (site.UserNamespaces || m.misleadsPrograms(s))
 	site.ShareIPC = site.ShareIPC || s.Parent != ""
 	if c.SharedIPC, c.ShmSize, err = sharedMemory(site, s.Linux); err != nil {
 		return nil, err
@@ -100,7 +101,7 @@ func (m *merged) misleadsPrograms(s containerizer.Spec) bool {
 
 // capabilities returns what the command is restricted to, or nil for what its user normally has.
 func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*capabilitySets, error) {
-	asked := s.Linux
+	asked := m.askedCapabilities(site, s)
 	if asked.Privileged {
 		return nil, m.checkPrivileged(site)
 	}
@@ -176,7 +177,7 @@ func (m *merged) bounding(site Privileges, asked containerizer.Linux, dropped []
 // usualCapabilities returns Docker's default set. Raw sockets and device files reach beyond the container, so they're only for principals
 // that may be root on the machine.
 func (m *merged) usualCapabilities(site Privileges) []string {
-	usual := append(slices.Clone(docker.DefaultCapabilities), "CAP_AUDIT_WRITE")
+	usual := append(slices.Clone(docker.DefaultCapabilities), docker.AuditWrite)
 	switch {
 	case site.FewCapabilities:
 		return docker.DefaultCapabilities
