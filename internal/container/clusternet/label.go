@@ -2,6 +2,7 @@ package clusternet
 
 import (
 	"fmt"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -16,7 +17,9 @@ type Labels struct {
 	Routed    []uint16
 	// FrontDoor is empty unless the container is a front door.
 	FrontDoor []Forward
-	Private   Private
+	// Bindings are the only addresses at which the machine forwards these ports.
+	Bindings []netip.AddrPort
+	Private  Private
 }
 
 // ParseLabels parses a task's network labels. It ignores unknown labels.
@@ -37,6 +40,9 @@ func ParseLabels(labels map[string]string) (Labels, error) {
 	}
 	if len(parsed.FrontDoor) > 0 && !parsed.Private.IsZero() {
 		return Labels{}, fmt.Errorf("label %s: a front door can't have private networks", PrivateLabel)
+	}
+	if parsed.Bindings, err = parseList(labels[BindLabel], parseBinding); err != nil {
+		return Labels{}, fmt.Errorf("label %s: %w", BindLabel, err)
 	}
 	return parsed, nil
 }

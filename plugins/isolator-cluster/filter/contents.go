@@ -38,6 +38,8 @@ const (
 	portMap     setName = "ports"      // forwarded ports that other groups' tasks can't use
 	ownerSet    setName = "owners"     // each port in portMap, paired with the group that owns it
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use
+	boundSet    setName = "bound"      // forwarded ports that are open only at some addresses
+	bindingSet  setName = "bindings"   // each port in boundSet, paired with such an address
 )
 
 func newSets(table *nftables.Table) map[setName]*nftables.Set {
@@ -56,6 +58,8 @@ func newSets(table *nftables.Table) map[setName]*nftables.Set {
 		publicSet:    {KeyType: tuple(address, proto, port)},
 		routedSet:    {KeyType: tuple(address, proto, port)},
 		doorPortSet:  {KeyType: tuple(address, proto, port)},
+		boundSet:     {KeyType: tuple(proto, port)},
+		bindingSet:   {KeyType: tuple(address, proto, port)},
 		portMap:      {KeyType: tuple(proto, port), IsMap: true, DataType: tuple(address, port)},
 		openPortMap:  {KeyType: tuple(proto, port), IsMap: true, DataType: tuple(address, port)},
 	}
@@ -213,6 +217,7 @@ func containerContents(instance string, l *leases, containers map[netip.Addr]*me
 	for _, m := range members {
 		c.addDoorPorts(m.Container)
 	}
+	c.addBindings(members)
 	return c
 }
 

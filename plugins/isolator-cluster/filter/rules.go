@@ -98,6 +98,7 @@ func (l layout) arrive() []clause {
 // closed to tasks, except for containers in the port's own group. Clients that aren't tasks can still use it.
 func (l layout) redirectArriving() []clause {
 	return []clause{
+		skipOtherAddresses(),
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(inDevice.startsWith(VethPrefix), isForMachine, goTo("from_near")),
 		rule(inDevice.startsWith(VethPrefix), accept),
@@ -110,6 +111,7 @@ func (l layout) redirectArriving() []clause {
 
 func (l layout) redirectLocal() []clause {
 	return []clause{
+		skipOtherAddresses(),
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(l.isTask(), accept),
 		rule(timeToLive.is(taskTTL), accept), // image pulls with this TTL count as task traffic

@@ -28,6 +28,9 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	if err := checkReserved(slices.Concat(r.forFilter().Forwards, r.parsed.FrontDoor), i.reserved); err != nil {
 		return isolator.Plan{}, err
 	}
+	if err := checkBindings(r.parsed.Bindings); err != nil {
+		return isolator.Plan{}, err
+	}
 	if err := checkDoorPorts(r.parsed.FrontDoor); err != nil {
 		return isolator.Plan{}, err
 	}

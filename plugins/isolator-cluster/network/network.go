@@ -20,7 +20,6 @@ import (
 
 	"github.com/google/nftables"
 
-	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
@@ -74,11 +73,11 @@ func checkMachine() error {
 	return filter.CheckKernel()
 }
 
-// Resources adds the agent attribute that tells frameworks that this agent has the cluster network.
+// Resources adds the agent attributes that tell frameworks that this agent has the cluster network.
 func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, emit func(isolator.Contribution) error) error {
 	var c isolator.Contribution
 	if i.unfit == nil {
-		c.Attributes = map[string]string{clusternet.Attribute: "true"}
+		c.Attributes = attributes()
 	}
 	if err := emit(c); err != nil {
 		return err
