@@ -137,7 +137,7 @@ func (b *balancer) use(s discovery.Service) {
 	for _, e := range s.Endpoints {
 		if n := slices.IndexFunc(e.Ports, func(p job.BoundPort) bool { return b.port == "" || p.Name == b.port }); n >= 0 {
 			address := net.JoinHostPort(e.Address, strconv.Itoa(e.Ports[n].Number))
-			targets, places[address] = append(targets, address), place{e.Instance, e.Ports[n].Name}
+			targets, places[address] = append(targets, address), place{e.Instance, e.Ports[n].Name, e.Ports[n].Private}
 		}
 	}
 	b.detours.use(places)

@@ -40,7 +40,11 @@ type detours struct {
 	byAddress map[string]*detour
 }
 
-type place struct{ instance, port string }
+type place struct {
+	instance, port string
+	// private is set if only the tunnel leads to the port. Outside the cluster, its address may be that of another machine.
+	private bool
+}
 
 type detour struct {
 	place
@@ -79,6 +83,9 @@ func (ds *detours) dial(ctx context.Context, network, address string) (net.Conn,
 	d := ds.byAddress[address]
 	lately := d != nil && time.Since(d.since) < detourTime
 	ds.mu.Unlock()
+	if d != nil && d.private {
+		return d.dial(ctx, ds.tunnel)
+	}
 	if lately {
 		if conn, err := d.dial(ctx, ds.tunnel); err == nil {
 			return conn, nil

@@ -68,23 +68,45 @@ func (s *service) alias(names ...string) {
 }
 
 func (s *service) ports() {
-	for _, p := range take(&s.config.Ports) {
+	ports := take(&s.config.Ports)
+	for _, p := range ports {
 		k := s.key("ports", strconv.Itoa(int(p.Target)))
 		address, _ := netip.ParseAddr(strings.Trim(p.HostIP, "[]"))
 		if address.IsLoopback() {
 			s.warn(k, "port %d isn't published, because other teams' tasks could reach it at the agent's %s; %s", p.Target, p.HostIP, s.wayIn(p))
 			continue
 		}
-		if address.IsUnspecified() {
-			p.HostIP = ""
+		if address.Is6() && !address.IsUnspecified() {
+			s.warn(k, "port %d isn't published at %s, because agents forward only IPv4; %s", p.Target, p.HostIP, s.wayIn(p))
+			continue
 		}
+		p.HostIP = hostIPs(ports, p)
 		s.publish(&p, k)
 		p.Mode = "" // don't warn about the mode: a port is always published on the instance's agent
 		s.warnOfLeftovers(k, p)
 	}
 }
 
-// wayIn returns advice on how to reach a port that the Compose file publishes only on a loopback address.
+// hostIPs returns the addresses of all entries that differ from p in nothing else, for job.Port.HostIP. It returns "" for all addresses.
+func hostIPs(all []types.ServicePortConfig, p types.ServicePortConfig) string {
+	var addresses []string
+	for _, other := range all {
+		if other.Target != p.Target || other.Published != p.Published || !strings.EqualFold(other.Protocol, p.Protocol) {
+			continue
+		}
+		switch address, _ := netip.ParseAddr(strings.Trim(other.HostIP, "[]")); {
+		case address.IsLoopback(), address.Is6() && !address.IsUnspecified():
+		case other.HostIP == "", address.IsUnspecified():
+			return ""
+		default:
+			addresses = append(addresses, other.HostIP)
+		}
+	}
+	slices.Sort(addresses)
+	return strings.Join(slices.Compact(addresses), ",")
+}
+
+// wayIn returns advice on how to reach a port that the Compose file publishes only on a loopback or IPv6 address.
 func (s *service) wayIn(p types.ServicePortConfig) string {
 	if protocol := strings.ToLower(p.Protocol); protocol != "" && protocol != "tcp" {
 		return "other services still reach it. To publish it on the agent's addresses, remove " + p.HostIP
@@ -105,13 +127,16 @@ func (s *service) publish(p *types.ServicePortConfig, k key) {
 		return
 	}
 	s.task.NoPortCheck = true // Compose files often publish ports that are rarely open, such as a debugger's
-	port := job.Port{Name: label(take(&p.Name)), Prefer: int(published), Listen: int(take(&p.Target))}
+	port := job.Port{Name: label(take(&p.Name)), Prefer: int(published), Listen: int(take(&p.Target)), HostIP: take(&p.HostIP)}
 	port.Keep = published != 0 && !isRange
 	if protocol == "udp" {
 		port.Protocol = protocol
 	}
 	for n, other := range s.task.Ports {
 		if other.Prefer == port.Prefer && other.Listen == port.Listen {
+			if other.HostIP != port.HostIP {
+				s.refuse(k, "port %d is published at different addresses; give its entries the same ones", port.Listen)
+			}
 			if other.Protocol != port.Protocol {
 				s.task.Ports[n].Protocol = "tcp,udp"
 			}

@@ -3,6 +3,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -166,10 +167,13 @@ func endpointsOf(j *job.Job, instances []*job.Instance, view View) []Endpoint {
 	}
 	all := make([]Endpoint, len(instances))
 	for n, i := range instances {
-		all[n] = Endpoint{Instance: i.ID, Version: i.Version, Address: i.Address, Ports: i.Ports}
+		all[n] = Endpoint{Instance: i.ID, Version: i.Version, Address: i.Address, Ports: i.PublishedPorts()}
+		if len(all[n].Ports) > 0 {
+			all[n].Address = cmp.Or(all[n].Ports[0].HostIP, i.Address)
+		}
 		// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
 		t := tasks[i.Revision]
-		if t != nil && len(t.Networks) > 0 && isAddress(i.IP) && (len(i.Ports) == 0 || view == Inside && t.OnCluster()) {
+		if t != nil && len(t.Networks) > 0 && isAddress(i.IP) && (len(all[n].Ports) == 0 || view == Inside && t.OnCluster()) {
 			all[n] = containerOf(t, i)
 		}
 	}

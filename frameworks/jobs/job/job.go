@@ -299,23 +299,6 @@ type Instance struct {
 // Serving reports whether the instance should get requests.
 func (i *Instance) Serving() bool { return i.Phase == Running && i.Unmet == 0 && !i.Standby }
 
-// PortNumbers returns the ports that the instance takes from its agent. Two of its Ports can have the same number, one for each protocol.
-func (i *Instance) PortNumbers() []int {
-	numbers := make([]int, len(i.Ports))
-	for n, p := range i.Ports {
-		numbers[n] = p.Number
-	}
-	slices.Sort(numbers)
-	return slices.Compact(numbers)
-}
-
-// BoundPort is a port on an instance's agent.
-type BoundPort struct {
-	Name     string `json:"name"`
-	Number   int    `json:"number"`
-	Protocol string `json:"protocol"`
-}
-
 // Condition is a set of conditions for getting requests.
 type Condition uint16
 

@@ -27,13 +27,15 @@ type Site struct {
 func (t *Task) OnCluster() bool { return t.ClusterNetwork || t.needsCluster() }
 
 // needsCluster reports whether the task has a setting that works only on Mezzo's "cluster" network.
-func (t *Task) needsCluster() bool { return len(t.Routed)+len(t.Expose) > 0 || t.FrontDoor != nil }
+func (t *Task) needsCluster() bool {
+	return len(t.Routed)+len(t.Expose) > 0 || t.FrontDoor != nil || t.hasHostIPs()
+}
 
 // InnerPorts returns an instance's ports with the numbers that they have inside its container.
 func (t *Task) InnerPorts(i *Instance) []BoundPort {
 	ports := slices.Clone(i.Ports)
 	for n := range min(len(ports), len(t.Ports)) {
-		ports[n].Number = cmp.Or(t.Ports[n].To, ports[n].Number)
+		ports[n].Number, ports[n].HostIP = cmp.Or(t.Ports[n].To, ports[n].Number), ""
 	}
 	return ports
 }
@@ -110,7 +112,7 @@ func (s *Spec) chooseInnerPorts() error {
 		case port.To != 0:
 			return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, toNeedsNetworks)
 		default:
-			port.Listen = 0
+			port.Listen, port.Private = 0, false
 		}
 	}
 	return nil

@@ -116,6 +116,8 @@ func (s *Spec) normalize(p *problems) {
 	s.checkDispatches(p)
 	s.normalizeRoutes(p)
 	s.normalizeFrontDoor(p)
+	s.defaultCheckedPort()
+	t.checkPublishing(p)
 	t.normalizeExposures(p)
 	t.normalize(p)
 	s.checkGPUs(p)
@@ -226,6 +228,7 @@ func (t *Task) normalizeChecks(p *problems) {
 		p.between("health.failures", h.Failures, 1, 1<<31-1)
 		p.require(i == 0 || !h.IsCommand(), "only the first health check can be a command")
 		p.require(i == 0 || h.IsCommand() || !h.OnlyOnAgent(), "only the first health check can have loopback, a number or ipv6")
+		p.require(i == 0 || h.OnlyOnAgent() || !t.IsPrivate(h.Port), "only the first health check can use a private port")
 		p.require(len(h.Statuses) == 0 && h.StartInterval == "", "only a ready check has statuses and start_interval")
 	}
 	p.require(t.Ready == nil || t.Watch == nil, "the task can have ready or watch, not both")
@@ -254,8 +257,12 @@ func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.require(c.Command == "" || len(c.Args) == 0, "a %s check can have command or args, not both", block)
 	p.require(!c.IsCommand() || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
 	p.require(!c.Loopback || !c.IsCommand() && !c.AtAddress, "a %s check with loopback can't have a command or at_address", block)
+	if number := portNumber(c.Port); number != 0 && c.Number == 0 && t.PortIndex(c.Port) < 0 {
+		c.Port, c.Number = "", int(number)
+	}
 	p.between(block+".number", c.Number, 0, 65535)
-	p.require(c.IsCommand() || c.Number != 0 || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
+	p.require(c.IsCommand() || c.Number != 0 || t.PortIndex(c.Port) >= 0,
+		"the %s check needs a block like: port %.40q {}, or the number of a port in the container, as in port = 8080", block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)
 	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }

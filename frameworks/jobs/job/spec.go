@@ -219,7 +219,7 @@ type Task struct {
 	// NetworkLabels are labels for the plugins of `networks`, by network, as in { overlay = { zone = "web" } }.
 	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty" hcl:"network_labels,optional"`
 
-	// Ports are the ports of the agent that each instance gets.
+	// Ports are the ports that each instance listens on. Unless a port is private, it's published on the instance's agent.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`
 	// Expose opens ports to other teams. It puts the task on the network "cluster".
 	Expose []Exposure `json:"expose,omitempty" hcl:"expose,block"`
@@ -265,25 +265,6 @@ type Task struct {
 	Watch *Check `json:"watch,omitempty"`
 	// KillTimeout is the time between the stop signal and SIGKILL.
 	KillTimeout Duration `json:"kill_timeout,omitempty" hcl:"kill_timeout,optional"`
-}
-
-// Port is a port of the agent that an instance gets.
-type Port struct {
-	Name string `json:"name" hcl:"name,label"`
-	// Static is a fixed number among the agent's `ports`. By default, any free one is used.
-	Static int `json:"static,omitempty" hcl:"static,optional"`
-	// Prefer is like `static`, but if the instance's agent doesn't offer this number, or it's in use there, any free one is used.
-	Prefer int `json:"prefer,omitempty" hcl:"prefer,optional"`
-	// Keep makes an instance wait for the number in `prefer` if any agent offers it, and return to the machine of the instance that it
-	// replaces. That one must stop first, so the job gets `max_surge = 0`.
-	Keep bool `json:"keep,omitempty" hcl:"keep,optional"`
-	// To is where a task with a network of its own listens. By default, it's the same number as on the agent.
-	To int `json:"to,omitempty" hcl:"to,optional"`
-	// Listen is like `to`, for a program that takes its port from $PORT or $PORT_NAME: those variables have this number, too. On the agent's
-	// network, it's ignored, so the same file works on every network.
-	Listen int `json:"listen,omitempty" hcl:"listen,optional"`
-	// Protocol is "tcp", "udp" or "tcp,udp".
-	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`
 }
 
 // Fetch is a file to download into the sandbox.
@@ -351,7 +332,8 @@ type Check struct {
 	Command string `json:"command,omitempty" hcl:"command,optional"`
 	// Args are a program and its arguments, instead of `command`, for an image without a shell.
 	Args []string `json:"args,omitempty" hcl:"args,optional"`
-	// Port is the name of one of the task's ports. By default, it's the first.
+	// Port is the name of one of the task's ports, or the number of a port in the task's container, which needs no `port` block. By
+	// default, it's the task's first port, or else that of the job's first route.
 	Port string `json:"port,omitempty" hcl:"port,optional"`
 	// Path is what to request with HTTP. Status 200 to 399 passes. Without a path, the check only connects.
 	Path string `json:"path,omitempty" hcl:"path,optional"`

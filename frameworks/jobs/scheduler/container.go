@@ -118,6 +118,9 @@ func (t task) networks() (all []*mesos.NetworkInfo) {
 	}
 	if len(all) > 0 {
 		for _, p := range t.discovery().GetPorts().GetPorts() {
+			if t.IsPrivate(p.GetName()) {
+				continue
+			}
 			all[0].PortMappings = append(all[0].PortMappings, &mesos.NetworkInfo_PortMapping{HostPort: p.Number, ContainerPort: t.inner(p.GetName()), Protocol: p.Protocol})
 		}
 	}

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -151,7 +152,8 @@ func (t *Team) unrouted() (ids []string) {
 	return ids
 }
 
-// doorLabels returns the labels for a task that has routes or is a front door. Such a task uses only the "cluster" network.
+// doorLabels returns the labels for a task that has routes or ports with addresses, or is a front door.
+// Such a task uses only the "cluster" network.
 func (t task) doorLabels() map[string]string {
 	labels := map[string]string{}
 	var ports []uint16
@@ -162,10 +164,24 @@ func (t task) doorLabels() map[string]string {
 		slices.Sort(ports)
 		labels[clusternet.RoutedLabel] = clusternet.FormatRouted(slices.Compact(ports))
 	}
+	if bindings := t.bindings(); len(bindings) > 0 {
+		labels[clusternet.BindLabel] = clusternet.FormatBindings(bindings)
+	}
 	if d := t.FrontDoor; d != nil {
 		labels[clusternet.FrontDoorLabel] = clusternet.FormatFrontDoor(doorForwards(d))
 	}
 	return labels
+}
+
+// bindings returns the addresses that the task's published ports are limited to.
+func (t task) bindings() (all []netip.AddrPort) {
+	for n, p := range t.Ports[:min(len(t.Ports), len(t.instance.Ports))] {
+		for _, text := range p.HostIPs() {
+			address, _ := netip.ParseAddr(text)                                                // Normalize has checked it
+			all = append(all, netip.AddrPortFrom(address, uint16(t.instance.Ports[n].Number))) //nolint:gosec // it's a port
+		}
+	}
+	return all
 }
 
 func doorForwards(d *job.FrontDoor) (all []clusternet.Forward) {

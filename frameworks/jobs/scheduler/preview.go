@@ -29,7 +29,9 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 		l.Version.Secrets[s.Name] = []byte("{}") // every secret needs a value, and an image pull secret must be JSON
 	}
 	for n, p := range task.Ports {
-		l.Instance.Ports = append(l.Instance.Ports, job.BoundPort{Name: p.Name, Number: cmp.Or(p.Static, firstPreviewPort+n), Protocol: p.Protocol})
+		bound := p.Bind()
+		bound.Number = cmp.Or(bound.Number, firstPreviewPort+n)
+		l.Instance.Ports = append(l.Instance.Ports, bound)
 	}
 	used := pick(t.ample(task), l, task.PersistentSize())
 	if len(task.Containers) == 0 {

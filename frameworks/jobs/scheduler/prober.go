@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -72,7 +70,7 @@ type probe struct {
 }
 
 func newProbe(t *job.Task, i *job.Instance, condition job.Condition, c job.Check) *probe {
-	met, address := i.Unmet&condition == 0, net.JoinHostPort(i.Address, strconv.Itoa(i.Ports[t.PortIndex(c.Port)].Number))
+	met, address := i.Unmet&condition == 0, i.AddressOf(i.Ports[t.PortIndex(c.Port)])
 	// Health is unmet until it has passed, and an instance is reachable until it has passed and then failed.
 	return &probe{Check: c, instance: i, condition: condition, address: address, met: met, passed: met != (condition == job.Reachable)}
 }
@@ -126,7 +124,7 @@ func (p *prober) list(state *job.State) {
 			for n := 1; n < len(t.Health); n++ {
 				add(t, i, job.Healthy<<n, t.Health[n])
 			}
-			switch n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); {
+			switch n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" && !p.Private && p.HostIP == "" }); {
 			case i.Unmet&^job.Reachable != 0:
 			case n >= 0 && t.Ports[n].Name != job.GangPort && !t.NoPortCheck:
 				add(t, i, job.Reachable, job.Check{Port: t.Ports[n].Name, Timeout: reachTimeout})

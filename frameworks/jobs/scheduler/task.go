@@ -288,7 +288,7 @@ func (t task) target(c *job.Check) *uint32 {
 	return t.inner(c.Port)
 }
 
-// discovery describes the ports for tools that read the master's state.
+// discovery describes the ports for tools that read the master's state. A private port has its number in the container.
 func (t task) discovery() *mesos.DiscoveryInfo {
 	if len(t.Ports) == 0 {
 		return nil
@@ -296,7 +296,11 @@ func (t task) discovery() *mesos.DiscoveryInfo {
 	d := &mesos.DiscoveryInfo{Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: new(job.DNSName(t.instance.Job)), Ports: &mesos.Ports{}}
 	for _, p := range t.instance.Ports {
 		for protocol := range strings.SplitSeq(p.Protocol, ",") {
-			d.Ports.Ports = append(d.Ports.Ports, &mesos.Port{Number: new(uint32(p.Number)), Name: &p.Name, Protocol: &protocol})
+			port := &mesos.Port{Number: new(uint32(p.Number)), Name: &p.Name, Protocol: &protocol}
+			if p.Private {
+				port.Labels = labelsOf(map[string]string{"network-scope": "container"}) // as Marathon marks such ports
+			}
+			d.Ports.Ports = append(d.Ports.Ports, port)
 		}
 	}
 	return d

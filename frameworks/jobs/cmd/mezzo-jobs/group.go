@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"path"
@@ -121,8 +120,12 @@ func portsOf(s api.Status) string {
 	return strings.Join(ports, " ")
 }
 
+// addressOf returns where a port is published, or only the number of a private port.
 func addressOf(i *job.Instance, p job.BoundPort) string {
-	return net.JoinHostPort(i.Address, strconv.Itoa(p.Number))
+	if p.Private {
+		return strconv.Itoa(p.Number)
+	}
+	return i.AddressOf(p)
 }
 
 // restartGroup replaces the instances of a group's services. It skips stopped jobs, and batch jobs, which would redo their work.

@@ -36,7 +36,7 @@ func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 
 func printPortsOf(i *job.Instance, s *job.Spec) {
 	t := &s.Task
-	for _, bound := range i.Ports {
+	for _, bound := range i.PublishedPorts() {
 		switch n := t.PortIndex(bound.Name); {
 		case n >= 0 && s.Preview:
 			say("%s: port %s is at %s", i.Job, bound.Name, addressOf(i, bound))

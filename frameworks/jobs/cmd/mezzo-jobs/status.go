@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -112,8 +110,8 @@ func (a *app) printStatus(s api.Status) {
 	}
 	table("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE REPLACED MESSAGE", s.Instances, func(i *job.Instance) []any {
 		address := i.Host
-		if len(i.Ports) > 0 {
-			address = net.JoinHostPort(i.Address, strconv.Itoa(i.Ports[0].Number))
+		if ports := i.PublishedPorts(); len(ports) > 0 {
+			address = i.AddressOf(ports[0])
 		}
 		state := stateOf(i)
 		if i.Phase.Active() {

@@ -123,7 +123,7 @@ type Need struct {
 func NeedOf(t *job.Task) *Need {
 	n, static, ports := &Need{Ports: t.Ports}, map[int]bool{}, 0
 	for _, p := range t.Ports {
-		if p.Static == 0 || !static[p.Static] { // TCP and UDP can share a number
+		if !p.Private && (p.Static == 0 || !static[p.Static]) { // TCP and UDP can share a number
 			static[p.Static], ports = true, ports+1
 		}
 	}
@@ -196,7 +196,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	}
 	r.addCustom(n.custom, -1)
 	for _, p := range n.Ports {
-		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
+		ports = append(ports, p.Bind())
 		if p.Static != 0 {
 			r.Taken = append(r.Taken, p.Static)
 		}

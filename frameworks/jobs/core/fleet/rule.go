@@ -35,11 +35,29 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	if s.Task.OnCluster() {
 		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: clusternet.Attribute, Is: "true"}, broken: withoutNetwork})
 	}
+	rules = append(rules, fl.addressRules(s.Task.Ports)...)
 	if s.Task.GPUFraction > 0 {
 		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: gpupart.Attribute, Is: "true"}, broken: withoutParts})
 	}
 	return rules
 }
+
+// addressRules keeps a task on the agents that have the addresses of its ports. An older agent lists none, and would open a port at all.
+func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
+	seen := map[string]bool{}
+	for _, p := range ports {
+		for _, address := range p.HostIPs() {
+			if !seen[address] {
+				listed := job.Constraint{Attribute: clusternet.AddressesAttribute, Like: "(.*,)?" + regexp.QuoteMeta(address) + "(,.*)?"}
+				rules = append(rules, Rule{Constraint: listed, pattern: fl.patterns.get(listed), broken: fmt.Sprintf(withoutAddress, address)})
+			}
+			seen[address] = true
+		}
+	}
+	return rules
+}
+
+const withoutAddress = "without the address %s (an agent lists its addresses when it starts, from 0.4.0 on)"
 
 const withoutParts = "that can't share a GPU (it has no GPUs, has MIG devices, or runs an older release)"
 

@@ -75,5 +75,5 @@ func holderOf(q *Queue, e *cache.Entry, port placement.TakenPort) string {
 }
 
 func isBound(i *job.Instance, port placement.TakenPort) bool {
-	return i.Agent == port.Agent.ID && slices.ContainsFunc(i.Ports, func(p job.BoundPort) bool { return p.Number == port.Number })
+	return i.Agent == port.Agent.ID && slices.Contains(i.PortNumbers(), port.Number)
 }
