@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -22,6 +24,7 @@ const (
 	clusterNetwork = "cluster"
 	frontDoorLabel = "mezzo.front_door"
 	// A group is one principal's containers or front doors. Its name is one of these prefixes, followed by the principal.
+	// Containers with private networks form further groups, whose names start with their zone.
 	containersOf, frontDoorsOf = "/", "front_door/"
 	// The leader forgets an agent's group once mostMisses checks in a row have found no task of that group.
 	checkInterval, mostMisses = 10 * time.Second, 4
@@ -93,8 +96,8 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 		next.Misses[group] = 0
 		if principal, ok := strings.CutPrefix(group, containersOf); ok {
 			next.Containers = append(next.Containers, principal)
-		} else {
-			next.FrontDoors = append(next.FrontDoors, strings.TrimPrefix(group, frontDoorsOf))
+		} else if principal, ok := strings.CutPrefix(group, frontDoorsOf); ok {
+			next.FrontDoors = append(next.FrontDoors, principal)
 		}
 	}
 	data, _ := json.Marshal(next) // can't fail: only plain values
@@ -114,7 +117,8 @@ func groupsOnNetwork(s *master.State, only string) groupSets {
 	for f := range s.Frameworks() {
 		worthDecoding := func(agent string, encoded []byte) bool { // a cheap filter, so that most tasks needn't be decoded
 			return (only == "" || agent == only) && bytes.Contains(encoded, []byte(clusterNetwork)) &&
-				(!found[agent][containersOf+f.Principal] || bytes.Contains(encoded, []byte(frontDoorLabel)))
+				(!found[agent][containersOf+f.Principal] || bytes.Contains(encoded, []byte(frontDoorLabel)) ||
+					bytes.Contains(encoded, []byte(clusternet.PrivateLabel)))
 		}
 		for t := range s.Tasks(f.ID) {
 			if worthDecoding(t.Agent, t.Encoded) && t.Entitles(now) {
@@ -138,7 +142,8 @@ func (sets groupSets) add(agent, principal string, info *mesos.TaskInfo) {
 		if n.Name == clusterNetwork && strings.TrimSpace(n.Labels[frontDoorLabel]) != "" {
 			sets[agent][frontDoorsOf+principal] = true
 		} else if n.Name == clusterNetwork {
-			sets[agent][containersOf+principal] = true
+			private, _ := clusternet.ParsePrivate(n.Labels[clusternet.PrivateLabel]) // the agent refuses a task with a wrong label
+			sets[agent][url.PathEscape(private.Zone())+containersOf+principal] = true
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package clusternet
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
@@ -81,6 +83,17 @@ func (p Private) String() string {
 		value += sealedSuffix
 	}
 	return value
+}
+
+// Zone is like String, but has a short hash for each name. Containers of a team that have the same zone reach the same containers.
+// Zones are part of the leases, which every agent stores.
+func (p Private) Zone() string {
+	hashed := Private{Sealed: p.Sealed}
+	for _, n := range p.Networks {
+		sum := sha256.Sum256([]byte(n.Name))
+		hashed.Networks = append(hashed.Networks, PrivateNetwork{Name: hex.EncodeToString(sum[:6]), Internal: n.Internal})
+	}
+	return hashed.String()
 }
 
 // AddTo adds the private networks, if any, to a task's network labels. It extends RoutedLabel, so set that label first.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"net/url"
 	"reflect"
 	"strings"
 	"testing"
@@ -335,5 +336,66 @@ func TestBlocksFollowTheTasks(t *testing.T) {
 		m.expect("a")
 		vouch(`{"containers":["billing"],"misses":{"/billing":0}}`)
 		m.expect("a", both[1])
+	})
+}
+
+func preview(principal string, n int) lease.Group {
+	private := clusternet.Private{Networks: []clusternet.PrivateNetwork{{Name: fmt.Sprint("pr-", n), Internal: true}}, Sealed: true}
+	return lease.GroupOf(principal, clusternet.Labels{Private: private})
+}
+
+// launch asks for a block for each group, and records that they all have the given number of misses on the agent "a".
+func (m *masters) launch(misses int, groups ...lease.Group) lease.Lease {
+	r, launched := request(1), lease.Launched{Containers: []string{"shop"}, Misses: map[string]int{}}
+	for _, g := range groups {
+		r.Wants = append(r.Wants, want(g, 1))
+		launched.Misses[url.PathEscape(g.Zone)+"/"+g.Principal] = misses
+	}
+	m.put("a", r)
+	data, _ := json.Marshal(launched)
+	m.Put(key(lease.LaunchedName("a")), data)
+	m.settle()
+	return m.lease("a")
+}
+
+func TestZonesGiveTheirBlocksBack(t *testing.T) {
+	withMasters(t, config("10.64.0.0/24"), func(t *testing.T, m *masters) {
+		if l := m.ask("a", request(1, want(preview("shop", 0), 1))); len(l.Blocks) > 0 || len(l.Unproven) != 1 {
+			t.Errorf("a task of the team has proved one of its zones: %+v", l)
+		}
+		for n := range 50 {
+			g := preview("shop", n)
+			if l := m.launch(0, g); len(l.Blocks) != 1 || l.Blocks[0].Group != g || len(l.Withdrawn) > 0 {
+				t.Fatalf("preview %d: got %+v, want only its block", n, l)
+			}
+			if l := m.launch(2, g); len(l.Blocks) != 1 || !reflect.DeepEqual(l.Closing, []lease.Group{g}) {
+				t.Fatalf("preview %d: got %+v, want its block to be closing", n, l)
+			}
+		}
+	})
+}
+
+func TestZonesOfOneTeamLeaveBlocksToOthers(t *testing.T) {
+	withMasters(t, config("10.64.0.0/16"), func(t *testing.T, m *masters) {
+		var groups []lease.Group
+		for n := range 7 {
+			groups = append(groups, preview("shop", n))
+		}
+		l := m.launch(0, append(groups, preview("billing", 0), preview("billing", 1), preview("billing", 2), shop)...)
+		if want := []lease.Group{preview("shop", 6), preview("billing", 2)}; !reflect.DeepEqual(l.Refused, want) || len(l.Blocks) != 9 {
+			t.Errorf("got %+v, want only %v to be refused", l, want)
+		}
+	})
+}
+
+func TestZoneMustMatchItsKind(t *testing.T) {
+	withMasters(t, config("10.64.0.0/16"), func(t *testing.T, m *masters) {
+		for _, kind := range []lease.Kind{"", lease.FrontDoor} {
+			g := preview("shop", 1)
+			g.Kind = kind
+			if l := m.launch(0, g); len(l.Blocks) > 0 || !strings.Contains(l.Refusal, "invalid") {
+				t.Errorf("kind %q: got %+v", kind, l)
+			}
+		}
 	})
 }

@@ -176,13 +176,16 @@ func (r *round) answer(e entry) {
 }
 
 // followTasks withdraws the blocks of groups that have no more tasks on the agent, and restores them when a group has a task again.
+// It frees the blocks of a zone instead, because zones come and go with projects and previews.
 func followTasks(l *lease.Lease, launched lease.Launched) {
 	all, inUse := slices.Concat(l.Blocks, l.Withdrawn), len(l.Blocks)
 	l.Blocks, l.Closing, l.Withdrawn = nil, nil, nil
 	for i, b := range all {
 		standing, known := launched.StandingOf(b.Group)
 		if standing == lease.Withdrawn && (known || i >= inUse) {
-			l.Withdrawn = append(l.Withdrawn, b)
+			if b.Zone == "" {
+				l.Withdrawn = append(l.Withdrawn, b)
+			}
 			continue
 		}
 		l.Blocks = append(l.Blocks, b)
@@ -202,8 +205,8 @@ func (r *round) launched(agentID string) (l lease.Launched) {
 // grant adds address blocks to a lease until w.Group has at least w.Addresses addresses. If it can't, it records the reason in the lease.
 func (r *round) grant(l *lease.Lease, w lease.Want) {
 	for _, has := l.BlocksOf(w.Group); has < w.Addresses; {
-		if len(l.Blocks)+len(l.Withdrawn) >= r.settings.maxBlocks {
-			l.Refusal = fmt.Sprintf("the agent has its limit of %d blocks of addresses: raise max_blocks_per_agent in the masters' plugin", r.settings.maxBlocks)
+		if limit := r.reachedLimit(l, w.Group); limit != "" {
+			l.Refusal = "the agent has its limit of " + limit + ": raise max_blocks_per_agent in the masters' plugin"
 			l.Refused = append(l.Refused, w.Group)
 			return
 		}
@@ -217,6 +220,32 @@ func (r *round) grant(l *lease.Lease, w lease.Want) {
 		l.Blocks = append(l.Blocks, lease.Block{Group: w.Group, Prefix: block})
 		has += lease.Size(block)
 	}
+}
+
+// reachedLimit describes the limit that keeps a group from getting another block, or returns "". A team can make up any number
+// of zones. So their blocks count separately from the others, and one principal must leave a quarter of them to other principals.
+func (r *round) reachedLimit(l *lease.Lease, g lease.Group) string {
+	var ordinary, private, own int
+	for _, b := range slices.Concat(l.Blocks, l.Withdrawn) {
+		if b.Zone == "" {
+			ordinary++
+			continue
+		}
+		private++
+		if b.Principal == g.Principal {
+			own++
+		}
+	}
+	most := r.settings.maxBlocks
+	switch share := most - most/4; {
+	case g.Zone == "" && ordinary >= most:
+		return fmt.Sprintf("%d blocks of addresses", most)
+	case g.Zone != "" && private >= most:
+		return fmt.Sprintf("%d blocks of addresses for private networks", most)
+	case g.Zone != "" && own >= share:
+		return fmt.Sprintf("%d blocks of addresses for the private networks of one team", share)
+	}
+	return ""
 }
 
 func (r *round) get(name string) document.Document {

@@ -1,6 +1,9 @@
 package lease
 
-import "slices"
+import (
+	"net/url"
+	"slices"
+)
 
 // LaunchedName returns the name of the document that holds an agent's [Launched] value.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
@@ -12,6 +15,7 @@ type Launched struct {
 	FrontDoors []string `json:"front_doors"`
 	// Misses maps KIND/PRINCIPAL to the number of checks in a row that found no task of that group. After a few misses, the
 	// leader drops the group. Misses is nil if an older master wrote the document, because older masters make no such checks.
+	// A group with a zone is listed only here, as ZONE/PRINCIPAL, with the zone escaped by url.PathEscape.
 	Misses map[string]int `json:"misses"`
 }
 
@@ -33,7 +37,7 @@ const closingMisses = 2
 
 // StandingOf returns the state of a group's blocks. It returns false if the state is unknown, because an older master wrote the document.
 func (l Launched) StandingOf(g Group) (Standing, bool) {
-	switch misses, known := l.Misses[string(g.Kind)+"/"+g.Principal]; {
+	switch misses, known := l.Misses[g.name()]; {
 	case l.Has(g), known && misses < closingMisses:
 		return Open, true
 	case known:
@@ -45,8 +49,20 @@ func (l Launched) StandingOf(g Group) (Standing, bool) {
 
 // Has reports whether the agent has a task of a group.
 func (l Launched) Has(g Group) bool {
+	if g.Zone != "" {
+		misses, known := l.Misses[g.name()]
+		return known && misses == 0
+	}
 	if g.Kind == FrontDoor {
 		return slices.Contains(l.FrontDoors, g.Principal)
 	}
 	return slices.Contains(l.Containers, g.Principal)
+}
+
+// name returns the group's key in Launched.Misses.
+func (g Group) name() string {
+	if g.Zone != "" {
+		return url.PathEscape(g.Zone) + "/" + g.Principal
+	}
+	return string(g.Kind) + "/" + g.Principal
 }

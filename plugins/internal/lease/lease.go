@@ -1,7 +1,7 @@
 // Package lease defines the shared documents of the cluster network. Each agent says in its Request what it needs, and
 // the plugin of the leading master answers with a Lease. Agents trust only leases, because no agent can write a lease.
 //
-// It imports only the SDK.
+// It imports only the SDK and clusternet.
 package lease
 
 import (
@@ -30,15 +30,23 @@ type Group struct {
 	Principal string `json:"principal,omitempty"`
 	// Kind is empty for ordinary containers.
 	Kind Kind `json:"kind,omitempty"`
+	// Zone is empty for containers without private networks. See clusternet.Private.Zone.
+	Zone string `json:"zone,omitempty"`
 }
 
 // Kind determines what else a group's containers can reach, besides each other.
 type Kind string
 
-// FrontDoor containers can reach the routed ports of all other containers.
-const FrontDoor Kind = "front_door"
+const (
+	// FrontDoor containers can reach the routed ports of all other containers.
+	FrontDoor Kind = "front_door"
+	// Confined is the kind of the zones that must not reach their team's ordinary containers. It's for agents that don't know
+	// zones. They take a zone of no kind for a part of the team, and a zone of this kind for a stranger, and both are right.
+	Confined Kind = "confined"
+)
 
 // Block is a part of the network's address range. It belongs to one group on one agent, until the agent leaves or is marked gone.
+// A zone's block is also freed when the zone has no more tasks there.
 type Block struct {
 	Group
 

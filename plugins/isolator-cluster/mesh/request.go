@@ -101,7 +101,8 @@ func unanswered(v lease.View, g lease.Group) error {
 func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, has := m.view.Own.BlocksOf(g); has >= addresses || m.obstacle != nil {
+	mayBeFreed := g.Zone != "" && slices.Contains(m.view.Own.Closing, g)
+	if _, has := m.view.Own.BlocksOf(g); has >= addresses && !mayBeFreed || m.obstacle != nil {
 		return func() {}
 	}
 	w := m.wants[g]
@@ -186,15 +187,15 @@ func (m *Mesh) encodeRequest() []byte {
 		r.Wants = append(r.Wants, lease.Want{Group: g, Addresses: w.addresses})
 	}
 	slices.SortFunc(r.Wants, func(a, b lease.Want) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Zone, b.Zone))
 	})
 	data, _ := json.Marshal(r) // marshaling plain values can't fail
 	if len(data) > maxRequest {
-		// The request is too large because many teams are starting at once. Drop the wants that are already met, and
-		// leave any that still don't fit for a later request.
+		// The request is too large because many teams are starting at once. Drop the wants that are already met or
+		// that no launch waits for, and leave any that still don't fit for a later request.
 		r.Wants = slices.DeleteFunc(r.Wants, func(w lease.Want) bool {
 			_, has := m.leases[m.agentID].BlocksOf(w.Group)
-			return has >= w.Addresses
+			return has >= w.Addresses || m.wants[w.Group].waiting == 0
 		})
 		for data, _ = json.Marshal(r); len(data) > maxRequest && len(r.Wants) > 0; data, _ = json.Marshal(r) {
 			r.Wants = r.Wants[:len(r.Wants)/2]
