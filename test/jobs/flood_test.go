@@ -19,15 +19,32 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
+
+// answerWithoutPolicies answers a question as a master without an authorizer does.
+func answerWithoutPolicies(w http.ResponseWriter, r *http.Request) {
+	var q remoteauth.EncodedQuestion
+	if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	decisions := slices.Repeat([]remoteauth.Decision{{Allowed: true}}, max(len(q.Objects), len(q.Tasks)))
+	_ = json.NewEncoder(w).Encode(remoteauth.Answer{Decisions: decisions, Filter: new(authorizer.Always()), CacheSeconds: 1})
+}
 
 // withInstances starts a scheduler, and gives its first team one job per element of counts. Each element is that job's
 // number of running instances. The fake master admits everybody and never answers a subscription, so the instances keep
 // their state even though there are no agents.
 func withInstances(t *testing.T, counts ...int) victim {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/authorize" || r.URL.Path == "/" {
+		if r.URL.Path == remoteauth.AuthorizePath {
+			answerWithoutPolicies(w, r)
+			return
+		}
+		if r.URL.Path == "/" {
 			http.NotFound(w, r)
 			return
 		}

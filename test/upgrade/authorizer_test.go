@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
-	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
@@ -28,18 +26,14 @@ func TestReleasedAuthorizer(t *testing.T) {
 	if fromOldest() {
 		t.Skip("its policies don't have input.access")
 	}
-	operator, web, carol := cluster.Login{Principal: "operator", Secret: "1"}, cluster.Login{Principal: "web", Secret: "2"}, cluster.Login{Principal: "carol", Secret: "3"}
-	logins := cluster.Write(t, t.TempDir(), "credentials.json",
-		`{"credentials": [{"principal": "operator", "secret": "1"}, {"principal": "web", "secret": "2"}, {"principal": "carol", "secret": "3"}]}`)
+	operator := cluster.Login{Principal: "operator", Secret: "1"}
+	logins := cluster.Write(t, t.TempDir(), "credentials.json", `{"credentials": [{"principal": "operator", "secret": "1"}]}`)
 	c := cluster.New(t, cluster.Site{
 		Operator: operator, Plugins: withReleasedAuthorizer(t), AgentAuthorizer: true,
 		Master: fmt.Sprintf("authentication \"basic\" {\n credentials_file = %q\n }", logins),
 	})
 	cluster.Write(t, c.Site.Policies, "site.rego", rulesOfASite)
 	c.Start()
-	if *releaseCommit == "32c06437" {
-		checkWithoutJobActions(t, c, operator, web, carol)
-	}
 
 	f := cluster.Subscribe(t, c, func(f *cluster.Framework) { f.Login, f.Info.Principal = operator, &operator.Principal })
 	f.Run(cluster.Shell("labeled", "sleep 1000", func(task *mesos.TaskInfo) {
@@ -47,33 +41,6 @@ func TestReleasedAuthorizer(t *testing.T) {
 			{Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: new("tier"), Value: new("gold")}}}},
 		}}
 	}))
-}
-
-// checkWithoutJobActions checks how requests about jobs are decided with the 0.1.0 authorizer, which predates the job actions.
-func checkWithoutJobActions(t *testing.T, c *cluster.Cluster, operator, web, carol cluster.Login) {
-	says(t, c.Mezzo("status"), "the policies don't govern jobs", "upgrade the authorizer")
-
-	job := map[string]any{"team": "web", "name": "shop", "membership": "member"}
-	for _, q := range []struct {
-		who    cluster.Login
-		action authorizer.Action
-		denied string
-	}{
-		{carol, authorizer.RunJob, "read-only; ask for more"},
-		{carol, authorizer.ViewJob, ""},
-		{web, authorizer.RunJob, ""},
-		{web, authorizer.ViewSecret, ""},
-		{operator, authorizer.StopJob, ""},
-		{operator, authorizer.IssueIdentity, "the authorizer doesn't know identities; upgrade it"},
-	} {
-		got := c.Authorize(q.who, remoteauth.Question{Action: q.action, Objects: []map[string]any{job}})
-		if want := (remoteauth.Decision{Allowed: q.denied == "", Reason: q.denied}); got.GovernsJobs || got.Revision == "" || got.Decisions[0] != want {
-			t.Errorf("%s by %s: got %+v, want %+v", q.action, q.who.Principal, got, want)
-		}
-		if f := c.Authorize(q.who, remoteauth.Question{Action: q.action}).Filter; f == nil || f.Eval(authorizer.FieldsOf(job)) != (q.denied == "") {
-			t.Errorf("%s by %s: the filter is %+v", q.action, q.who.Principal, f)
-		}
-	}
 }
 
 // withReleasedAuthorizer returns a folder with the earlier release's authorizer-opa and the current builds of the other plugins.

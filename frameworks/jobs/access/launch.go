@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -18,9 +17,7 @@ func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) er
 	for _, s := range runs {
 		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion always sets a *jobObject
 		reasons, err := t.foreseeLaunch(ctx, v)
-		if errors.Is(err, remoteauth.ErrNotSupported) {
-			return nil
-		} else if err != nil { // don't wrap err, or the caller would get a 401 or similar status that is about the team's credentials
+		if err != nil { // don't wrap err, or the caller would get a 401 or similar status that is about the team's credentials
 			return fmt.Errorf("%w: ask the policies about the tasks of job %s: %s", job.ErrUnavailable, s.job, err.Error())
 		}
 		for _, reason := range reasons {

@@ -147,9 +147,6 @@ func (p *Policies) askMaster(ctx context.Context, c Caller, q remoteauth.Questio
 		authorize = c.via
 	}
 	answer, err := authorize(ctx, c.Credentials, q)
-	if errors.Is(err, remoteauth.ErrNotSupported) {
-		answer, err = noRules(q), nil
-	}
 	if err == nil {
 		p.absent.Store(!hasPolicies(answer))
 		p.answered.Add(1)

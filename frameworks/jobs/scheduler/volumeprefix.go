@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -96,9 +95,9 @@ func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix strin
 	}
 	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
 	answer, err := master.Authorize(ctx, "", question)
-	if err != nil && !errors.Is(err, remoteauth.ErrNotSupported) { // don't wrap err: a 401 would seem to be about the caller's login
+	if err != nil { // don't wrap err: a 401 would seem to be about the caller's login
 		return "", false, fmt.Errorf("%w: ask the policies for the prefix of the team's volumes: %s", job.ErrUnavailable, err.Error())
 	}
 	first := slices.IndexFunc(answer.Decisions, func(d remoteauth.Decision) bool { return d.Allowed })
-	return candidates[max(first, 0)], first >= 0 || len(answer.Decisions) == 0, nil
+	return candidates[max(first, 0)], first >= 0, nil
 }

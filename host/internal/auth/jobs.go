@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -51,14 +50,12 @@ func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Act
 }
 
 func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
-	switch old := at.Jobs == authorizer.JobsUnknown && action != authorizer.IssueIdentity; {
+	switch {
 	case !c.Enabled():
 		return uniform(Verdict{}, authorizer.Decision{Allowed: true}, len(objects)), nil
-	case old && (c.IsOPA == nil || !c.IsOPA()): // allow: without OPA, a real denial looks the same as a missing allow rule
+	case at.Jobs == authorizer.JobsUnknown && action != authorizer.IssueIdentity:
+		// This authorizer has no rule against the action. That grants nothing: Ruling.Jobs makes the scheduler decide by membership.
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
-	case old:
-		reason, v, err := c.ban(ctx, who, action.Access(""))
-		return uniform(v, authorizer.Decision{Allowed: reason == "", Reason: reason}, len(objects)), err
 	}
 	r, err := c.ruleDirectly(ctx, who, action, objects)
 	if at.Jobs == authorizer.JobsUnknown && sdk.CodeOf(err) == sdk.InvalidArgument {
@@ -89,29 +86,4 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 		return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.True}}
 	}
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
-}
-
-// ban returns the reason why a principal is banned from all reads or all changes, or "" if there's no ban. authorizer-opa
-// 0.1.0 rejects actions that it doesn't know, so as a workaround, ban asks about two unrelated actions that 0.1.0 does
-// know. If both are denied for the same reason, that reason must be about the principal rather than the action.
-func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
-	const noAllowRule, separator = "no rule in package ", "; "
-	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask
-	if access == authorizer.Read {
-		onCluster, onTask = authorizer.ViewFlags, authorizer.ViewTask
-	}
-	first, err := c.Decide(ctx, who, onCluster, Described(authorizer.ClusterKind, nil))
-	if denied, why := first.Denied(); err != nil || denied < 0 || strings.HasPrefix(why, noAllowRule) {
-		return "", first, err
-	}
-	own := map[string]any{"user": "nobody", "framework": map[string]any{"principal": who.Name}}
-	second, err := c.Decide(ctx, who, onTask, Described(authorizer.TaskKind, own))
-	if denied, _ := second.Denied(); err != nil || denied < 0 {
-		return "", second, err
-	}
-	// A reason may quote the action, so replace the actions' names before comparing the reasons.
-	others := strings.Split(strings.ReplaceAll(second.Decisions[0].Reason, string(onTask), "this"), separator)
-	reasons := strings.Split(strings.ReplaceAll(first.Decisions[0].Reason, string(onCluster), "this"), separator)
-	both := slices.DeleteFunc(reasons, func(r string) bool { return !slices.Contains(others, r) })
-	return strings.Join(both, separator), first, nil
 }

@@ -28,9 +28,6 @@ const (
 	authorizeTime = 8 * time.Second
 )
 
-// ErrNotSupported means that the master runs 0.1.0, which has no AuthorizePath.
-var ErrNotSupported = errors.New("the master is too old to decide about jobs")
-
 // Question asks whether the caller may perform an action. If Objects and Tasks are both empty, it asks for Answer.Filter instead.
 type Question struct {
 	Action authorizer.Action
@@ -104,7 +101,7 @@ type Decision struct {
 }
 
 // Authorize asks the master what the policies allow for the given Authorization header. It caches nothing. If the master refuses the
-// request, the error has the master's HTTP status. It can also return ErrNotSupported, or an error that wraps Config.Unavailable.
+// request, the error has the master's HTTP status. If no master decides, it wraps Config.Unavailable.
 func (c *Checker) Authorize(ctx context.Context, credentials string, q Question) (Answer, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
@@ -127,22 +124,10 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 	return answer, nil
 }
 
-// askLeader sends a request to a master, and returns the leader's answer. A follower that runs 0.1.0 answers an
-// unknown path with 404 instead of redirecting. So after a follower's 404, askLeader asks the leader directly.
+// askLeader sends a request to the leading master, and returns its answer.
 func (c *Checker) askLeader(ctx context.Context, credentials string, request leader.Request) ([]byte, error) {
 	response, err := c.sendAs(ctx, credentials, request)
 	if err != nil {
-		return nil, err
-	}
-	body, err := leader.Read(response)
-	if !leader.IsStatus(err, http.StatusNotFound) {
-		return body, err
-	}
-	master, unknown := c.LeadingMaster(ctx)
-	if unknown != nil || master.Host == response.Request.URL.Host {
-		return nil, err
-	}
-	if response, err = c.Masters.Send(ctx, master, request); err != nil { // sendAs already put the credentials in request.Header
 		return nil, err
 	}
 	return leader.Read(response)
@@ -153,8 +138,8 @@ func (c *Checker) undecided(err error) error {
 	switch {
 	case !errors.As(err, &refusal) || refusal.Status >= http.StatusInternalServerError || refusal.Status == http.StatusFailedDependency:
 		return fmt.Errorf("%w: no master can ask the policies: %w", c.Unavailable, err)
-	case refusal.Status == http.StatusNotFound:
-		return ErrNotSupported
+	case refusal.Status == http.StatusNotFound: // don't pass the status on: clients would conclude that their job doesn't exist
+		return fmt.Errorf("%w: the master, or a proxy in front of it, doesn't serve %s", c.Unavailable, AuthorizePath)
 	default:
 		return server.NewError(refusal.Status, refusal.Text)
 	}
