@@ -25,6 +25,8 @@ type Change struct {
 
 	// Unchanged names the jobs that the request resubmits without changes.
 	Unchanged []string
+	// note is added to the receipt's note.
+	note string
 }
 
 // commit is the only way to change a team's jobs. It authorizes and audits the steps of a request, and calls apply if
@@ -193,8 +195,10 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 		}
 		return t.team.SubmitNormalized(ctx, ch.Submission)
 	})
-	if err == nil && onImages != "" {
-		r.Note = strings.TrimPrefix(r.Note+"; "+onImages, "; ")
+	for _, note := range []string{onImages, ch.note} {
+		if err == nil && note != "" {
+			r.Note = strings.TrimPrefix(r.Note+"; "+note, "; ")
+		}
 	}
 	return t.censor(ctx, r), err
 }
@@ -211,7 +215,9 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 		return err
 	}
 	scheduler.PinImages(t.state(), ch.Jobs)
-	markPreviews(t, ch.Jobs)
+	if err := preparePreviews(ctx, t, ch); err != nil {
+		return err
+	}
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
 		return err
 	}

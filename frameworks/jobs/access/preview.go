@@ -53,6 +53,32 @@ func previewMakers(state *job.State) map[string]string {
 	return makers
 }
 
+// preparePreviews completes and checks what a change does to previews.
+func preparePreviews(ctx context.Context, t *Team, ch *Change) error {
+	markPreviews(t, ch.Jobs)
+	state := t.state()
+	inheritProjects(state, ch)
+	if err := checkPreviewSecrets(state, t.standing, ch.Jobs); err != nil {
+		return err
+	}
+	return addFreedSecrets(ctx, t, ch)
+}
+
+// inheritProjects sets Spec.PreviewOf in the copies that clients make of a preview's jobs, as for a restart or a one-off command.
+func inheritProjects(state *job.State, ch *Change) {
+	for n := range ch.Jobs {
+		s := &ch.Jobs[n]
+		if !s.Preview || s.PreviewOf != "" || !s.OneOff && ch.Expect[s.Name] == 0 {
+			continue
+		}
+		for _, j := range state.Jobs() {
+			if path.Dir(j.Name) == path.Dir(s.Name) {
+				s.PreviewOf = cmp.Or(s.PreviewOf, j.PreviewOf())
+			}
+		}
+	}
+}
+
 // markPreviews sets Spec.PreviewBy. A job that joins an existing preview is credited to the preview's creator, so that
 // the creator can still remove all of the preview's jobs.
 func markPreviews(t *Team, jobs []job.Spec) {

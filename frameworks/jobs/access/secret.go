@@ -14,7 +14,7 @@ var opFeed = operation{authorizer.RunJob, "restart", "SET_SECRET", "run every jo
 
 // markSetters sets ch.Setters for the secrets that the caller may change only as a deployer, if at all.
 func markSetters(ctx context.Context, t *Team, ch *Change) error {
-	if ch.Setters = nil; len(ch.Secrets) == 0 || len(t.standing.Deploys) == 0 || t.standing.IsMember() {
+	if ch.Setters = nil; len(ch.Secrets) == 0 || !t.standing.onlyDeploys() {
 		return nil
 	}
 	state, names := t.state(), slices.Sorted(maps.Keys(ch.Secrets))

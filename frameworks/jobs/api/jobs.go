@@ -52,6 +52,8 @@ type Status struct {
 	MainTask string `json:"main_task,omitempty"`
 	// Images has the digests of the current version's images, by name, and those of the latest run. Lists leave it out.
 	Images job.Digests `json:"images,omitempty"`
+	// ScheduleOff is set for a cron job in a preview, unless its schedule is on there.
+	ScheduleOff bool `json:"schedule_off,omitempty"`
 	// FrontDoor is set if the current version is a front door.
 	FrontDoor bool `json:"front_door,omitempty"`
 	// OldRoutes has the hosts whose front door lacks the latest routes, each with a number that grows when that door gets newer ones.
@@ -232,6 +234,7 @@ func missingImages(ctx context.Context, t *access.Team, s job.Submission) (map[s
 func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
 	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
+	s.ScheduleOff = v.Spec.ScheduleIsOff()
 	s.Versions, s.Waiting, s.Demand = nil, t.Waiting(j, s.Instances), demandOf(j)
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters

@@ -24,8 +24,12 @@ type Options struct {
 	Profiles []string
 	// Name is the project's name. By default, it's COMPOSE_PROJECT_NAME, the file's `name`, or the name of its folder.
 	Name string
-	// Preview makes the project a copy that shares no data, ports or hosts with its original.
+	// Preview makes the project a copy that shares no data, secrets, ports or hosts with its original.
 	Preview bool
+	// Original overrides Project.Original.
+	Original string
+	// StoredVolumes has the names of the volumes that the preview already has.
+	StoredVolumes []string
 	// EnvFiles are read instead of the project's .env.
 	EnvFiles []string
 	// Env has the variables for interpolation, as from os.Environ.
@@ -52,6 +56,8 @@ const (
 type Project struct {
 	// Name is the project's name, which is also the group of its jobs.
 	Name string
+	// Original is the project that a preview copies: the name that the project would have if the user hadn't given it another.
+	Original string
 	// Dir is the absolute path of the project's folder.
 	Dir string
 	// Jobs has one job per service, named NAME/SERVICE, in dependency order. The jobs are valid, but not normalized.

@@ -27,6 +27,8 @@ type model struct {
 	written types.Services
 	// ownName is the project's name without Options.Name.
 	ownName string
+	// nameInFiles is the project's name without Options.Name and COMPOSE_PROJECT_NAME.
+	nameInFiles string
 }
 
 // load uses compose-go to interpolate, merge and validate the files.
@@ -41,7 +43,8 @@ func load(ctx context.Context, options Options, r *report) (*model, error) {
 		profiles = strings.Fields(strings.ReplaceAll(details.Environment[consts.ComposeProfiles], ",", " "))
 	}
 	name := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
-	ownName := cmp.Or(details.Environment[consts.ComposeProjectName], r.writtenName(), filepath.Base(details.WorkingDir))
+	nameInFiles := loader.NormalizeProjectName(cmp.Or(r.writtenName(details), filepath.Base(details.WorkingDir)))
+	ownName := cmp.Or(loader.NormalizeProjectName(details.Environment[consts.ComposeProjectName]), nameInFiles)
 	named := func(o *loader.Options) {
 		o.Profiles = profiles
 		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), "default"), name != "")
@@ -56,21 +59,22 @@ func load(ctx context.Context, options Options, r *report) (*model, error) {
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	return &model{Project: resolved, written: written.Services, ownName: loader.NormalizeProjectName(ownName)}, nil
+	return &model{Project: resolved, written: written.Services, ownName: ownName, nameInFiles: nameInFiles}, nil
 }
 
-// writtenName returns the files' key `name`, or "" if they have none, or if it has a variable.
-func (all *sources) writtenName() string {
+// writtenName returns the files' key `name` with its variables filled in, or "" if they have none.
+func (all *sources) writtenName(details types.ConfigDetails) string {
 	var top struct{ Name string }
 	for _, s := range all.merged {
 		for _, document := range s.documents {
 			_ = document.Decode(&top) // compose-go reports invalid files
 		}
 	}
-	if strings.Contains(top.Name, "$") {
+	name, err := template.SubstituteWithOptions(top.Name, details.LookupEnv, template.WithoutLogging)
+	if err != nil { // compose-go reports that, too
 		return ""
 	}
-	return top.Name
+	return name
 }
 
 func configDetails(options Options, r *report) (details types.ConfigDetails, _ error) {

@@ -1,13 +1,81 @@
 package compose
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// previewDefinitions gives a preview its own volumes and secrets. Call it before the services are translated.
+// GroupName returns the group that has the jobs of a project.
+func GroupName(project string) string { return label(project) }
+
+// LongPreviewName returns the group of a preview whose name another project has taken. It begins with that name, so that
+// a deployer's patterns still match. It also fits into one label of a host name.
+func LongPreviewName(name, project string) string {
+	const stemSize = 56
+	long := name + "-" + project
+	if label(long) == long {
+		return long
+	}
+	return withHash(label(long[:min(len(long), stemSize)]), long)
+}
+
+// originalOf returns Project.Original. Without Options.Name, it's COMPOSE_PROJECT_NAME that names the copy.
+func originalOf(m *model, options Options) string {
+	name := m.ownName
+	if options.Name == "" {
+		name = m.nameInFiles
+	}
+	return cmp.Or(options.Original, label(name), "default")
+}
+
+// previewVolume returns the name of a preview's volume. Its hash includes the project, so that a preview never finds the data
+// that another project has left under the same name. A volume that 0.3.0 has created keeps its name.
+func (t *translator) previewVolume(stem, path string) string {
+	old := withHash(stem, path)
+	if slices.ContainsFunc(t.oldVolumes, func(stored string) bool { return strings.HasSuffix(stored, old) }) { // after the team's prefix
+		return old
+	}
+	return withHash(stem, t.result.Original+" "+path)
+}
+
+// previewNameOf returns the team's secret that the file names for previews, or "". It removes that setting from the model.
+func (t *translator) previewNameOf(secret string) string {
+	definition := t.model.Secrets[secret]
+	settings, found := definition.Extensions[extensionKey]
+	if !found {
+		return ""
+	}
+	delete(definition.Extensions, extensionKey)
+	keys, _ := settings.(map[string]any)
+	name, _ := keys["preview_name"].(string)
+	if name == "" || len(keys) > 1 || !bool(definition.External) {
+		t.refuse(key{"secrets", secret, extensionKey}, "%s is for external secrets, and has one key, as in {preview_name: %s%s}",
+			extensionKey, job.SharedWithPreviews, secret)
+	}
+	return name
+}
+
+// nameSecrets gives a preview its own secrets, except where the file names another. Call it before the services are translated.
+func (t *translator) nameSecrets() {
+	own := job.Spec{Name: t.result.Name + "/", Preview: true, PreviewOf: t.result.Original}
+	for name, s := range t.model.Secrets {
+		switch shared := t.previewNameOf(name); {
+		case !t.preview:
+		case !bool(s.External):
+			s.Name = t.model.Name + "_" + name
+		case own.OwnsSecret(shared):
+			t.refuse(key{"secrets", name}, "%s would be deleted with the preview %s; rename one of them", shared, t.result.Name)
+		default:
+			s.Name = cmp.Or(shared, job.PreviewSecret(t.result.Name, t.result.Original, name))
+		}
+		t.model.Secrets[name] = s
+	}
+}
+
+// previewDefinitions gives a preview its own volumes. Call it before the services are translated.
 func (t *translator) previewDefinitions() {
 	for name, v := range t.model.Volumes {
 		if bool(v.External) || v.Name != t.model.Name+"_"+name || v.Driver != "" && v.Driver != job.LocalDriver {
@@ -17,17 +85,14 @@ func (t *translator) previewDefinitions() {
 		v.Name, v.External, v.Driver, v.DriverOpts = t.volumeName(name), false, "", nil
 		t.model.Volumes[name] = v
 	}
-	for name, s := range t.model.Secrets {
-		if !s.External {
-			s.Name = t.model.Name + "_" + name
-			t.model.Secrets[name] = s
-		}
-	}
 }
 
 // makePreview keeps a preview job off the original project's ports, data, backups and hosts. Call it after the service is translated.
 func (s *service) makePreview() {
-	s.spec.Preview = true
+	s.spec.Preview, s.spec.PreviewOf = true, s.result.Original
+	if s.spec.ScheduleIsOff() {
+		s.inform(s.key(extensionKey, "cron"), "its schedule is off in a preview; run it with `mezzo job restart`, or set cron.in_previews")
+	}
 	for n := range s.task.Ports {
 		s.task.Ports[n].Prefer, s.task.Ports[n].Keep = 0, false
 	}

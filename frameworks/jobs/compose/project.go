@@ -14,6 +14,7 @@ type translator struct {
 	model       *model
 	fixedMemory bool
 	preview     bool
+	oldVolumes  []string
 	storage     map[Mount]Storage
 	result      *Project
 	services    map[string]*service
@@ -26,8 +27,9 @@ type translator struct {
 func newTranslator(m *model, options Options, r *report) *translator {
 	t := &translator{
 		report: r, model: m, fixedMemory: options.FixedMemory, preview: options.Preview, storage: options.Storage,
-		result:   &Project{Name: label(m.Name), Dir: m.WorkingDir},
-		services: map[string]*service{}, writers: map[string][]*service{}, used: map[string]bool{},
+		oldVolumes: options.StoredVolumes,
+		result:     &Project{Name: label(m.Name), Original: originalOf(m, options), Dir: m.WorkingDir},
+		services:   map[string]*service{}, writers: map[string][]*service{}, used: map[string]bool{},
 	}
 	for name, config := range m.Services {
 		s := &service{translator: t, name: take(&config.Name), config: config, spec: job.Spec{Name: t.result.Name + "/" + label(name)}}
@@ -51,6 +53,7 @@ func label(name string) string {
 
 func (t *translator) translate() *Project {
 	t.checkNames()
+	t.nameSecrets()
 	if t.preview {
 		t.previewDefinitions()
 	}

@@ -116,8 +116,16 @@ func (s *service) lendsVolumes() bool {
 
 // volumeName returns the volume name for a path. The hash keeps ./a/b, ./a-b and a volume named a-b from colliding.
 func (t *translator) volumeName(path string) string {
-	hash := sha256.Sum256([]byte(path))
-	return fmt.Sprintf("%s_%s-%x", t.model.Name, cmp.Or(label(path), "project"), hash[:3])
+	stem := t.model.Name + "_" + cmp.Or(label(path), "project")
+	if t.preview {
+		return t.previewVolume(stem, path)
+	}
+	return withHash(stem, path)
+}
+
+func withHash(stem, text string) string {
+	hash := sha256.Sum256([]byte(text))
+	return fmt.Sprintf("%s-%x", stem, hash[:3])
 }
 
 // volumesFrom copies another service's mounts. That service is a dependency, so it has already been translated.

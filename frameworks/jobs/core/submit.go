@@ -57,7 +57,7 @@ func (c *Core) apply(s job.Submission, versions []*job.Version) job.Receipt {
 	c.beginHandovers(covered, s.Force)
 	c.scale(s, r)
 	for _, name := range s.Stop {
-		c.stop(c.cache.Jobs[name], s.Purge && (s.Volumes || !guardsVolumes(c.cache.Jobs[name])), r.Deployment)
+		c.stop(c.cache.Jobs[name], s.Purge && (s.Volumes || !c.cache.Jobs[name].GuardsVolumes()), r.Deployment)
 		r.Versions[name] = c.cache.Jobs[name].Current().Number
 	}
 	if s.Purge {
@@ -96,15 +96,6 @@ func (c *Core) stop(e *cache.Entry, purge bool, deployment string) {
 	c.Rollouts.Begin(e, job.Deployment{ID: deployment}, job.Running)
 }
 
-// guardsVolumes reports whether purging a job needs Submission.Volumes. Only the job records that its volumes belong to a preview, and who
-// may delete them, so it stays for as long as they do.
-func guardsVolumes(e *cache.Entry) bool {
-	s := e.Spec()
-	return s.Preview && !s.OneOff && s.DispatchOf == "" && !e.Purge && slices.ContainsFunc(e.Versions, func(v *job.Version) bool {
-		return v.Spec.Task.HasVolume(func(v job.Volume) bool { return v.Local() && !v.Anonymous })
-	})
-}
-
 // purgeNote says what becomes of the volumes of some jobs, after a request to purge those jobs.
 func purgeNote(stored *cache.Cache, volumes *volume.Volumes, names []string) string {
 	var deleted, kept, notes []string
@@ -127,6 +118,9 @@ func purgeNote(stored *cache.Cache, volumes *volume.Volumes, names []string) str
 
 // prepare checks a submission, and returns the versions that it results in.
 func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
+	if err := checkPreviews(c.cache, s.Jobs); err != nil {
+		return nil, err
+	}
 	secrets, specs := job.Merge(c.cache.Secrets, s.Secrets), slices.Clone(s.Jobs)
 	for _, e := range c.cache.Find(func(e *cache.Entry) bool { return !e.Stopped && e.Spec().DispatchOf == "" && uses(e, s.Secrets) }) {
 		if !slices.Contains(s.Stop, e.Name) && !slices.ContainsFunc(s.Jobs, func(o job.Spec) bool { return o.Name == e.Name }) {

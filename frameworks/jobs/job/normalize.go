@@ -109,6 +109,7 @@ func (s *Spec) normalize(p *problems) {
 	}
 	s.normalizeBuilds(p)
 	s.checkAnonymous(p)
+	s.checkPreview(p)
 	s.checkDependencies(p)
 	s.normalizeAliases(p)
 	s.normalizeQueue(p)

@@ -69,6 +69,8 @@ type Spec struct {
 	// Preview makes the job part of a throwaway copy. A deployer who has made the copy may remove it, and `mezzo job stop --purge --volumes`
 	// deletes the local volumes that no other job has used. It can't change. See docs/compose.md#previews.
 	Preview bool `json:"preview,omitempty" hcl:"preview,optional"`
+	// PreviewOf is the project that a preview copies. Its group admits no other project's preview, and its schedules are off by default.
+	PreviewOf string `json:"preview_of,omitempty" hcl:"preview_of,optional"`
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`
 
@@ -446,16 +448,6 @@ type Restart struct {
 	MaxFailed *int `json:"max_failed,omitempty" hcl:"max_failed,optional"`
 	// Timeout is how long an attempt of a batch job may run. "0s" means no limit. A short one lets the job pass others in the queue.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
-}
-
-// Cron repeats a batch job.
-type Cron struct {
-	// Schedule says when the job runs, as in "0 6 * * MON-FRI", "@daily" or "@every 10m". Sunday is 0 or 7.
-	Schedule string `json:"schedule" hcl:"schedule"`
-	// TimeZone is the schedule's time zone, such as "America/Chicago".
-	TimeZone string `json:"time_zone,omitempty" hcl:"time_zone,optional"`
-	// Overlap is what happens if the previous run hasn't ended: "skip", "wait" or "replace".
-	Overlap string `json:"overlap,omitempty" hcl:"overlap,optional"`
 }
 
 // Parameter is a value that each dispatch of a job can choose.

@@ -91,7 +91,7 @@ func overdueTime(j *job.Job, now time.Time) time.Duration {
 		}
 	}
 	due, err := j.Spec().Cron.Next(since)
-	if err != nil {
+	if err != nil || j.Spec().ScheduleIsOff() {
 		return 0 // the schedule has no more runs
 	}
 	return max(0, now.Sub(due))

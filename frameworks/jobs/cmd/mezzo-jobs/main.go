@@ -108,7 +108,7 @@ func (a *app) newRoot() *cobra.Command {
 	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
 		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
-		a.newTasks(), newRunOnce(a), a.newUsageRecords())
+		a.newTasks(), newRunOnce(a), a.newUsageRecords(), newPreviewName(a))
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
 	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue(), newWorkspace(a))
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))

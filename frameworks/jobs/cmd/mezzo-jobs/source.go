@@ -6,22 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
-	"path"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/compose"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 const (
@@ -62,7 +55,8 @@ func (s *source) addFlags(c *cobra.Command) *cobra.Command {
 	f.StringArrayVar(&s.compose.EnvFiles, "env-file", nil, "read a Compose file's variables from `FILE`, instead of .env; can be repeated")
 	f.BoolVar(&s.compose.FixedMemory, "fixed-memory", false, "give each Compose service all the memory that it may use, for teams whose policies allow no higher limits")
 	f.BoolVar(&s.compose.Preview, "preview", false,
-		"make the Compose project a copy with its own volumes, ports and hosts (default: if --project-name is new, and the original exists)")
+		"make the Compose project a copy with its own volumes, secrets, ports and hosts "+
+			"(default: if --project-name is new, and the original exists)")
 	s.preview = f.Lookup("preview")
 	f.BoolVar(&s.allNotes, "all-notes", false, "print every note about a Compose file, instead of one for each kind of difference")
 	return s.values.addFileFlags(c)
@@ -126,10 +120,8 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 		return nil, errors.New("--set, --var and --var-file are for job files; a Compose file takes its variables from the environment, .env or --env-file")
 	}
 	l, err := translate(ctx, options)
-	if err == nil && options.Name != "" && s.app != nil && !s.preview.Changed {
-		if options.Preview, err = isPreview(ctx, s.app, options, l.Project); options.Preview {
-			l, err = translateGuessedPreview(ctx, s.app, options)
-		}
+	if mayGuess := options.Name != "" && !s.preview.Changed; err == nil && s.app != nil && (mayGuess || options.Preview) {
+		l, err = placePreview(ctx, s.app, &options, l, mayGuess)
 	}
 	if err == nil && s.app != nil {
 		if options.Storage = fileStorage(ctx, s.app, l); len(options.Storage) > 0 {
@@ -151,40 +143,11 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 		warn("%s", note)
 	}
 	if options.Preview {
-		warn("note: %s is a preview, with its own volumes, ports and hosts, and no backups; for a lasting project, pass --preview=false.\n"+
+		warn("note: %s is a preview, with its own volumes, secrets, ports and hosts, and no backups; "+
+			"for a lasting project, pass --preview=false.\n"+
 			"To remove it with its data: mezzo job stop --purge --volumes %[1]s/", l.Project.Name)
 	}
 	return l, nil
-}
-
-// isPreview asks the scheduler whether a project that the user has renamed is a preview copy.
-func isPreview(ctx context.Context, a *app, options compose.Options, renamed *compose.Project) (preview bool, _ error) {
-	options.Name = ""
-	original, err := compose.Load(ctx, options)
-	if err != nil || original.Name == renamed.Name {
-		return false, nil //nolint:nilerr // a project that loads only with --project-name isn't a copy of another project
-	}
-	err = a.client.Get(ctx, "/v1/preview/"+url.PathEscape(renamed.Jobs[0].Name)+"?of="+url.QueryEscape(original.Name), &preview)
-	if leader.IsStatus(err, http.StatusNotFound) { // 0.2.0 schedulers don't support previews
-		return false, nil
-	}
-	return preview, err
-}
-
-// translateGuessedPreview translates a project that looks like a preview, although the user didn't pass --preview. Since that
-// guess could be wrong, it returns an error if the project is new and would get empty volumes in place of real data.
-func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
-	l, err := translate(ctx, options)
-	if err != nil || len(l.Project.Replaced) == 0 {
-		return l, err
-	}
-	members, err := a.jobsBelow(ctx, l.Project.Name+"/")
-	if err != nil || slices.ContainsFunc(members, func(s api.Status) bool { return path.Dir(s.Name) == l.Project.Name }) {
-		return l, err
-	}
-	replaced := slices.Compact(slices.Sorted(slices.Values(l.Project.Replaced)))
-	return nil, fmt.Errorf("%s could be a preview or a lasting project; pass --preview to get empty volumes in place of %s, "+
-		"or --preview=false to use that data", l.Project.Name, strings.Join(replaced, ", "))
 }
 
 func translate(ctx context.Context, options compose.Options) (*loaded, error) {

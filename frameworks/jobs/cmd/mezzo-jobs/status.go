@@ -208,6 +208,9 @@ func runSummary(s api.Status) string {
 	switch r.Phase {
 	case "":
 		text = "scheduled"
+		if s.ScheduleOff {
+			text = "its schedule is off in this preview"
+		}
 	case job.Running:
 		text = fmt.Sprintf("run %d, %d of %d done", r.Number, r.Succeeded, r.Count())
 		if failed := len(r.Array.Failed); failed > 0 {

@@ -4,6 +4,7 @@ package batch
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -88,6 +89,10 @@ func (rs *Runs) trigger(e *cache.Entry) {
 		if !busy && len(e.Spec().Parameters) == 0 && rs.hasNewInput(e) {
 			rs.Start(e)
 		}
+		return
+	}
+	if e.Spec().ScheduleIsOff() {
+		e.NextRun = time.Time{}
 		return
 	}
 	if !rs.cache.Due(e, e.NextRun) || busy && cron.Overlap == "wait" && !e.NextRun.IsZero() {

@@ -116,7 +116,7 @@ func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, e
 			continue
 		}
 		if all[s.Name] == nil {
-			return nil, fmt.Errorf("%w %q: it needs the secret %q; see `mezzo job secret --help`", job.ErrInvalid, spec.Name, s.Name)
+			return nil, spec.MissingSecret(s.Name)
 		}
 		used, size = step.Union(used, map[string][]byte{s.Name: all[s.Name]}), size+len(all[s.Name])
 	}
