@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkLooseSecrets returns an error if a submission would remove a secret that a route's certificate or a backup's
-// repository needs. These secrets are "loose": they aren't part of a version, because changing them doesn't restart the
+// checkLooseSecrets returns an error if a submission would remove a secret that a route or a backup's repository
+// needs. These secrets are "loose": they aren't part of a version, because changing them doesn't restart the
 // service. The secrets argument holds the team's secrets as they would be after the submission.
 func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
@@ -29,6 +29,10 @@ func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string
 		for _, r := range spec.Routes {
 			if r.Secret != "" && secrets[r.Secret] == nil && concerned(r.Secret) {
 				return fmt.Errorf("%w %q: its route %s needs the secret %.100q; see `mezzo job secret --help`", job.ErrInvalid, spec.Name, r, r.Secret)
+			}
+			if name := r.PasswordSecret; name != "" && len(job.PasswordIn(secrets, name)) == 0 && concerned(name) {
+				return fmt.Errorf("%w %q: its route %s needs a password in the secret %.100q; see `mezzo job secret --help`",
+					job.ErrInvalid, spec.Name, r, name)
 			}
 		}
 		for _, b := range spec.Task.Backups() {

@@ -27,21 +27,28 @@ func backendPrefix(id jobID) string {
 	return fmt.Sprintf("%.30s.%.30s.%x", notInName.ReplaceAllString(id.team, "_"), notInName.ReplaceAllString(id.name, "_"), sum[:8])
 }
 
-// addRoutes adds a job's routes and their backends. HTTP routes with the same servers share a backend.
+// backend is where an HTTP route's requests go, if they pass the rules.
+type backend struct {
+	servers []netip.AddrPort
+	rules   string
+}
+
+// addRoutes adds a job's routes and their backends. HTTP routes with the same servers and rules share a backend.
 func (e *entry) addRoutes(state *job.State, routes []job.Route) {
-	var backends [][]netip.AddrPort
+	var backends []backend
 	var tcpRoutes []job.Route
 	targets := targetsOf(state, e.job.name)
+	guards := guardsOf(e.job, state, targets)
 	for _, r := range routes {
 		if r.IsTCP() {
 			tcpRoutes = append(tcpRoutes, r)
 			continue
 		}
-		servers := targets.servers(r)
-		n := slices.IndexFunc(backends, func(other []netip.AddrPort) bool { return slices.Equal(other, servers) })
+		b := backend{targets.servers(r), guards.httpRules(r)}
+		n := slices.IndexFunc(backends, func(other backend) bool { return other.rules == b.rules && slices.Equal(other.servers, b.servers) })
 		if n < 0 {
 			n = len(backends)
-			backends = append(backends, servers)
+			backends = append(backends, b)
 		}
 		plainHTTP := "redirect"
 		if r.TLS == job.TLSNone {
@@ -51,16 +58,16 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 		e.add("routes.map", fmt.Sprintf("%s/ %s.%d+%s", strings.TrimSuffix(r.String(), "/"), e.key, n, plainHTTP))
 	}
 	share := maxServers / (len(backends) + len(tcpRoutes))
-	for n, servers := range backends {
-		servers = sample(servers, share)
+	for n, b := range backends {
+		servers := sample(b.servers, share)
 		// Don't reuse connections. If an instance closed an idle one just as a request arrived, the instance would seem to have crashed.
-		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), "option http-server-close", servers)
-		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), "timeout server 1h\ndefault-server proto h2", servers)
+		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), b.rules+"option http-server-close", servers)
+		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), b.rules+"timeout server 1h\ndefault-server proto h2", servers)
 	}
 	for _, r := range tcpRoutes {
 		name := fmt.Sprintf("%s.tcp-%d", e.key, r.TCPPort)
 		e.add("tcp.map", fmt.Sprint(r.TCPPort, " ", name))
-		e.addBackend("tcp-backends.cfg", name, "mode tcp", sample(targets.servers(r), share))
+		e.addBackend("tcp-backends.cfg", name, "mode tcp\n"+guards.tcpRules(r), sample(targets.servers(r), share))
 	}
 }
 

@@ -28,6 +28,9 @@ type entry struct {
 
 // add appends lines for a file to the entry. It indents each line, so that none can be mistaken for an "@file" header.
 func (e *entry) add(file, lines string) {
+	if e.text.Len() > job.MaxDoorPart { // pack leaves the whole entry out, so more would only take memory
+		return
+	}
 	if file != e.file {
 		e.file = file
 		e.text.WriteString("@" + file + "\n")

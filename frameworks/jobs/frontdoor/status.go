@@ -18,6 +18,7 @@ func (t *Table) Status(team, name string) (all []job.RouteStatus) {
 	}
 	doors, problem := t.readyDoors()
 	j, targets := state.Job(name), targetsOf(state, name)
+	guards := guardsOf(jobID{team, name}, state, targets)
 	for _, r := range j.WantedRoutes() {
 		s := job.RouteStatus{Host: r.Host, Path: r.Path, TCPPort: r.TCPPort, Port: r.Port, URL: t.url(r, doors)}
 		s.Instances = len(targets.servers(r))
@@ -31,6 +32,8 @@ func (t *Table) Status(team, name string) (all []job.RouteStatus) {
 			s.Problem = "its host or its path is invalid"
 		case t.routes[n].Team != team || t.routes[n].Job != name:
 			s.Problem = "it belongs to " + t.routes[n].holderFor(team)
+		case guards.unusableSecret(r) != "":
+			s.Problem = fmt.Sprintf("it admits nobody, because the secret %.100q has no password", guards.unusableSecret(r))
 		case problem != "":
 			s.Problem = problem
 		case r.IsTCP() && addressOfPort(doors, r.TCPPort) == "":

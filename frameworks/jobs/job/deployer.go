@@ -42,6 +42,9 @@ func (s *Spec) SecretNames() (names []string) {
 		if r.Secret != "" {
 			names = append(names, r.Secret)
 		}
+		if r.PasswordSecret != "" {
+			names = append(names, r.PasswordSecret)
+		}
 	}
 	return names
 }

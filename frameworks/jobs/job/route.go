@@ -40,6 +40,11 @@ type Route struct {
 	TLS string `json:"tls,omitempty" hcl:"tls,optional"`
 	// Secret names the team's secret that has the certificate, its chain and its private key, in PEM.
 	Secret string `json:"secret,omitempty" hcl:"secret,optional"`
+	// PasswordSecret names the team's secret with a password that clients must send, with any user name. The service doesn't get the
+	// password, and doesn't restart when it changes. See docs/front-door.md#keep-a-route-private.
+	PasswordSecret string `json:"password_secret,omitempty" hcl:"password_secret,optional"`
+	// Allow admits only clients with these IPv4 addresses or ranges, as in ["192.0.2.0/24"]. It can have up to 32 entries.
+	Allow []string `json:"allow,omitzero" hcl:"allow,optional"`
 }
 
 // String returns the host and the path, as in shop.example.com/api, or the TCP port, as in tcp:5432.
@@ -139,6 +144,7 @@ func (s *Spec) normalizeRoutes(p *problems) {
 			r.normalizeTLS(p)
 		}
 		r.normalizePort(p, t)
+		r.normalizeProtection(p)
 		p.require(!seen[r.String()], "there are two routes for %.300q", r.String())
 		seen[r.String()] = true
 		t.Routed = append(t.Routed, r.Port)

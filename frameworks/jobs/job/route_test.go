@@ -9,7 +9,7 @@ import (
 
 func TestRoutesAreNormalized(t *testing.T) {
 	t.Parallel()
-	for r, want := range map[Route]string{
+	for r, want := range map[*Route]string{
 		{Host: "Shop.Example.COM."}:                  "shop.example.com/ http acme",
 		{Host: "bücher.test", Path: "/Api/v1.0/"}:    "xn--bcher-kva.test/Api/v1.0 http acme",
 		{Host: "shop", Port: "8080", Secret: "tls"}:  "shop/ 8080 secret",
@@ -41,7 +41,7 @@ func TestRoutesAreNormalized(t *testing.T) {
 		{Host: "shop.test", TLS: TLSSecret}:           "go together",
 		{Host: "shop.test", TLS: "none", Secret: "x"}: "go together",
 	} {
-		s := Spec{Name: "web", Routes: []Route{r}, Task: Task{Command: "serve", Ports: []Port{{Name: "http"}, {Name: "dns", Protocol: "udp"}}}}
+		s := Spec{Name: "web", Routes: []Route{*r}, Task: Task{Command: "serve", Ports: []Port{{Name: "http"}, {Name: "dns", Protocol: "udp"}}}}
 		err := s.Normalize()
 		got := fmt.Sprint(s.Routes[0], " ", s.Routes[0].Port, " ", s.Routes[0].TLS)
 		if err != nil {
