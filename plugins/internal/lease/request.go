@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-
-	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
 // Request is what an agent asks of the masters. They delete it when the agent leaves or is marked gone, and that ends the agent's Lease.
@@ -73,12 +71,8 @@ func (g Group) Validate() error {
 	if len(g.Principal) > maxName {
 		return fmt.Errorf("the principal %.20q... has more than %d bytes", g.Principal, maxName)
 	}
-	private, err := g.Private()
-	if err != nil {
-		return fmt.Errorf("read the zone: %w", err)
-	}
-	if g.Kind != GroupOf(g.Principal, clusternet.Labels{Private: private}).Kind && (g.Kind != FrontDoor || g.Zone != "") {
-		return fmt.Errorf("unknown kind of group %.20q", g.Kind)
+	if _, ok := g.Private(); !ok && g != (Group{Principal: g.Principal, Kind: FrontDoor}) {
+		return fmt.Errorf("unknown kind of group %.20q, with the zone %.40q", g.Kind, g.Zone)
 	}
 	return nil
 }

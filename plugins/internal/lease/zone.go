@@ -14,5 +14,9 @@ func GroupOf(principal string, labels clusternet.Labels) Group {
 	return g
 }
 
-// Private returns the private networks of the group's containers, with hashes for names.
-func (g Group) Private() (clusternet.Private, error) { return clusternet.ParsePrivate(g.Zone) }
+// Private returns the private networks of the group's containers, with hashes for names. It returns false for front
+// doors, and if the zone is invalid or doesn't match the kind.
+func (g Group) Private() (clusternet.Private, bool) {
+	private, err := clusternet.ParsePrivate(g.Zone)
+	return private, err == nil && g.Kind == GroupOf(g.Principal, clusternet.Labels{Private: private}).Kind
+}

@@ -117,7 +117,8 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	}
 	for _, server := range servers {
 		address, err := netip.ParseAddr(server)
-		if isSelf := from != nil && address == dockerAddress; err == nil && !isSelf {
+		isSelfOrNone := from != nil && (address == dockerAddress || address.IsUnspecified()) // internal containers have 0.0.0.0
+		if err == nil && !isSelfOrNone {
 			all = append(all, func(ctx context.Context) *dns.Msg {
 				m, err := c.exchange(ctx, from, protocol, netip.AddrPortFrom(address, 53), query.Copy(), nil)
 				if errors.Is(err, syscall.ENETUNREACH) {

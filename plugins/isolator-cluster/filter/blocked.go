@@ -6,8 +6,9 @@ package filter
 const dnsPort = 53
 
 // input filters containers' flows to the machine itself, because the machine can have an address in a blocked range too.
+// Internal containers can't reach the machine at all.
 func (l layout) input() []clause {
-	return append([]clause{rule(isKnown, accept)}, l.refuseBlocked()...)
+	return append([]clause{rule(isKnown, accept), rule(in(internalSet, source), goTo("refuse"))}, l.refuseBlocked()...)
 }
 
 // refuseBlocked returns rules that reject containers' new flows to the blocked ranges. These rules must come last in a chain.

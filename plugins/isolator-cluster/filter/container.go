@@ -34,6 +34,8 @@ type Container struct {
 	Labels  clusternet.Labels
 	// Forwards are the task's port mappings.
 	Forwards []clusternet.Forward
+	// Downloading gives an internal container a way out. It's for the agent's downloads, while the container has no process yet.
+	Downloading bool
 	// Created breaks ties: if several front doors ask for a port, the newest gets it.
 	Created time.Time
 }

@@ -25,18 +25,19 @@ const (
 	agentSet     setName = "agents"      // the other agents' addresses
 	tagReaderSet setName = "tag_readers" // the agents that can read tags
 	tagMap       setName = "tags"        // from a tag to its group's number
+	peerSet      setName = "peers"       // each of this agent's blocks, paired with the groups of its team that it's connected to
 )
 
 // The sets and maps that are built from the containers.
 const (
 	vethSet     setName = "veths"      // each veth, paired with its container's address
-	memberSet   setName = "members"    // each container's address, paired with its group
+	internalSet setName = "internal"   // the containers that have no way out
 	exposedSet  setName = "exposed"    // each exposed port, paired with a group that may reach it
 	publicSet   setName = "public"     // ports that are exposed to everybody
 	routedSet   setName = "routed"     // ports that front doors reach
 	doorPortSet setName = "door_ports" // the container ports that front doors listen on
 	portMap     setName = "ports"      // forwarded ports that other groups' tasks can't use
-	ownerSet    setName = "owners"     // each port in portMap, paired with the group that owns it
+	ownerSet    setName = "owners"     // each port in portMap, paired with the groups of its team that may use it
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use
 	boundSet    setName = "bound"      // forwarded ports that are open only at some addresses
 	bindingSet  setName = "bindings"   // each port in boundSet, paired with such an address
@@ -53,7 +54,8 @@ func newSets(table *nftables.Table) map[setName]*nftables.Set {
 		tagMap:       {KeyType: mark, IsMap: true, DataType: mark},
 		ownerSet:     {KeyType: tuple(proto, port, mark)},
 		vethSet:      {KeyType: tuple(nftables.TypeIFName, address)},
-		memberSet:    {KeyType: tuple(address, mark)},
+		peerSet:      {KeyType: tuple(address, mark)},
+		internalSet:  {KeyType: address},
 		exposedSet:   {KeyType: tuple(address, proto, port, mark)},
 		publicSet:    {KeyType: tuple(address, proto, port)},
 		routedSet:    {KeyType: tuple(address, proto, port)},
@@ -116,21 +118,25 @@ type leases struct {
 	// blockBits is the prefix length of the smallest block. Larger blocks are split to that size, so one hash lookup finds a group.
 	blockBits int
 	// groups maps each group to its number, encoded as a key. A group keeps its number for as long as it has a block.
-	groups    map[lease.Group]string
-	lastGroup uint32
-	contents  contents
+	groups map[lease.Group]string
+	owners map[string]lease.Group // the reverse of groups
+	zones  map[string][]zone      // by principal
+	// forwardedTo has, for the number of each group on this agent, the numbers of the groups that may use its forwarded ports.
+	forwardedTo map[string][]string
+	lastGroup   uint32
+	contents    contents
 }
 
 func (l *leases) next(view lease.View) *leases {
-	next := &leases{view: view, groups: map[lease.Group]string{}, lastGroup: l.lastGroup, contents: contents{}}
+	next := &leases{
+		view: view, groups: map[lease.Group]string{}, owners: map[string]lease.Group{}, lastGroup: l.lastGroup, contents: contents{},
+	}
 	blocks := slices.Clone(view.Own.Blocks)
 	for _, peer := range view.Peers {
 		blocks = append(blocks, peer.Blocks...)
 	}
 	next.addAgents()
-	blocks = slices.DeleteFunc(blocks, func(b lease.Block) bool {
-		return !view.Network.Range.Contains(b.Prefix.Addr()) || b.Prefix.Bits() < view.Network.Range.Bits()
-	})
+	blocks = slices.DeleteFunc(blocks, func(b lease.Block) bool { return !next.isInRange(b) })
 	next.blockBits = view.Network.Range.Bits()
 	for _, block := range blocks {
 		next.blockBits = max(next.blockBits, block.Prefix.Bits())
@@ -143,7 +149,12 @@ func (l *leases) next(view lease.View) *leases {
 		next.addBlock(block)
 	}
 	next.addTags(blocks)
+	next.addZones()
 	return next
+}
+
+func (l *leases) isInRange(b lease.Block) bool {
+	return l.view.Network.Range.Contains(b.Prefix.Addr()) && b.Prefix.Bits() >= l.view.Network.Range.Bits()
 }
 
 // addAgents adds the other agents' addresses. An address goes into tagReaderSet only if all agents at that address can read tags.
@@ -164,10 +175,18 @@ func (l *leases) addAgents() {
 	}
 }
 
-func (l *leases) addBlock(block lease.Block) {
+// partsOf splits a block to the size of the smallest one, and returns the keys of the parts.
+func (l *leases) partsOf(block lease.Block) (keys []string) {
 	first := binary.BigEndian.Uint32(block.Prefix.Masked().Addr().AsSlice())
 	for part := range uint32(1) << (l.blockBits - block.Prefix.Bits()) {
-		key := string(binary.BigEndian.AppendUint32(nil, first+part<<(32-l.blockBits)))
+		keys = append(keys, string(binary.BigEndian.AppendUint32(nil, first+part<<(32-l.blockBits))))
+	}
+	return keys
+}
+
+func (l *leases) addBlock(block lease.Block) {
+	l.owners[l.groups[block.Group]] = block.Group
+	for _, key := range l.partsOf(block) {
 		l.contents[element{groupMap, key}] = l.groups[block.Group]
 		if block.Kind == lease.FrontDoor {
 			l.contents[element{doorBlockSet, key}] = ""
@@ -194,11 +213,12 @@ func containerContents(instance string, l *leases, containers map[netip.Addr]*me
 	c := contents{}
 	// If two containers ask for the same port, the newer container gets it. A front door, however, always wins over an ordinary container.
 	members, owners := slices.SortedFunc(maps.Values(containers), comparePrecedence), map[string]string{}
+	members = slices.DeleteFunc(members, func(m *member) bool { return !l.isInItsZone(m.Container) })
 	for _, m := range members {
 		address := addressKey(m.Address)
 		c[element{vethSet, deviceKey(VethName(instance, m.Address)) + address}] = ""
-		if group := l.groupOf(m.Address); group != "" {
-			c[element{memberSet, address + group}] = ""
+		if m.Labels.Private.Internal() && !m.Downloading {
+			c[element{internalSet, address}] = ""
 		}
 		for _, port := range m.Labels.Routed {
 			c[element{routedSet, address + serviceKey(clusternet.TCP, port)}] = ""
@@ -210,8 +230,8 @@ func containerContents(instance string, l *leases, containers map[netip.Addr]*me
 		}
 	}
 	for port, group := range owners {
-		if group != "" {
-			c[element{ownerSet, port + group}] = ""
+		for _, client := range l.forwardedTo[group] {
+			c[element{ownerSet, port + client}] = ""
 		}
 	}
 	for _, m := range members {
@@ -228,10 +248,11 @@ func (c contents) addExposures(l *leases, container Container) {
 			c[element{publicSet, port}] = ""
 			continue
 		}
-		for _, kind := range []lease.Kind{"", lease.FrontDoor} {
-			if group, found := l.groups[lease.Group{Principal: e.Principal, Kind: kind}]; found {
-				c[element{exposedSet, port + group}] = ""
-			}
+		if doors, found := l.groups[lease.Group{Principal: e.Principal, Kind: lease.FrontDoor}]; found {
+			c[element{exposedSet, port + doors}] = ""
+		}
+		for _, client := range l.zones[e.Principal] {
+			c[element{exposedSet, port + client.number}] = ""
 		}
 	}
 }

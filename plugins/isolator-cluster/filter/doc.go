@@ -11,5 +11,7 @@
 // A container may use its own team's forwarded ports. So when it opens a flow to another agent, the first packet also
 // carries a tag that identifies the team; see tag.go.
 //
+// Inside a team, private networks limit who reaches whom; see zone.go.
+//
 // The package may import the SDK, internal/container/clusternet and plugins/internal.
 package filter

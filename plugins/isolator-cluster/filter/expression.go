@@ -150,6 +150,7 @@ var (
 
 	accept             = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
 	drop               = clause{&expr.Verdict{Kind: expr.VerdictDrop}}
+	returnToCaller     = clause{&expr.Verdict{Kind: expr.VerdictReturn}}
 	resetTCP           = clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
 	rejectPort         = clause{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}
 	masqueradeRandomly = clause{&expr.Masq{FullyRandom: true}}

@@ -126,7 +126,7 @@ func (f *Filter) SetView(view lease.View) error {
 // Add lets a container use the network. Its veth must exist, and SetView must already have supplied the block that holds its address.
 func (f *Filter) Add(c Container) error {
 	f.mu.Lock()
-	known := c.Address.Is4() && f.leases.groupOf(c.Address) != ""
+	known := c.Address.Is4() && f.leases.groupOf(c.Address) != "" && f.leases.isInItsZone(c)
 	f.mu.Unlock()
 	if !known {
 		return fmt.Errorf("the address %s is in none of the leased blocks", c.Address)

@@ -15,12 +15,15 @@ import (
 
 type selector func(flow.Flow) bool
 
-// flowsTo selects a container's incoming flows for deletion. The member is nil if the container ended while the plugin was down.
+// flowsTo selects a container's stale flows for deletion. The member is nil if the container ended while the plugin was down.
 //
-// It returns nil for a container without forwarded, exposed or routed ports. Only its own group can reach such a
+// It returns nil for a container without forwarded, exposed or routed ports. Only its group's peers can reach such a
 // container, and the address stays with that group, so leftover flows are harmless.
 func flowsTo(address netip.Addr, m *member) selector {
-	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
+	if m == nil || m.Downloading { // an internal container must not inherit a download's way out
+		return func(f flow.Flow) bool { return f.Server == address || f.Client == address }
+	}
+	if len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil
 	}
 	return func(f flow.Flow) bool { return f.Server == address }

@@ -67,6 +67,7 @@ func (l layout) chains() []chain {
 		{name: "from_far", rules: append(readTag(), fromContainer(valueIn(tagMap, packetMark))...)},
 		{name: "tag", rules: writeTag()},
 		{name: "redirect_own", rules: redirectOwn()},
+		{name: "confine", rules: l.confine()},
 		{name: "admit", rules: l.admit()},
 		{name: "admitted", rules: []clause{rule(clearPacketMark, accept)}},
 		{name: "refuse", rules: []clause{rule(isInvalid, drop), rule(isTCP, resetTCP), rejectPort}},
@@ -95,7 +96,7 @@ func (l layout) arrive() []clause {
 }
 
 // redirectArriving returns the port forwarding rules for incoming connections. A port that isn't in openPortMap looks
-// closed to tasks, except for containers in the port's own group. Clients that aren't tasks can still use it.
+// closed to tasks, except for containers of the port's own team (see ownerSet). Clients that aren't tasks can still use it.
 func (l layout) redirectArriving() []clause {
 	return []clause{
 		skipOtherAddresses(),
@@ -127,6 +128,7 @@ func (l layout) forward() []clause {
 		rule(inDevice.startsWith(l.veths), in(agentSet, destination), setTTL(taskTTL)),
 		rule(inDevice.startsWith(bridgePrefix), in(agentSet, destination), setTTL(taskTTL)),
 		rule(isKnown, accept),
+		rule(in(internalSet, source), jumpTo("confine")),
 		l.tagLeaving(),
 		rule(outDevice.startsWith(l.veths), goTo("admit")),
 		rule(inDevice.startsWith(TunnelPrefix), outDevice.doesNotStartWith(VethPrefix), goTo("refuse")),
@@ -143,7 +145,7 @@ func (l layout) admit() []clause {
 		rule(in(doorBlockSet, block), in(routedSet, destination, protocol, destinationPort), accept),
 		clearPacketMark,
 		rule(valueIn(groupMap, block), setPacketMark),
-		rule(in(memberSet, destination, packetMark), goTo("admitted")),
+		rule(in(peerSet, destination.network(l.blockBits), packetMark), goTo("admitted")),
 		rule(in(exposedSet, destination, protocol, destinationPort, packetMark), goTo("admitted")),
 		goTo("refuse"),
 	}

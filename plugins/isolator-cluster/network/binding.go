@@ -21,7 +21,7 @@ func attributes() map[string]string {
 		addresses = append(addresses, address.String())
 	}
 	slices.Sort(addresses)
-	all := map[string]string{clusternet.Attribute: "true"}
+	all := map[string]string{clusternet.Attribute: "true", clusternet.PrivateAttribute: "true"}
 	if len(addresses) > 0 {
 		all[clusternet.AddressesAttribute] = strings.Join(addresses[:min(len(addresses), mostAddresses)], ",")
 	}

@@ -45,7 +45,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		return isolator.Plan{}, explain("connect to", err)
 	}
 	folder, addresses := i.store.folder(s.Container), []string{r.Address.String()}
-	if err := (netns.Files{Hostname: hostname, Addresses: addresses, DNS: i.dns}).Write(folder); err != nil {
+	if err := (netns.Files{Hostname: hostname, Addresses: addresses, DNS: i.dnsFor(r)}).Write(folder); err != nil {
 		return isolator.Plan{}, netns.Visible(err)
 	}
 	return isolator.Plan{
@@ -55,6 +55,15 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		Networks:   []isolator.NetworkAddresses{{Network: clusternet.Name, Addresses: addresses}},
 		Passive:    true,
 	}, nil
+}
+
+// dnsFor returns a container's DNS settings. An internal container gets no servers, because queries for outside names are a way out.
+// The names of jobs still resolve.
+func (i *Isolator) dnsFor(r *record) netns.DNS {
+	if r.parsed.Private.Internal() {
+		return netns.DNS{Nameservers: []string{netip.IPv4Unspecified().String()}}
+	}
+	return i.dns
 }
 
 // planOutside plans a container that isn't on the cluster network. It never fails, so a broken cluster network can't block such tasks.

@@ -48,10 +48,7 @@ func recordFor(s isolator.Spec) (*record, error) {
 	if err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "network %q: %w", clusternet.Name, err)
 	}
-	r := &record{Group: lease.Group{Principal: s.Principal}, Created: time.Now(), Labels: asked.Labels, parsed: parsed}
-	if len(parsed.FrontDoor) > 0 {
-		r.Group.Kind = lease.FrontDoor
-	}
+	r := &record{Group: lease.GroupOf(s.Principal, parsed), Created: time.Now(), Labels: asked.Labels, parsed: parsed}
 	for _, p := range asked.Ports {
 		r.Forwards = append(r.Forwards, forward{uint16(p.HostPort), uint16(p.ContainerPort), p.Protocol}) //nolint:gosec // the agent has checked them
 	}
