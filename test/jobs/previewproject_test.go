@@ -1,0 +1,79 @@
+//go:build linux
+
+package jobs
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// previewProject writes a project whose service has a secret from a file, and the external secret "password" with more settings.
+func previewProject(t *testing.T, name, settings string) string {
+	dir := t.TempDir()
+	cluster.Write(t, dir, "key", name)
+	return cluster.Write(t, dir, "compose.yaml", fmt.Sprintf(`name: %s
+services:
+  web: {image: 127.0.0.1:1/web, scale: 0, secrets: [key, password]}
+secrets:
+  key: {file: key}
+  password: {external: true, %s}
+`, name, settings))
+}
+
+func TestPreviewsBelongToTheirProjects(t *testing.T) {
+	t.Parallel()
+	s := startSharedSite(t)
+	s.join("")
+	says(t, s.apply("team \"shop\" {\n members = [\"alice\"]\n deployers = { ci = [\"pr-*\"] }\n}", "--yes"), 0)
+	setSecret := func(name string) {
+		t.Helper()
+		s.Script(t, t.TempDir(), "echo alice-secret >login; echo x | mezzo --principal alice --secret-file login job secret set "+name)
+	}
+	wantSecrets := func(want ...string) {
+		t.Helper()
+		var got []string
+		must(t, json.Unmarshal([]byte(s.as("alice", "job", "secret", "list", "-o", "json").Stdout), &got))
+		if !slices.Equal(got, want) {
+			t.Fatalf("the team has the secrets %q, want %q", got, want)
+		}
+	}
+	wantGroup := func(project, want string) {
+		t.Helper()
+		if r := s.as("ci", "job", "preview-name", project, "pr-1"); strings.TrimSpace(r.Stdout) != want {
+			t.Fatalf("got %s, want %q", r, want)
+		}
+	}
+	shop, blog := previewProject(t, "shop", ""), previewProject(t, "blog", "x-mezzo: {preview_name: preview_password}")
+	setSecret("password")
+	setSecret("preview_password")
+	says(t, s.as("alice", "job", "run", shop), 0)
+
+	says(t, s.as("ci", "job", "run", shop, "-p", "pr-1"), 1, "give it its own with `mezzo job secret set pr-1_shop_password`")
+	edited := previewProject(t, "shop", "x-mezzo: {preview_name: password}")
+	says(t, s.as("ci", "job", "run", edited, "-p", "pr-1"), 1, `can't give a preview the secret "password"`)
+	says(t, s.as("alice", "job", "run", edited, "-p", "pr-2"), 0)
+	says(t, s.as("ci", "job", "run", edited, "-p", "pr-2"), 0)
+	says(t, s.as("ci", "job", "run", edited, "-p", "pr-1"), 1, `can't give a preview the secret "password"`)
+	says(t, s.as("alice", "job", "stop", "--purge", "pr-2/"), 0, "deleting the secrets pr-2_key")
+	setSecret("pr-1_shop_password")
+	says(t, s.as("ci", "job", "run", shop, "-p", "pr-1"), 0)
+	says(t, s.as("ci", "job", "restart", "pr-1/web"), 0)
+	wantGroup("blog", "")
+
+	says(t, s.as("ci", "job", "run", blog, "-p", "pr-1", "--preview"), 0, "pr-1-blog/web")
+	wantGroup("shop", "pr-1")
+	wantGroup("blog", "pr-1-blog")
+	wantSecrets("password", "pr-1-blog_key", "pr-1_key", "pr-1_shop_password", "preview_password", "shop_key")
+	says(t, s.as("ci", "job", "stop", "--purge", "--volumes", "pr-1/"), 0, "removed")
+	wantSecrets("password", "pr-1-blog_key", "preview_password", "shop_key")
+
+	says(t, s.as("ci", "job", "run", blog, "-p", "pr-1"), 0, "pr-1-blog/web")
+	wantGroup("shop", "")
+	says(t, s.as("ci", "job", "stop", "--purge", "--volumes", "pr-1-blog/"), 0, "removed")
+	wantSecrets("password", "preview_password", "shop_key")
+}
