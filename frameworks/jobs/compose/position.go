@@ -96,8 +96,15 @@ func descend(n *yaml.Node, k key, reached position) position {
 	return best
 }
 
+// optionPrefix marks a part of a key as a mount option. So ":ro" finds the item "./a:/a:ro,z", but not a path with "ro" in it.
+const optionPrefix = ":"
+
 // mentions reports whether a list item contains text as a whole word, and not as part of a longer name or number.
 func mentions(item *yaml.Node, text string) bool {
+	if option, found := strings.CutPrefix(text, optionPrefix); found {
+		parts := strings.Split(item.Value, ":")
+		return len(parts) > 2 && slices.Contains(strings.Split(parts[len(parts)-1], ","), option)
+	}
 	has := func(n *yaml.Node) bool {
 		words := strings.FieldsFunc(n.Value, func(r rune) bool { return strings.ContainsRune(":=/ ", r) })
 		return n.Value == text || slices.Contains(words, text) || strings.Contains(text, "/") && strings.Contains(n.Value, text)

@@ -77,6 +77,7 @@ func (s *service) configs() {
 			s.refuse(k, "Mezzo has no external configs; give it a file or content, or make it an external secret")
 		case err == nil && (info.IsDir() || info.Size() > largestInJob):
 			s.upload(definition.File, target, true)
+			s.checkUploadedMode(name, reference.Mode)
 		default:
 			owner := fileOwner(take(&reference.UID), take(&reference.GID))
 			s.configFile(definition, k, job.File{Path: target, Mode: fileMode(take(&reference.Mode)), Owner: owner})

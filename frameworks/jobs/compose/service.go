@@ -38,6 +38,7 @@ func (s *service) translate() {
 	s.image()
 	s.process()
 	s.environment()
+	s.protections()
 	s.rights()
 	s.kernel()
 	s.replicas()
@@ -144,13 +145,6 @@ func (s *service) rights() {
 	}
 	for _, d := range take(&c.Devices) {
 		s.parameter("devices", "device", d.Source+":"+cmp.Or(d.Target, d.Source)+":"+d.Permissions)
-	}
-	for _, option := range take(&c.SecurityOpt) {
-		if strings.Replace(option, ":", "=", 1) == "seccomp=unconfined" {
-			s.task.Seccomp = "unconfined"
-		} else {
-			s.warn(s.key("security_opt", option), "security_opt %s has no effect: %s", option, agentsKernel)
-		}
 	}
 	if c.Runtime != "" && c.Runtime != "nvidia" { // s.gpus handles the nvidia runtime
 		s.inform(s.key("runtime"), "it can only run on an agent that has the runtime %s", c.Runtime)
