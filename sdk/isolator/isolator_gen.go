@@ -86,6 +86,9 @@ type Spec struct {
 	// In Prepare for the container of a task group: the image of its first task, by which a launcher can claim the group. It
 	// isn't pulled yet, so it only has Name and DefaultRegistry.
 	FirstImage *Image
+	// This is the extra call of Prepare before the container's downloads (ability early-network). The container starts only after
+	// the usual call. Agents before release 0.4.0 don't set it.
+	Early bool
 }
 
 // Network is a network that a task asked for.

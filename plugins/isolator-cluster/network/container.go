@@ -60,7 +60,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 // dnsFor returns a container's DNS settings. An internal container gets no servers, because queries for outside names are a way out.
 // The names of jobs still resolve.
 func (i *Isolator) dnsFor(r *record) netns.DNS {
-	if r.parsed.Private.Internal() {
+	if r.parsed.Private.Internal() && !r.Downloading {
 		return netns.DNS{Nameservers: []string{netip.IPv4Unspecified().String()}}
 	}
 	return i.dns

@@ -21,6 +21,8 @@ type record struct {
 	// Labels are the network's labels, as the task wrote them.
 	Labels   map[string]string `json:"labels,omitempty"`
 	Forwards []forward         `json:"forwards,omitempty"`
+	// Downloading is set while the container is connected only for its downloads.
+	Downloading bool `json:"downloading,omitempty"`
 
 	parsed clusternet.Labels
 }
@@ -48,7 +50,7 @@ func recordFor(s isolator.Spec) (*record, error) {
 	if err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "network %q: %w", clusternet.Name, err)
 	}
-	r := &record{Group: lease.GroupOf(s.Principal, parsed), Created: time.Now(), Labels: asked.Labels, parsed: parsed}
+	r := &record{Group: lease.GroupOf(s.Principal, parsed), Created: time.Now(), Labels: asked.Labels, Downloading: s.Early, parsed: parsed}
 	for _, p := range asked.Ports {
 		r.Forwards = append(r.Forwards, forward{uint16(p.HostPort), uint16(p.ContainerPort), p.Protocol}) //nolint:gosec // the agent has checked them
 	}
@@ -56,7 +58,7 @@ func recordFor(s isolator.Spec) (*record, error) {
 }
 
 func (r *record) forFilter() filter.Container {
-	c := filter.Container{Address: r.Address, Labels: r.parsed, Created: r.Created}
+	c := filter.Container{Address: r.Address, Labels: r.parsed, Created: r.Created, Downloading: r.Downloading}
 	for _, f := range r.Forwards {
 		c.Forwards = append(c.Forwards, clusternet.Forward(f))
 	}

@@ -81,6 +81,7 @@ func SpecToProto(x isolator.Spec) *v1.Spec {
 		Principal:    x.Principal,
 		Idle:         x.Idle,
 		FirstImage:   convert.ToOptional(x.FirstImage, ImageToProto),
+		Early:        x.Early,
 	}
 }
 
@@ -110,6 +111,7 @@ func SpecFromProto(p *v1.Spec) (x isolator.Spec, err error) {
 		Principal:    p.GetPrincipal(),
 		Idle:         p.GetIdle(),
 		FirstImage:   convert.FromOptional(p.GetFirstImage(), ImageFromProto),
+		Early:        p.GetEarly(),
 	}
 	if x.Resources, err = resourceconv.FromProto(p.GetResources()); err != nil {
 		return x, fmt.Errorf("resources: %w", err)

@@ -44,7 +44,9 @@ func (l *Launcher) connectEarly(ctx context.Context, c *container, plan *merged)
 		if able, ok := i.Isolator.(containerizer.Able); !ok || !able.Can(isolator.CanConnectEarly) {
 			continue
 		}
-		part, err := i.prepare(ctx, c, early.isolatorSpec(c, c.forIsolator(l.config.Instance, i)))
+		spec := early.isolatorSpec(c, c.forIsolator(l.config.Instance, i))
+		spec.Early = true
+		part, err := i.prepare(ctx, c, spec)
 		if err != nil {
 			return i.named(err)
 		}

@@ -229,7 +229,10 @@ type Spec struct {
 	Idle bool `protobuf:"varint,24,opt,name=idle,proto3" json:"idle,omitempty"`
 	// In Prepare for the container of a task group: the image of its first task, by which a launcher can claim the group. It
 	// isn't pulled yet, so it only has `name` and `default_registry`.
-	FirstImage    *Image `protobuf:"bytes,25,opt,name=first_image,json=firstImage,proto3,oneof" json:"first_image,omitempty"`
+	FirstImage *Image `protobuf:"bytes,25,opt,name=first_image,json=firstImage,proto3,oneof" json:"first_image,omitempty"`
+	// This is the extra call of Prepare before the container's downloads (ability early-network). The container starts only after
+	// the usual call. Agents before release 0.4.0 don't set it.
+	Early         bool `protobuf:"varint,26,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -437,6 +440,13 @@ func (x *Spec) GetFirstImage() *Image {
 		return x.FirstImage
 	}
 	return nil
+}
+
+func (x *Spec) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
 }
 
 // Network is a network that a task asked for.
@@ -7706,7 +7716,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06plugin\x18\x01 \x01(\tR\x06plugin\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
 	"\x0ehandle_version\x18\x03 \x01(\rR\rhandleVersion\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xa6\b\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xbc\b\n" +
 	"\x04Spec\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x1c\n" +
 	"\tframework\x18\x02 \x01(\tR\tframework\x12\x1a\n" +
@@ -7734,7 +7744,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\tprincipal\x18\x17 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04idle\x18\x18 \x01(\bR\x04idle\x12>\n" +
 	"\vfirst_image\x18\x19 \x01(\v2\x18.mezzo.isolator.v1.ImageH\x02R\n" +
-	"firstImage\x88\x01\x01\x1a9\n" +
+	"firstImage\x88\x01\x01\x12\x14\n" +
+	"\x05early\x18\x1a \x01(\bR\x05early\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
