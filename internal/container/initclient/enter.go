@@ -13,6 +13,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/history"
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -155,7 +156,7 @@ func (v *visit) plan(ctx context.Context, s *Container) (p *initproto.Plan, err 
 			p.Capabilities, err = capabilities(as.Capabilities, false)
 		}
 	}
-	if p.Env = withVariables(env, r.Command.Env); n.OwnRoot {
+	if p.Env = history.Disable(withVariables(env, r.Command.Env)); n.OwnRoot {
 		p.Root = &initproto.Root{}
 	}
 	if system := s.runtime.System; system != nil && err == nil {

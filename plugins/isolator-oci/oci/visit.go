@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/history"
 	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
@@ -54,7 +55,7 @@ func (c *Container) visit(v visit, files []first.Socket) error {
 		}
 		process.User, process.Capabilities, process.NoNewPrivileges = other.User, other.Capabilities, who.NoNewPrivileges
 	}
-	v.Program.Env = withVariables(env, v.Program.Env)
+	v.Program.Env = history.Disable(withVariables(env, v.Program.Env))
 	same := sameRights(&process, c.Spec.Process)
 	if c.Heritage.Traces && (!v.Check || !same) {
 		return errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")

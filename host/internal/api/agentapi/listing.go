@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/container/history"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -83,10 +84,11 @@ func (l *listing) each(yield func(entry) bool) {
 		slices.SortFunc(page, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 		for _, item := range page {
 			info, err := item.Info()
-			if err != nil {
-				continue // the file was just deleted
+			name := path.Join(l.path, item.Name())
+			if err != nil || history.IsFile(name) { // after an error, the file was just deleted
+				continue
 			}
-			if !yield(entry{path: path.Join(l.path, item.Name()), info: info, file: l.owners.describe(info)}) {
+			if !yield(entry{path: name, info: info, file: l.owners.describe(info)}) {
 				return
 			}
 		}

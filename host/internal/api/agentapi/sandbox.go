@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/container/history"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -164,6 +165,9 @@ func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os
 	}
 	if err := e.mayRead(ctx, who, s, box, output); err != nil {
 		return nil, nil, err
+	}
+	if history.IsFile(inside) {
+		return nil, nil, errNoFile
 	}
 	return openIn(directory, inside)
 }
