@@ -81,6 +81,9 @@ type Config struct {
 	// network. Jobs that already exist stay where they are. With any value, such as "host", the name host in `networks` means the agents'
 	// network.
 	DefaultNetwork string `hcl:"default_network,optional"`
+	// OwnerOnly makes an API on loopback refuse the machine's other accounts. It isn't a setting: a scheduler without a configuration
+	// has it, because it would otherwise lend them its own rights in `mezzo local`.
+	OwnerOnly bool
 
 	// RaftListen is the host:port for other schedulers.
 	RaftListen string `hcl:"raft_listen,optional"`

@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
+	"github.com/mezzo-cluster/mezzo/internal/server/owner"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
@@ -207,6 +208,9 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, 
 	}
 	web := server.New(context.WithoutCancel(ctx), requests.Wrap(handler), server.DefaultLimits(), log)
 	web.ConnState, web.ConnContext = listener.ConnState, listener.ConnContext
+	if c.OwnerOnly {
+		owner.Protect(web, l, log)
+	}
 	group.Go(func() error { return errors.Join(web.Serve(l), web.Close()) })
 	return nil
 }

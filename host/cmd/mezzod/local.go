@@ -14,9 +14,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
+	"github.com/mezzo-cluster/mezzo/internal/server/owner"
 )
 
 const localHelp = `Runs a master and an agent in one process. Plugins need no checksums.
+
+Nobody signs in. On Linux, the cluster serves only root, you and its own tasks. On macOS and Windows, it serves every account
+of the machine.
 
 Without a file, it uses a built-in configuration, with the shipped policies, the job scheduler and the networks "cluster" and
 "bridge". It leaves out what can't run here, and says so: containers need root on Linux, the network "cluster" needs a kernel
@@ -59,6 +63,9 @@ func newLocal(*cli.Options) *cobra.Command {
 
 // runLocal runs the daemons. After they have ended their tasks and stopped, runLocal removes the cluster network from the machine.
 func runLocal(ctx context.Context, masters *localMasters, o daemon.Options) error {
+	if !owner.Enforced && masters.member == 0 {
+		fmt.Fprintln(o.Stderr, "mezzo: on this system, every account of the machine can use this cluster, and run tasks with your rights")
+	}
 	if err := masters.run(ctx, o); err != nil || masters.member > 0 {
 		return err
 	}

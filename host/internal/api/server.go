@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/owner"
 )
 
 // answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep a request open, and
@@ -33,14 +34,30 @@ type Server struct {
 	Failed chan error
 }
 
+// Audience says whom a server on loopback serves.
+type Audience int
+
+const (
+	// Machine is every account of the machine. Requests may name the machine's host name.
+	Machine Audience = iota
+	// Owner is whom package owner admits. Requests may not name the host name, because others may control what it resolves to.
+	Owner
+)
+
 // Serve starts an HTTP server with a limit on its connections. To serve without TLS, pass nil for secure.
-func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections int, log *slog.Logger) *Server {
+func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections int, audience Audience, log *slog.Logger) *Server {
 	base, cancel := context.WithCancelCause(context.Background())
 	limits := endpoint.DefaultLimits()
-	name, _ := os.Hostname()
-	handler := endpoint.Guard(api, limits, isLoopback(l), name)
+	var hosts []string
+	if name, _ := os.Hostname(); audience == Machine {
+		hosts = []string{name}
+	}
+	handler := endpoint.Guard(api, limits, isLoopback(l), hosts...)
 	s := &Server{server: server.New(base, handler, limits, log), cancel: cancel, Failed: make(chan error, 1)}
 	s.server.ConnContext, s.server.ConnState = stream.ConnContext, listener.ConnState
+	if audience == Owner {
+		owner.Protect(s.server, l, log)
+	}
 	if l = listener.Limit(l, connections, log); secure != nil {
 		l = secure.Listener(l)
 	}

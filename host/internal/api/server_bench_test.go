@@ -41,7 +41,7 @@ func BenchmarkSmallCalls(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := Serve(l, metrics.NewHTTP().Wrap(mux), nil, listener.HTTPConnections(), slog.New(slog.DiscardHandler))
+	s := Serve(l, metrics.NewHTTP().Wrap(mux), nil, listener.HTTPConnections(), Machine, slog.New(slog.DiscardHandler))
 	defer s.Stop()
 	for _, connections := range []int{1, 16} {
 		b.Run(fmt.Sprint(connections, " connections"), func(b *testing.B) {

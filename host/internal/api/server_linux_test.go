@@ -35,7 +35,7 @@ func connectTo(t *testing.T, handler http.HandlerFunc) *net.TCPConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(l, metrics.NewHTTP().Wrap(handler), nil, listener.HTTPConnections(), slog.New(slog.DiscardHandler))
+	s := Serve(l, metrics.NewHTTP().Wrap(handler), nil, listener.HTTPConnections(), Machine, slog.New(slog.DiscardHandler))
 	t.Cleanup(s.Stop)
 	conn, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

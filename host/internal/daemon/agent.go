@@ -39,6 +39,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/owner"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -160,9 +161,9 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 }
 
 // pluginSettings returns the settings for the agent's plugins.
-func (a *agentDaemon) pluginSettings(kinds []string, local bool) pluginSettings {
+func (a *agentDaemon) pluginSettings(kinds []string) pluginSettings {
 	return pluginSettings{
-		kinds: kinds, dir: a.conf.PluginDir, dataDir: a.conf.WorkDir, local: local,
+		kinds: kinds, dir: a.conf.PluginDir, dataDir: a.conf.WorkDir,
 		recovering: a.hadContainers, builtIn: a.builtInPlugins(),
 		sockets: filepath.Join(a.runtimeDir(), a.durable.Instance()+".plugins"),
 	}
@@ -204,6 +205,13 @@ func (a *agentDaemon) run(ctx context.Context, h *plugin.Host, end ending) (err 
 		return err
 	}
 	defer a.providers.Close()
+	if a.Local {
+		undo, err := owner.AdmitTasks(a.durable.Instance())
+		if err != nil {
+			return fmt.Errorf("admit the cluster's tasks to its ports: %w", err)
+		}
+		defer undo()
+	}
 	if err := a.listen(); err != nil {
 		return err
 	}
@@ -243,7 +251,7 @@ func (a *agentDaemon) listen() (err error) {
 		return err
 	}
 	a.handler = mux
-	a.web, err = serveHTTP(a.listener, a.measured.Wrap(mux), tlsconfig.OfAgent(a.conf), listener.HTTPConnections(), a.Log)
+	a.web, err = a.serveHTTP(a.listener, a.measured.Wrap(mux), tlsconfig.OfAgent(a.conf), listener.HTTPConnections())
 	return err
 }
 

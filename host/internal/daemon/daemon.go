@@ -35,8 +35,8 @@ type Options struct {
 	Stderr io.Writer
 
 	observers
-	// Local is set if the daemon is one of several processes of `mezzo local`. Its plugins need no checksums, and tasks end with
-	// the agent.
+	// Local is set if the daemon is a part of `mezzo local`. Its plugins need no checksums, its tasks end with the agent, and on
+	// loopback it serves only its owner.
 	Local bool
 	// documents is the daemon's copy of the shared documents. A master and an agent in one process share the master's.
 	documents *replica.Replica
@@ -69,7 +69,7 @@ func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Hos
 		return nil, err
 	}
 	h := plugin.New(plugin.Options{
-		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !p.local && !o.Local, Logger: o.Log,
+		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !o.Local, Logger: o.Log,
 		UsersDir: filepath.Dir(p.sockets), Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
 		Documents: o.documents,
 	})
@@ -104,8 +104,6 @@ type pluginSettings struct {
 	// sockets. The name of sockets is also that of the parent cgroup of the plugins' cgroups. It must differ from the
 	// agent's, because isolators remove unknown cgroups there.
 	dir, dataDir, sockets string
-	// local is set for `mezzo local`, which needs no checksums.
-	local bool
 	// recovering is set if the daemon has state to recover. It then starts even if a plugin fails.
 	recovering bool
 }
@@ -201,7 +199,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	memsize.Pace(ctx, memsize.Bursty, func() int64 { return a.gate.Stats().Bytes })
-	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent(), false))
+	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent()))
 	if err != nil {
 		return errors.Join(o.unlessStopped(err), a.close())
 	}
@@ -219,6 +217,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 // RunLocal runs a master and an agent in this process until ctx ends or one of them fails. They share their plugins. At
 // the end, all tasks are killed.
 func RunLocal(ctx context.Context, o Options) (err error) {
+	o.Local = true
 	hangups := hangupSignal()
 	if err := o.begin(ctx, o.Settings.Master.DataDir); err != nil {
 		return err
@@ -235,7 +234,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	p := a.pluginSettings(kind.Names(), true)
+	p := a.pluginSettings(kind.Names())
 	p.recovering = p.recovering || hasRegistry(o.Settings.Master.DataDir)
 	h, err := startPlugins(ctx, o, p)
 	if err != nil {

@@ -58,6 +58,6 @@ func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.socket = path
 	l := a.executors.sockets.Listener()
 	handler := a.executors.api.Handler(a.gate)
-	a.executors.web = api.Serve(l, a.measured.Wrap(handler), nil, listener.ExecutorConnections(), a.Log)
+	a.executors.web = api.Serve(l, a.measured.Wrap(handler), nil, listener.ExecutorConnections(), api.Machine, a.Log)
 	return nil
 }

@@ -94,7 +94,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := serveHTTP(web, http.NotFoundHandler(), tlsconfig.Daemon{TLS: ours}, 10, log)
+	s, err := (&Options{observers: observers{Log: log}}).serveHTTP(web, http.NotFoundHandler(), tlsconfig.Daemon{TLS: ours}, 10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := link.NewServer(handshake, 10, log)
+	server := link.NewServer(handshake, 10)
 	go func() { _ = server.Serve(agents) }()
 	defer server.Stop()
 	connect(t, agents, &tls.Config{InsecureSkipVerify: true, Certificates: other.Certificates}) //nolint:gosec // only the server is to refuse

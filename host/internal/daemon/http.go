@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"log/slog"
 	"net"
 	"net/http"
 	"time"
@@ -28,12 +27,16 @@ func newGate(connections int) *admit.Gate {
 	return admit.New(c)
 }
 
-func serveHTTP(l net.Listener, handler http.Handler, d tlsconfig.Daemon, connections int, log *slog.Logger) (*api.Server, error) {
-	secure, err := tlsconfig.ForHTTP(d.TLS, d.Auth, log)
+func (o *Options) serveHTTP(l net.Listener, handler http.Handler, d tlsconfig.Daemon, connections int) (*api.Server, error) {
+	secure, err := tlsconfig.ForHTTP(d.TLS, d.Auth, o.Log)
 	if err != nil {
 		return nil, err
 	}
-	return api.Serve(l, handler, secure, connections, log), nil
+	audience := api.Machine
+	if o.Local {
+		audience = api.Owner
+	}
+	return api.Serve(l, handler, secure, connections, audience, o.Log), nil
 }
 
 func prometheusRegistry(h *plugin.Host, web *metrics.HTTP) *prometheus.Registry {

@@ -35,6 +35,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/owner"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -134,6 +135,9 @@ func (m *masterDaemon) openLink() error {
 	if err != nil {
 		return err
 	}
+	if m.Local {
+		l = owner.Listener(l, m.Log)
+	}
 	l = listener.Limit(l, listener.AgentConnections(m.conf.MaxHTTPConnections, m.conf.RaftListen != ""), m.Log)
 	if m.conf.RaftListen != "" {
 		leads := func() bool { return m.epoch.Load() != nil }
@@ -182,7 +186,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 		return err
 	}
 	handler, most := m.measured.Wrap(m.members.Announcing(m.api)), listener.MasterHTTPConnections(m.conf.MaxHTTPConnections)
-	if m.web, err = serveHTTP(m.listener, handler, tlsconfig.OfMaster(m.conf), most, m.Log); err != nil {
+	if m.web, err = m.serveHTTP(m.listener, handler, tlsconfig.OfMaster(m.conf), most); err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(ctx)

@@ -40,14 +40,14 @@ func serveAgents(t *testing.T, files *config.TLS, log *slog.Logger) string {
 	noError(t, err)
 	handshake, err := tlsconfig.ForAgents(files, nil, nil, log)
 	noError(t, err)
-	links := link.NewServer(handshake, 10, log)
+	links := link.NewServer(handshake, 10)
 	go func() { _ = links.Serve(agents) }()
 	t.Cleanup(links.Stop)
 	web, err := listener.Listen("127.0.0.1:0", "a test")
 	noError(t, err)
-	s, err := serveHTTP(web, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s, err := (&Options{observers: observers{Log: log}}).serveHTTP(web, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, agents.Addr().String())
-	}), tlsconfig.Daemon{TLS: files}, 10, log)
+	}), tlsconfig.Daemon{TLS: files}, 10)
 	noError(t, err)
 	t.Cleanup(func() { s.Stop() })
 	return web.Addr().String()

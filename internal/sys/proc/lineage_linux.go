@@ -3,6 +3,7 @@ package proc
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -84,4 +85,21 @@ func (p *Process) KillDescendants(children map[int][]int) {
 			child.Close()
 		}
 	}
+}
+
+// TreeHasOpen reports whether p, or one of its descendants in a Tree, has a file open. name is the file's link in /proc/PID/fd.
+func (p *Process) TreeHasOpen(children map[int][]int, name string) bool {
+	if process, err := procfs.NewProc(p.PID); err == nil {
+		if open, _ := process.FileDescriptorTargets(); slices.Contains(open, name) {
+			return !p.Ended() // otherwise, the ID may be another process's
+		}
+	}
+	return slices.ContainsFunc(children[p.PID], func(pid int) bool {
+		child, _ := p.FindChild(pid)
+		if child == nil {
+			return false
+		}
+		defer child.Close()
+		return child.TreeHasOpen(children, name)
+	})
 }

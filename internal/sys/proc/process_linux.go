@@ -198,6 +198,11 @@ func StartTime(pid int) (uint64, error) {
 
 // FindNamed returns the current user's processes whose command line is exactly args.
 func FindNamed(args ...string) ([]*Process, error) {
+	return FindFunc(func(_ int, line []string) bool { return slices.Equal(line, args) })
+}
+
+// FindFunc returns the current user's processes whose ID and command line match.
+func FindFunc(match func(pid int, args []string) bool) ([]*Process, error) {
 	all, err := procfs.AllProcs()
 	if err != nil {
 		return nil, err
@@ -213,7 +218,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 			continue
 		}
 		line, err := p.CmdLine()
-		if err != nil || !slices.Equal(line, args) {
+		if err != nil || !match(p.PID, line) {
 			continue
 		}
 		if p, err := Find(p.PID, stat.Starttime, ""); err == nil && p != nil {

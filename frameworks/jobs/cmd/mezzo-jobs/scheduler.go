@@ -97,7 +97,7 @@ func (a *app) configuration(args []string, data, network string) (*daemon.Config
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
 	c := &daemon.Config{DataDir: data, Masters: a.login.Masters, CAFile: a.login.CAFile, Listen: a.schedulers, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
-	c.DefaultNetwork = network
+	c.DefaultNetwork, c.OwnerOnly = network, true
 	return c, c.Normalize()
 }
 

@@ -125,7 +125,7 @@ func (c *Cluster) schedule(ctx context.Context, master string) {
 func (c *Cluster) welcome(masters []string, jobs bool) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "The cluster is ready. Its web UI is at http://%s, and its data and policies are in %s.\n", masters[0], c.Dir)
-	b.WriteString("It needs no login, so every user of this machine can run tasks with your rights. Try this in another terminal:\n\n")
+	b.WriteString("It needs no login. Try this in another terminal:\n\n")
 	if len(masters) > 1 || os.Getenv("MEZZO_MASTER") != "" {
 		fmt.Fprintf(&b, "  export MEZZO_MASTER=%s\n", strings.Join(masters, ","))
 	}

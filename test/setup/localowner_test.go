@@ -1,0 +1,36 @@
+//go:build linux
+
+package setup
+
+import (
+	_ "embed"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+var (
+	//go:embed testdata/local-owner.sh
+	localOwner string
+	//go:embed testdata/local-history.sh
+	localHistory string
+)
+
+func TestLocalServesOnlyItsOwner(t *testing.T) {
+	for name, settings := range map[string]string{
+		"one master":    `flags= ports="5050 5051 5055"`,
+		"three masters": `flags=--masters=3 ports="5050 5051 5055 5060 5070"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			lan.RunLocal(t, nil, settings+"\n"+localOwner,
+				`^the person: 200$`, `^a stranger: 403$`, `^the host name: 403$`, `^a task: 200$`,
+				`(serves only root.*user with ID 65534.*\nstatus \d+\n.*){2}`, `reader: run 1 succeeded`,
+				`^the task from before is served$`, `^files for a stranger: \[\]$`, `^markers: \[\]$`)
+		})
+	}
+}
+
+func TestTypedInputStaysOutOfTheSandbox(t *testing.T) {
+	lan.RunLocal(t, nil, localHistory,
+		`(?s)typed-42.*typed-42`, `^on disk: \[/var/lib/home/.bash_history\]$`, `^notes: 200$`, `^.viminfo: 404$`, `^listed: notes$`)
+}
