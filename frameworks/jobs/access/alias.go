@@ -120,7 +120,7 @@ func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []alia
 }
 
 func addedAliases(stored *job.Job, s *job.Spec) []string {
-	return slices.DeleteFunc(slices.Clone(s.Aliases), func(alias string) bool {
-		return stored != nil && slices.Contains(stored.Spec().Aliases, alias)
+	return slices.DeleteFunc(s.AllAliases(), func(alias string) bool {
+		return stored != nil && slices.Contains(stored.Spec().AllAliases(), alias)
 	})
 }

@@ -117,6 +117,9 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 	if err := t.decideAliases(ctx, steps, all); err != nil {
 		return nil, err
 	}
+	if err := decidePrivateNetworks(ctx, t, steps, all); err != nil {
+		return nil, err
+	}
 	if err := decidePersonal(ctx, t, steps, all); err != nil {
 		return nil, err
 	}

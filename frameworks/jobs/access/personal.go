@@ -127,7 +127,7 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	if person := personOf(stored); person != "" && person != spec.Person {
 		return fmt.Sprintf("it stays the personal job of %s until it's purged; use another name", person)
 	}
-	if key := foreignKey(spec.Person, job.WorkspaceKeys(strings.Join(append([]string{spec.Name}, spec.Aliases...), " "))); key != "" {
+	if key := foreignKey(spec.Person, job.WorkspaceKeys(strings.Join(append([]string{spec.Name}, spec.AllAliases()...), " "))); key != "" {
 		return fmt.Sprintf("its name or an alias is reserved for the workspace of %.100s; use another name", key)
 	}
 	if setsPersonLabel(spec) {

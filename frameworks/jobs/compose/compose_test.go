@@ -271,7 +271,7 @@ func TestWarnings(t *testing.T) {
 		web("volumes:\n- ./a:/a\n- ./b:/b:z"):                      `:6: warning: service "web": volumes./b.bind.selinux has no effect`,
 		web("deploy:\n  update_config:\n    max_failure_ratio: 1"): `:6: warning: service "web": deploy.update_config.max_failure_ratio has no`,
 		web("") + "volumes:\n  spare:":                             `:6: warning: volume "spare": it has no effect`,
-		web("") + "networks:\n  default:\n    internal: true":      `:7: warning: network "default": internal has no effect`,
+		web("") + "networks:\n  default:\n    enable_ipv6: true":   `:7: warning: network "default": enable_ipv6 has no effect`,
 	} {
 		wantIn(t, notes(mustLoad(t, files{"compose.yaml": text}, compose.Options{})), want)
 	}

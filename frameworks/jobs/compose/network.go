@@ -46,11 +46,7 @@ func (s *service) names() {
 	}
 	s.task.Hostname = take(&c.Hostname)
 	s.alias(s.name, take(&c.ContainerName), s.task.Hostname)
-	for _, name := range sortedKeys(c.Networks) {
-		if n := c.Networks[name]; n != nil {
-			s.alias(take(&n.Aliases)...)
-		}
-	}
+	s.joinNetworks()
 	for _, link := range take(&c.Links) {
 		if name, alias, _ := strings.Cut(link, ":"); s.services[name] != nil {
 			s.services[name].alias(alias)
@@ -153,21 +149,4 @@ func (s *service) publish(p *types.ServicePortConfig, k key) {
 		port.Name = fmt.Sprintf("%s-%d", base, n)
 	}
 	s.task.Ports = append(s.task.Ports, port)
-}
-
-func (t *translator) checkNetworks() {
-	if len(t.model.Networks) > 1 {
-		t.warn(key{"networks"}, "networks don't keep services apart: all are on the network %q, where a team's jobs can reach each other",
-			clusternet.Name)
-	}
-	for _, name := range sortedKeys(t.model.Networks) {
-		n, k := t.model.Networks[name], key{"networks", name}
-		if !t.has(k.with("name")) {
-			n.Name = "" // compose-go filled in this name, so don't warn about it
-		}
-		if n.Driver == "bridge" || n.Driver == "overlay" {
-			n.Driver = ""
-		}
-		t.warnOfLeftovers(k, n)
-	}
 }

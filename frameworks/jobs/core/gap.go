@@ -33,6 +33,9 @@ func (c *Core) gapOf(e *cache.Entry, v *job.Version, kept, old []*job.Instance) 
 	if len(old) == 0 || s.Type == job.Batch {
 		return ""
 	}
+	if v.CutsOff(e.TaskOf(old[0])) {
+		return "all old instances stop before the new ones start, because private networks keep the two apart"
+	}
 	if note := noteOnClash(e, v, old); note != "" {
 		return note
 	}

@@ -35,6 +35,8 @@ type asker struct {
 	job, machine string
 	// task is the task ID that the asker has sent.
 	task string
+	// own is the asker's task, if known.
+	own *job.Task
 	// relative is set if the asker has left out the team's domain.
 	relative bool
 	// follows is set if the asker's resolver can redirect traffic from an instance that has ended to another instance.
@@ -51,9 +53,12 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	a.task = id
 	state, _ := d.Store.State(d.Team)
 	if i := state.InstanceOfTask(id); i != nil {
-		a.job, a.machine, a.view = i.Job, i.Address, ViewOf(state.Job(i.Job).TaskOf(i))
+		a.job, a.machine, a.own = i.Job, i.Address, state.Job(i.Job).TaskOf(i)
 	} else if j := state.Job(job.NameOfInstance(id)); j != nil { // a follower's store may not have the instance yet
-		a.job, a.view = j.Name, ViewOf(&j.Spec().Task)
+		a.job, a.own = j.Name, &j.Spec().Task
+	}
+	if a.own != nil {
+		a.view = ViewOf(a.own)
 	}
 	return a
 }
@@ -69,17 +74,22 @@ const marathonDomain = ".marathon.mesos"
 
 // findInGroup resolves a relative name for an asker on the "cluster" network. It searches the asker's group, and then each enclosing
 // group. For example, if the job shop/web asks for "db", it gets shop/db, or else the jobs in shop that have the alias "db".
+// Last, it searches the asker's shared networks.
 func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	if !a.relative || a.view != Inside {
 		return nil
 	}
 	for group := path.Dir(a.job); group != "."; group = path.Dir(group) {
-		jobs := namedOrAliased(state.JobInDNS(dnsName+"."+job.DNSName(group)), state.JobsWithAlias(group, dnsName))
-		if len(jobs) > 0 {
+		if jobs := a.findIn(state, group, dnsName); len(jobs) > 0 {
 			return jobs
 		}
 	}
-	return nil
+	return a.findOnSharedNetworks(state, dnsName)
+}
+
+// findIn resolves a short name or an alias in one group.
+func (a asker) findIn(state *job.State, group, dnsName string) []*job.Job {
+	return a.namedOrAliased(state.JobInDNS(dnsName+"."+job.DNSName(group)), a.aliasedIn(state, group, dnsName))
 }
 
 // find returns the job with a DNS name, or nil. Unlike findInGroup, it doesn't resolve the name relative to the asker's group.
@@ -94,15 +104,15 @@ func (a asker) find(state *job.State, dnsName string) *job.Job {
 func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	var aliased []*job.Job
 	if a.relative && a.view == Inside {
-		aliased = state.JobsWithAlias(".", dnsName)
+		aliased = a.aliasedIn(state, ".", dnsName)
 	}
-	return namedOrAliased(a.find(state, dnsName), aliased)
+	return a.namedOrAliased(a.find(state, dnsName), aliased)
 }
 
 // namedOrAliased prefers a job with the queried name over jobs with that alias, unless the named job is stopped. If
 // aliases won, a user who may deploy only some of a team's jobs could use an alias to steal another job's requests.
-func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
-	if named == nil || named.Stopped && len(aliased) > 0 {
+func (a asker) namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
+	if !a.reachesJob(named) || named.Stopped && len(aliased) > 0 {
 		return aliased
 	}
 	return []*job.Job{named}

@@ -126,11 +126,11 @@ func (d *Directory) sample(dnsName string, from asker) ([]Endpoint, error) {
 		if endpoints, exists := d.members(dnsName, from); exists {
 			return endpoints, nil
 		}
-		return d.instance(dnsName, from.view, startWait)
+		return d.instance(dnsName, from, startWait)
 	}
 	var all []Endpoint
 	for _, j := range jobs {
-		all = append(all, endpointsOf(j, listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords-len(all)), from.view)...)
+		all = append(all, endpointsOf(j, listed(from.instancesOf(state, j), maxRecords-len(all)), from.view)...)
 	}
 	return shuffled(all), nil
 }

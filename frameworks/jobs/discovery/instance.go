@@ -23,7 +23,7 @@ var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnav
 
 // instance resolves an instance's own DNS name. It waits for the instance's address, because peers that start together
 // may look each other up too early. It also waits if the instance is unknown, because a follower's store can lag.
-func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
+func (d *Directory) instance(dnsName string, from asker, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0
 	}
@@ -37,11 +37,13 @@ func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]E
 			return nil, job.ErrNotFound
 		case i == nil:
 			err = job.ErrNotFound
+		case !from.reaches(j.TaskOf(i)):
+			return nil, job.ErrNotFound
 		case len(j.TaskOf(i).Networks) == 0:
 			return []Endpoint{{Address: i.Address, Ports: i.Ports}}, nil
 		case isAddress(i.IP):
 			e := containerOf(j.TaskOf(i), i)
-			if view == Outside || e.behind != "" {
+			if from.view == Outside || e.behind != "" {
 				e.Ports = nil // omit SRV records, because the client may be unable to reach the container's ports
 			}
 			return []Endpoint{e}, nil

@@ -48,7 +48,7 @@ func TestQueryWaitsForAnInstancesAddress(t *testing.T) {
 		change(c)
 		found := make(chan []Endpoint, 1)
 		go func() {
-			endpoints, _ := d.instance("abcdefgh-1.train", Outside, time.Hour)
+			endpoints, _ := d.instance("abcdefgh-1.train", asker{}, time.Hour)
 			found <- endpoints
 		}()
 		for d.waiting.Load() == 0 && len(found) == 0 {
@@ -56,7 +56,7 @@ func TestQueryWaitsForAnInstancesAddress(t *testing.T) {
 		}
 		for _, ip := range []string{"", "10.1.0.2"} {
 			change(job.Change{Instances: []*job.Instance{{ID: "train.abcdefgh-1", Job: "train", Phase: job.Starting, IP: ip}}})
-			if _, err := d.instance("abcdefgh-1.train", Outside, 0); errors.Is(err, job.ErrUnavailable) != (ip == "") {
+			if _, err := d.instance("abcdefgh-1.train", asker{}, 0); errors.Is(err, job.ErrUnavailable) != (ip == "") {
 				t.Errorf("with the address %q, got %v", ip, err)
 			}
 		}

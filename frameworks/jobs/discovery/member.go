@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"path"
 	"regexp"
 	"slices"
@@ -37,7 +36,7 @@ func (d *Directory) members(dnsName string, from asker) (endpoints []Endpoint, e
 		wait = peerWait
 	}
 	d.await(wait, func(state *job.State) bool {
-		m := from.match(state, dnsName)
+		m := from.onlyReached(state, from.match(state, dnsName))
 		known, unknown := job.Split(m.instances, func(i *job.Instance) bool {
 			return isAddress(i.IP) || len(state.Job(i.Job).TaskOf(i).Networks) == 0
 		})
@@ -68,7 +67,7 @@ func (a asker) match(state *job.State, dnsName string) match {
 		return a.matchIndex(state, j, index)
 	}
 	m := match{exists: true}
-	for i := range state.InstancesFrom(j.Name, rand.N(1<<30)) {
+	for i := range a.instancesOf(state, j) {
 		if len(m.instances) < maxRecords && (i.Phase == job.Starting || i.Phase == job.Running) {
 			m.instances = append(m.instances, i)
 		}

@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -45,7 +44,7 @@ func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
 	var own []Endpoint
 	for _, j := range a.findInGroup(state, dnsName) {
-		instances := state.InstancesFrom(j.Name, rand.N(1<<30))
+		instances := a.instancesOf(state, j)
 		chosen := listed(instances, maxRecords-len(endpoints))
 		if len(chosen) == 0 {
 			for i := range instances {

@@ -12,17 +12,33 @@ import (
 // aliasName is more lenient than the pattern for job names, because applications may use host names with underscores.
 var aliasName = regexp.MustCompile(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
-// normalizeAliases checks and sorts the aliases. It also lowercases them, because DNS is case-insensitive.
-func (s *Spec) normalizeAliases(p *problems) {
-	p.between("the number of aliases", len(s.Aliases), 0, maxBlocks)
-	for n, alias := range s.Aliases {
-		s.Aliases[n] = strings.ToLower(alias)
-		valid := len(alias) <= 128 && aliasName.MatchString(s.Aliases[n])
+// normalizeAliases checks and sorts some aliases. It also lowercases them, because DNS is case-insensitive.
+func normalizeAliases(p *problems, aliases []string) []string {
+	p.between("the number of aliases", len(aliases), 0, maxBlocks)
+	for n, alias := range aliases {
+		aliases[n] = strings.ToLower(alias)
+		valid := len(alias) <= 128 && aliasName.MatchString(aliases[n])
 		p.require(valid, `an alias is a host name of up to 128 letters, digits, dashes, underscores and dots, such as "my_db", not %.40q`, alias)
 	}
-	slices.Sort(s.Aliases)
-	s.Aliases = slices.Compact(s.Aliases)
+	slices.Sort(aliases)
+	return slices.Compact(aliases)
 }
+
+// AllAliases returns the job's aliases, including those on its private networks.
+func (s *Spec) AllAliases() []string {
+	all := slices.Clone(s.Aliases)
+	for _, n := range s.Task.PrivateNetworks {
+		all = append(all, n.Aliases...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// JobsOnNetwork returns the jobs of any group that have a short name or an alias on the private network with an ID.
+func (s *State) JobsOnNetwork(id, name string) []*Job { return s.JobsWithAlias(networkScope(id), name) }
+
+// networkScope takes the place of a group in an aliasKey. No group has such a name.
+func networkScope(id string) string { return "@" + id }
 
 // JobsWithAlias returns a group's jobs that have the given alias. It doesn't search subgroups. Top-level jobs are in the group ".".
 func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
@@ -46,8 +62,8 @@ func aliasKey(group, alias, job string) []byte { return []byte(group + " " + ali
 func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 	index := s.aliases
 	forget := func(name string) {
-		for _, alias := range aliasesOf(s.Job(name)) {
-			index, _, _ = index.Delete(aliasKey(path.Dir(name), alias, name))
+		for _, key := range aliasKeys(s.Job(name)) {
+			index, _, _ = index.Delete(key)
 		}
 	}
 	for _, j := range c.Jobs {
@@ -55,9 +71,9 @@ func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 			continue
 		}
 		forget(j.Name)
-		for _, alias := range aliasesOf(j) {
+		for _, key := range aliasKeys(j) {
 			if !slices.Contains(c.Removed, j.Name) {
-				index, _, _ = index.Insert(aliasKey(path.Dir(j.Name), alias, j.Name), j.Name)
+				index, _, _ = index.Insert(key, j.Name)
 			}
 		}
 	}
@@ -67,9 +83,22 @@ func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 	return index
 }
 
-func aliasesOf(j *Job) []string {
+// aliasKeys returns the keys for a job's aliases in its group, and for all its names on each of its private networks.
+func aliasKeys(j *Job) (keys [][]byte) {
 	if j == nil || len(j.Versions) == 0 {
 		return nil
 	}
-	return j.Spec().Aliases
+	s := j.Spec()
+	for _, alias := range s.AllAliases() {
+		keys = append(keys, aliasKey(path.Dir(j.Name), alias, j.Name))
+	}
+	if s.DispatchOf != "" {
+		return keys
+	}
+	for _, n := range s.Task.PrivateNetworks {
+		for _, name := range slices.Concat([]string{path.Base(j.Name)}, s.Aliases, n.Aliases) {
+			keys = append(keys, aliasKey(networkScope(n.ID), name, j.Name))
+		}
+	}
+	return keys
 }

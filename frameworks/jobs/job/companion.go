@@ -145,7 +145,7 @@ func (t *Task) settingOfInstance() string {
 		{"port", len(t.Ports) > 0}, {"networks", len(t.Networks) > 0}, {"network_labels", len(t.NetworkLabels) > 0}, {"hostname", t.Hostname != ""},
 		{"expose", len(t.Expose)+len(t.Routed) > 0}, {"front_door", t.FrontDoor != nil}, {"persistent", t.Resident()},
 		{"revocable", len(t.Revocable) > 0}, {"containers", len(t.Containers) > 0},
-		{"dispatches", len(t.Dispatches) > 0},
+		{"dispatches", len(t.Dispatches) > 0}, {"private_network", len(t.PrivateNetworks) > 0},
 	} {
 		if setting.set {
 			return setting.name

@@ -40,13 +40,14 @@ func (t *Task) ExposesTo(team string) bool {
 // IsReservedNetworkLabel reports whether a network label is reserved for the scheduler. Such labels open ports, so the
 // scheduler derives them from settings that the policies check.
 func IsReservedNetworkLabel(key string) bool {
-	return key == clusternet.ExposeLabel || key == clusternet.RoutedLabel || key == clusternet.FrontDoorLabel
+	return slices.Contains([]string{clusternet.ExposeLabel, clusternet.RoutedLabel, clusternet.FrontDoorLabel, clusternet.PrivateLabel}, key)
 }
 
 func (t *Task) normalizeExposures(p *problems) {
 	for _, labels := range t.NetworkLabels {
 		for key := range labels {
-			p.require(!IsReservedNetworkLabel(key), "the network label %s is reserved; use expose, route or front_door in a job file", key)
+			p.require(!IsReservedNetworkLabel(key),
+				"the network label %s is reserved; use expose, route, private_network or front_door in a job file", key)
 		}
 	}
 	inContainer := slices.ContainsFunc(t.Containers, func(c Container) bool { return len(c.Task.Expose) > 0 })

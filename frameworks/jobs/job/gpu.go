@@ -85,7 +85,7 @@ func HolderOf(part *Instance, v *Version) (Instance, *Version) {
 		Args: []string{"sh", "-c", "trap '' TERM; exec sleep 2147483647"}, KillTimeout: "24h",
 		CPUs: HolderCPUs, Mem: HolderMem, GPUs: 1,
 		Labels:   map[string]string{gpupart.SharedLabel: "true"},
-		Networks: t.Networks, ClusterNetwork: t.ClusterNetwork, NetworkLabels: t.NetworkLabels,
+		Networks: t.Networks, ClusterNetwork: t.ClusterNetwork, NetworkLabels: t.NetworkLabels, PrivateNetworks: t.PrivateNetworks,
 	}
 	holder := Instance{
 		ID: part.GPU.Holder, Job: holderName, Agent: part.Agent, Host: part.Host, Address: part.Address, Borrowed: part.GPU.Borrowed,

@@ -28,7 +28,7 @@ func (t *Task) OnCluster() bool { return t.ClusterNetwork || t.needsCluster() }
 
 // needsCluster reports whether the task has a setting that works only on Mezzo's "cluster" network.
 func (t *Task) needsCluster() bool {
-	return len(t.Routed)+len(t.Expose) > 0 || t.FrontDoor != nil || t.hasHostIPs()
+	return len(t.Routed)+len(t.Expose)+len(t.PrivateNetworks) > 0 || t.FrontDoor != nil || t.hasHostIPs()
 }
 
 // InnerPorts returns an instance's ports with the numbers that they have inside its container.
@@ -81,6 +81,7 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	if t.ClusterNetwork && len(t.Networks) > 1 {
 		return fmt.Errorf("%w %q: the network %q doesn't go with other networks", ErrInvalid, s.Name, clusternet.Name)
 	}
+	s.identifyPrivateNetworks()
 	return s.chooseInnerPorts()
 }
 

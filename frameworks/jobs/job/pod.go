@@ -118,7 +118,8 @@ func (t *Task) normalizeContainers(p *problems) {
 
 func (c *Container) normalize(p *problems, pod *Task) {
 	t := &c.Task
-	if len(t.Containers)+len(t.Ports)+len(t.Networks)+len(t.Persistent) > 0 || t.HasVolume(func(v Volume) bool { return v.Name != "" }) {
+	own := len(t.Containers) + len(t.Ports) + len(t.Networks) + len(t.PrivateNetworks) + len(t.Persistent)
+	if own > 0 || t.HasVolume(func(v Volume) bool { return v.Name != "" }) {
 		p.require(false, "it can't have its own containers, ports, networks, or persistent or named volumes")
 		return
 	}

@@ -45,6 +45,7 @@ func PullerOf(v *Version, t *Task) *Version {
 		Secrets:  slices.DeleteFunc(slices.Clone(t.Secrets), func(s Secret) bool { return !s.Pull }),
 		Labels:   Merge(t.Labels, map[string]string{pullonly.Label: "true"}),
 		Networks: whole.Networks, ClusterNetwork: whole.ClusterNetwork, NetworkLabels: whole.NetworkLabels,
+		PrivateNetworks: whole.PrivateNetworks,
 	}
 	puller := *v
 	puller.Spec = Spec{Name: v.Spec.Name, Type: Batch, Person: v.Spec.Person, Roles: v.Spec.Roles, Task: task}

@@ -220,6 +220,8 @@ type Task struct {
 	ClusterNetwork bool `json:"cluster_network,omitempty"`
 	// NetworkLabels are labels for the plugins of `networks`, by network, as in { overlay = { zone = "web" } }.
 	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty" hcl:"network_labels,optional"`
+	// PrivateNetworks limit which of the team's jobs the task is connected to. They put the task on the network "cluster".
+	PrivateNetworks []PrivateNetwork `json:"private_network,omitempty" hcl:"private_network,block"`
 
 	// Ports are the ports that each instance listens on. Unless a port is private, it's published on the instance's agent.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`

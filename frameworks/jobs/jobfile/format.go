@@ -54,6 +54,10 @@ func undoScheduler(s *job.Spec) {
 		s.Task.Networks = []string{"host"}
 	}
 	s.Task = s.Task.WithoutDigests()
+	s.Task.PrivateNetworks = slices.Clone(s.Task.PrivateNetworks)
+	for n := range s.Task.PrivateNetworks {
+		s.Task.PrivateNetworks[n].ID = ""
+	}
 	s.DispatchOf, s.ReserveIn, s.HostNetwork, s.Task.ClusterNetwork = "", "", false, false
 	s.ImageVolumePrefix, s.PreviewBy, s.Person = "", "", ""
 }

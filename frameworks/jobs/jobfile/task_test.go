@@ -27,6 +27,7 @@ var withoutForm = map[string]string{
 	"Task.GPUFraction":       "it's written as gpus",
 	"Task.Routed":            "it follows from the routes",
 	"Task.ClusterNetwork":    "the scheduler sets it",
+	"PrivateNetwork.ID":      "the scheduler sets it",
 	"Build.Bases":            "only a Compose file can name another service's build",
 	"Upload.Omit":            "the command sets it",
 	"Task.Watch":             "only Marathon's API shows its result",

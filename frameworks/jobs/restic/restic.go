@@ -40,6 +40,8 @@ type Task struct {
 	Team       string
 	Run        transfer.Run
 	Repository job.Repository
+	// Networks are the job's private networks.
+	Networks []job.PrivateNetwork
 
 	// Silent has the machines that don't answer, and on which an earlier backup may still run.
 	Silent []job.Home
@@ -58,7 +60,7 @@ func (t Task) Job() (job.Spec, error) {
 	s := job.Spec{Name: t.Run.JobName(), Type: job.Batch, HostNetwork: len(owner.Networks) == 0, Task: job.Task{
 		Image: cmp.Or(series.Image, DefaultImage), CPUs: cmp.Or(series.CPUs, 0.25), Mem: cmp.Or(series.Mem, 512),
 		Networks: owner.Networks, ClusterNetwork: owner.OnCluster(), NetworkLabels: owner.NetworkLabels, NoAddressEnv: true,
-		Volumes: t.volumes(), Secrets: t.secrets(),
+		PrivateNetworks: t.Networks, Volumes: t.volumes(), Secrets: t.secrets(),
 	}}
 	s.Person = series.Owner.Person // this job can read the volume, so restrict it to the same person as the job that owns the volume
 	s.Task.Env = map[string]string{

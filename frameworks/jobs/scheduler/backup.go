@@ -88,7 +88,7 @@ func (o *operation) takeTurn(ctx context.Context, r job.Repository) (done func()
 func (o *operation) resticTask() (restic.Task, error) {
 	t := o.session.team
 	repository, err := job.RepositoryIn(t.State().Secrets, o.Series.Secret)
-	return restic.Task{Team: t.Name, Run: o.Run, Repository: repository}, err
+	return restic.Task{Team: t.Name, Run: o.Run, Repository: repository, Networks: t.State().NetworksForBackups(&o.Series.Owner)}, err
 }
 
 // runRestic runs a restic job to its end. The job mounts the volume with the given ID, or a new volume if the ID is empty.

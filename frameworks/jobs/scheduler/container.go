@@ -114,7 +114,9 @@ func parameter(key, value string) *mesos.Parameter { return &mesos.Parameter{Key
 // networks forwards the ports to the first network.
 func (t task) networks() (all []*mesos.NetworkInfo) {
 	for _, name := range t.Networks {
-		all = append(all, &mesos.NetworkInfo{Name: &name, Labels: labelsOf(job.Merge(t.ownNetworkLabels(name), t.doorLabels()))})
+		labels := t.doorLabels()
+		t.Private().AddTo(labels)
+		all = append(all, &mesos.NetworkInfo{Name: &name, Labels: labelsOf(job.Merge(t.ownNetworkLabels(name), labels))})
 	}
 	if len(all) > 0 {
 		for _, p := range t.discovery().GetPorts().GetPorts() {

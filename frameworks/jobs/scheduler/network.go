@@ -17,18 +17,41 @@ func (t *Team) Site() job.Site {
 	return job.Site{Default: t.DefaultNetwork, TeamDefault: SettingsOf(t).DefaultNetwork, HasCluster: t.hasCluster.Load()}
 }
 
-// ChooseNetworks applies the default network to the jobs of a submission, after Normalize.
+// ChooseNetworks applies the default network to the jobs of a submission, and seals its previews. Call it after Normalize.
 func (t *Team) ChooseNetworks(s *job.Submission) error {
-	site := t.Site()
+	site, open := t.Site(), openPreviews(t.State(), s)
 	for n := range s.Jobs {
 		if err := s.Jobs[n].ChooseNetwork(site, t.State().Job(s.Jobs[n].Name)); err != nil {
 			return err
+		}
+		if !open[s.Jobs[n].Group()] {
+			s.Jobs[n].Seal()
 		}
 		if err := checkReach(&s.Jobs[n], t.Store.API()); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// openPreviews returns the previews that have no private networks yet, and that a submission doesn't deploy as a whole. If it sealed
+// the jobs that it restarts, scales or adds, they would lose the rest of their preview.
+func openPreviews(state *job.State, s *job.Submission) map[string]bool {
+	if s.Release != nil || !slices.ContainsFunc(s.Jobs, func(spec job.Spec) bool { return spec.Preview }) {
+		return nil
+	}
+	deployed, open := map[string]bool{}, map[string]bool{}
+	for _, spec := range s.Jobs {
+		deployed[spec.Name] = !slices.Contains(s.Scaled, spec.Name)
+	}
+	for _, j := range state.Jobs() {
+		spec := j.Spec()
+		lasting := !j.Stopped && !spec.OneOff && spec.DispatchOf == ""
+		if spec.Preview && lasting && !deployed[j.Name] && spec.Task.OnCluster() && len(spec.Task.PrivateNetworks) == 0 {
+			open[spec.Group()] = true
+		}
+	}
+	return open
 }
 
 // noteNetwork records whether any agent has the "cluster" network. The flag stays set even if those agents disconnect.

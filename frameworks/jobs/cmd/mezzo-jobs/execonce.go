@@ -76,6 +76,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 	t.Health, t.Ready, t.Watch, t.ImageHealthCheck, t.ImageReady = nil, nil, nil, nil, nil
 	t.Name, t.Containers, t.SharedDir = "", nil, ""
 	t.MemberEnv, t.Peers, t.Persistent = nil, nil, nil
+	t.PrivateNetworks = job.WithoutAliases(t.PrivateNetworks)
 	for n := range t.FileBlocks {
 		t.FileBlocks[n].OnChange, t.FileBlocks[n].Signal = "", ""
 	}

@@ -36,6 +36,9 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: clusternet.Attribute, Is: "true"}, broken: withoutNetwork})
 	}
 	rules = append(rules, fl.addressRules(s.Task.Ports)...)
+	if len(s.Task.PrivateNetworks) > 0 {
+		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: clusternet.PrivateAttribute, Is: "true"}, broken: withoutPrivate})
+	}
 	if s.Task.GPUFraction > 0 {
 		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: gpupart.Attribute, Is: "true"}, broken: withoutParts})
 	}
@@ -60,6 +63,8 @@ func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 const withoutAddress = "without the address %s (an agent lists its addresses when it starts, from 0.4.0 on)"
 
 const withoutParts = "that can't share a GPU (it has no GPUs, has MIG devices, or runs an older release)"
+
+const withoutPrivate = "that can't keep private networks and previews apart (it runs an older release; upgrade it)"
 
 const withoutNetwork = `without the network "cluster" (its plugin is isolator-cluster; networks = ["host"] needs none)`
 

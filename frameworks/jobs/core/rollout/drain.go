@@ -154,6 +154,9 @@ func whyMoved(e *cache.Entry, i *job.Instance) string {
 // maxUnavailable returns how many of a job's instances may be missing. During a drain, it returns 0 if replacements can start first.
 func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) int {
 	u := e.Spec().Update
+	if !g.mixed && slices.ContainsFunc(old, func(i *job.Instance) bool { return g.version.CutsOff(e.TaskOf(i)) }) {
+		return g.count
+	}
 	if len(ro.drains) > 0 && *u.MaxSurge > 0 && !g.byIndex(e) && slices.ContainsFunc(old, func(i *job.Instance) bool { return ro.movesOff(e, i) }) {
 		return 0
 	}

@@ -40,6 +40,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	if !clustered(e) || member.Index >= e.Wanted || !member.Serving() && !ro.faltering(e, member) {
 		return -1
 	}
+	if e.Current().CutsOff(e.TaskOf(member)) {
+		return -1
+	}
 	ro.Look(len(e.Instances))
 	proven, _ := job.Split(e.Instances, func(i *job.Instance) bool {
 		return i == member || i.Serving() && ro.cache.Due(e, i.Ready.Add(e.Spec().Update.HealthyFor.Value()))
