@@ -39,7 +39,7 @@ for node in ray.nodes():
 END
 
 install_ray() {
-	settings=(--set image=none --set mem=1024 --set head_mem=3000 "$@")
+	settings=(--set image=none --set mem=1024 --set head_mem=3000 --set private=false "$@")
 	red install ray --yes "${settings[@]}"
 	find_head
 }
@@ -71,7 +71,8 @@ explain() { grep -h "Check failed" log-*; red job status ray/; red logs --both -
 // A client can submit a Ray job through the master, even if it can't connect to Ray directly.
 func TestRayThroughMaster(t *testing.T) {
 	runPool(t, t.TempDir(), "", rayPrelude+`
-		install_ray
+		red install ray --yes --set image=none --set mem=1024 --set head_mem=3000
+		red job status ray/ | grep 'dashboard=8265$'
 		iptables -A OUTPUT -p tcp -m multiport ! --dports 5050,5055 -d 10.7.0.0/24 -j DROP
 		red forward ray/head dashboard >log-forward 2>&1 &
 		eventually 'grep Forwarding log-forward'

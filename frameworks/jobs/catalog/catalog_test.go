@@ -22,8 +22,16 @@ func TestShippedPackagesAreValid(t *testing.T) {
 				values[v.Name] = "x"
 			}
 		}
-		if jobs, err := f.Jobs(values); err != nil || f.Description == "" || strings.Split(jobs[0].Name, "/")[0] != name {
+		jobs, err := f.Jobs(values)
+		if err != nil || f.Description == "" || strings.Split(jobs[0].Name, "/")[0] != name {
 			t.Errorf("%s: %v", name, err)
+		}
+		for _, s := range jobs {
+			for _, p := range s.Task.Ports {
+				if !p.Private {
+					t.Errorf("%s publishes its port %s by default", s.Name, p.Name)
+				}
+			}
 		}
 	}
 }

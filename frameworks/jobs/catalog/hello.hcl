@@ -10,6 +10,12 @@ variable "text" {
   default     = "Hello from Mezzo"
 }
 
+variable "private" {
+  description = "Whether only your team reaches it. With false, a port of its machine is open to everybody"
+  type        = bool
+  default     = true
+}
+
 job "hello" {
   count = var.count
 
@@ -18,7 +24,11 @@ job "hello" {
     env     = { TEXT = var.text }
     mem     = 64
 
-    port "http" {}
+    port "http" {
+      listen  = 8000
+      private = var.private
+    }
+
     health { path = "/" }
   }
 }

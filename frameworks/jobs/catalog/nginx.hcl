@@ -15,6 +15,12 @@ variable "text" {
   default     = "Hello from nginx"
 }
 
+variable "private" {
+  description = "Whether only your team reaches it. With false, a port of its machine is open to everybody"
+  type        = bool
+  default     = true
+}
+
 job "nginx" {
   count = var.count
 
@@ -27,7 +33,11 @@ job "nginx" {
       "/usr/share/nginx/html/index.html"           = var.text
     }
 
-    port "http" { listen = 80 }
+    port "http" {
+      listen  = 80
+      private = var.private
+    }
+
     health { path = "/" }
   }
 }

@@ -20,6 +20,12 @@ variable "size" {
   default     = "10GiB"
 }
 
+variable "private" {
+  description = "Whether only your team reaches it. With false, a port of its machine is open to everybody"
+  type        = bool
+  default     = true
+}
+
 job "postgres" {
   task {
     image        = var.image
@@ -28,7 +34,11 @@ job "postgres" {
     command      = "PGPORT=$PORT exec docker-entrypoint.sh postgres"
     kill_timeout = "2m"
 
-    port "postgres" { listen = 5432 }
+    port "postgres" {
+      listen  = 5432
+      private = var.private
+    }
+
     secret "postgres-password" { env = "POSTGRES_PASSWORD" }
 
     volume "/var/lib/postgresql/data" {

@@ -57,6 +57,12 @@ variable "network" {
   default     = "cluster"
 }
 
+variable "private" {
+  description = "Whether only your team reaches it. With false, a port of its machine is open to everybody"
+  type        = bool
+  default     = true
+}
+
 variable "head_cpus" {
   description = "CPUs of the head, which runs the jobs' drivers"
   type        = number
@@ -117,8 +123,9 @@ job "ray/head" {
     END
 
     port "dashboard" {
-      prefer = 31265
-      listen = 8265
+      prefer  = 31265
+      listen  = 8265
+      private = var.private
     }
 
     secret "ray-token" { env = "RAY_AUTH_TOKEN" }

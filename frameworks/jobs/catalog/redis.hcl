@@ -15,6 +15,12 @@ variable "data" {
   default     = 128
 }
 
+variable "private" {
+  description = "Whether only your team reaches it. With false, a port of its machine is open to everybody"
+  type        = bool
+  default     = true
+}
+
 job "redis" {
   task {
     image   = var.image
@@ -30,7 +36,11 @@ job "redis" {
       CONFIG
     END
 
-    port "redis" { listen = 6379 }
+    port "redis" {
+      listen  = 6379
+      private = var.private
+    }
+
     secret "redis-password" { env = "REDISCLI_AUTH" }
     health { command = "redis-cli -p $PORT ping | grep -q PONG" }
   }

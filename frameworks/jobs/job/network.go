@@ -102,12 +102,14 @@ func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	return s.Normalize() // normalize again, because a gang on the agents' network needs GangPort added
 }
 
-// chooseInnerPorts applies Port.Listen, once the task's networks are known.
+// chooseInnerPorts applies Port.Listen and Port.Private, once the task's networks are known.
 func (s *Spec) chooseInnerPorts() error {
 	t := &s.Task
 	t.Ports = slices.Clone(t.Ports)
 	for n := range t.Ports {
 		switch port := &t.Ports[n]; {
+		case len(t.Networks) > 0 && port.Private:
+			port.To, port.Prefer = cmp.Or(port.To, port.Listen), 0
 		case len(t.Networks) > 0:
 			port.To = cmp.Or(port.To, port.Listen)
 		case port.To != 0:

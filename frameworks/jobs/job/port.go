@@ -27,7 +27,7 @@ type Port struct {
 	// Protocol is "tcp", "udp" or "tcp,udp".
 	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`
 	// Private publishes nothing on the agent. The team's jobs, routes, checks and `mezzo forward` reach the port in the container. It
-	// needs `listen` or `to`. On the agent's network, it's ignored.
+	// needs `listen` or `to`. On the agent's network, it's ignored, and only there does `prefer` apply.
 	Private bool `json:"private,omitempty" hcl:"private,optional"`
 	// HostIP publishes the port only at this IPv4 address of the agent, or at several, separated by commas. Instances run only on an agent
 	// that has them all. It puts the task on the network "cluster".
@@ -99,8 +99,8 @@ func (t *Task) checkPublishing(p *problems) {
 	byNumber := map[int]string{}
 	for _, port := range t.Ports {
 		p.require(!t.IsPod() || !port.Private && port.HostIP == "", "the ports of a pod can't have private or host_ip")
-		p.require(!port.Private || port.Static == 0 && port.Prefer == 0 && port.HostIP == "",
-			"port %.40q is private, so it can't have static, prefer or host_ip", port.Name)
+		p.require(!port.Private || port.Static == 0 && !port.Keep && port.HostIP == "",
+			"port %.40q is private, so it can't have static, keep or host_ip", port.Name)
 		p.require(!port.Private || cmp.Or(port.To, port.Listen) != 0, "port %.40q is private, so it needs its number in listen", port.Name)
 		p.between("the number of addresses in port.host_ip", len(port.HostIPs()), 0, mostHostIPs)
 		for _, text := range port.HostIPs() {

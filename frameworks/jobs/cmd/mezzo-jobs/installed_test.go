@@ -31,8 +31,8 @@ func TestSettingsAreInferredFromEveryPackage(t *testing.T) {
 	t.Parallel()
 	cases := map[string][]string{
 		"cron": {"command=a $b|schedule=@daily"}, "windows-cron": {"command=dir|schedule=@daily"}, "windows-ping": {"host=h"},
-		"hello": {"", "count=1|text=", "count=0|text=two\nlines"}, "nginx": {"image=n:1|count=3|text=<b>"}, "load-log": {"seconds=7"},
-		"postgres": {"image=p:1|mem=2048|volume=v|size=20GiB"}, "redis": {"image=r:1|mem=64|data=/d"},
+		"hello": {"", "private=false", "count=1|text=", "count=0|text=two\nlines"}, "nginx": {"image=n:1|count=3|text=<b>"},
+		"load-log": {"seconds=7"}, "postgres": {"image=p:1|mem=2048|volume=v|size=20GiB"}, "redis": {"image=r:1|mem=64|data=/d"},
 		"ingress": {
 			"", "image=none|haproxy=/h|http_port=8080|https_port=8443|redirect_port=444|cpus=0.5|mem=256|max_surge=0",
 			"machines=edge-.*|tcp_ports=5432,7000-7009|acme_email=a@example.com|acme_directory=https://acme.example.com/d",
@@ -42,7 +42,8 @@ func TestSettingsAreInferredFromEveryPackage(t *testing.T) {
 			"smtp=mail:25|mail_to=a@b, c@d|mail_from=e@f|smtp_user=u|smtp_password=p: 1|smtp_tls=false|machines=m",
 		},
 		"ray": {
-			"", "image=none|bin=/v/bin|cpus=3|mem=1000|gpus=1|max_workers=7|idle_timeout=9|drain_timeout=11|head_cpus=2|head_mem=3000",
+			"", "private=false",
+			"image=none|bin=/v/bin|cpus=3|mem=1000|gpus=1|max_workers=7|idle_timeout=9|drain_timeout=11|head_cpus=2|head_mem=3000",
 		},
 		"slurm": {"", "image=none|shared=/nfs|python=/p|settings=A=1", "image=s:1|shared=/nfs|volume=v|dns_domain=d|cpus=3|gpus=2"},
 	}
