@@ -21,7 +21,7 @@ func TestDeployFromCI(t *testing.T) {
 	check(t, os.CopyFS(project, os.DirFS("testdata/ci")))
 	cluster.Write(t, project, "teams.hcl", codeIn(guide, "hcl"))
 	cluster.Write(t, project, "compose.yaml", codeIn(guide, "yaml"))
-	steps := []string{"logins", "staging", "production", "logs", "rollback", "preview", "close", "secret"}
+	steps := []string{"logins", "password", "staging", "production", "logs", "rollback", "preview", "close", "secret"}
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(guide, -1)
 	if len(blocks) != len(steps) {
 		t.Fatalf("the guide has %d blocks of commands, want one for each of %q", len(blocks), steps)
@@ -33,5 +33,6 @@ func TestDeployFromCI(t *testing.T) {
 	t.Log(lan.RunMachines(t, shared, script,
 		`^one staging-ci-key$`, `^gaps: shop/worker$`, `^the printed command shows: no such column$`,
 		`^the client has seen: one production-ci-key,two production-ci-key,two new-key$`,
-		`^migrating to bad$`, `^after the rollback: one new-key$`, `^branch preview-ci-key$`, `^left: staging_api_key$`))
+		`^migrating to bad$`, `^after the rollback: one new-key$`, `^branch preview-ci-key$`,
+		`^left: site-password staging_api_key$`))
 }

@@ -11,7 +11,7 @@ cp admin shared/admin.secret
 # ci LOGIN COMMAND runs a command in the project's folder, and step LOGIN STEP one of the guide's steps.
 ci() {
 	laptop env -C shared/project MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=/mnt/tmp/ca.pem MEZZO_PRINCIPAL=$1 \
-		MEZZO_SECRET_FILE=/mnt/tmp/shared/$1.secret API_KEY=${key-$1-key} PR=12 "${@:2}"
+		MEZZO_SECRET_FILE=/mnt/tmp/shared/$1.secret API_KEY=${key-$1-key} PR=12 SITE_PASSWORD=sesame "${@:2}"
 }
 step() { ci $1 bash -eo pipefail ../$2.sh; }
 commit() { echo $1 >shared/project/release; }
@@ -19,9 +19,11 @@ commit() { echo $1 >shared/project/release; }
 step admin logins
 mv shared/project/*.secret shared
 for login in production-ci staging-ci preview-ci; do eventually "ci $login mezzo job status"; done
+step admin password
 
 commit one
 step staging-ci staging
+refused 401 laptop curl -fsS https://staging.example.com
 step production-ci production
 eventually 'get 1 shop.example.com'
 
@@ -45,6 +47,7 @@ echo "after the rollback: $(get 1 shop.example.com)"
 
 commit branch
 step preview-ci preview
+refused 401 laptop curl -fsS https://pr-12.staging.example.com
 refused 'run every job that uses' ci preview-ci sh -c 'echo mine | mezzo job secret set staging_api_key'
 step preview-ci close
 echo "left:" $(as admin job secret list --team testing -o json | jq -r '.[]')
