@@ -77,3 +77,29 @@ func TestPreviewsBelongToTheirProjects(t *testing.T) {
 	says(t, s.as("ci", "job", "stop", "--purge", "--volumes", "pr-1-blog/"), 0, "removed")
 	wantSecrets("password", "preview_password", "shop_key")
 }
+
+func TestPreviewWithoutAProjectGoesToItsOwn(t *testing.T) {
+	t.Parallel()
+	s := startSharedSite(t)
+	s.join("")
+	says(t, s.apply("team \"shop\" {\n members = [\"alice\"]\n}", "--yes"), 0)
+	stored := cluster.Write(t, t.TempDir(), "old.hcl", `job "pr-1/web" {
+		preview = true
+		count   = 0
+		task { command = "true" }
+	}`)
+	run := func(project, service, want string) {
+		t.Helper()
+		file := cluster.Write(t, t.TempDir(), "compose.yaml", fmt.Sprintf(`name: %s
+services:
+  %s: {image: 127.0.0.1:1/web, scale: 0}
+  report: {image: 127.0.0.1:1/web, x-mezzo: {cron: {schedule: "@every 1s"}}}
+`, project, service))
+		says(t, s.as("alice", "job", "run", file, "-p", "pr-1"), 0, "mezzo job status "+want+"/")
+		says(t, s.as("alice", "job", "status", want+"/"), 0, "its schedule is off")
+	}
+	says(t, s.as("alice", "job", "run", stored), 0)
+	run("wiki", "pages", "pr-1-wiki")
+	run("shop", "web", "pr-1")
+	run("blog", "web", "pr-1-blog")
+}
