@@ -232,7 +232,7 @@ func ungoverned(p plugin.Status, masterVersion string) string {
 	case p.Kind != "authorizer" || p.State != plugin.Ready:
 		return ""
 	case p.Policies == nil:
-		return "the master, of version " + masterVersion + ", can't ask them, so a team's members may do everything with its jobs; upgrade the masters"
+		return "the master, of version " + masterVersion + ", can't ask them, so the job scheduler refuses requests; upgrade the masters"
 	case p.Policies.Jobs == string(authorizer.JobsGoverned) || p.Policies.Revision == authorizer.NoPolicy:
 		return ""
 	case p.Policies.Jobs == string(authorizer.JobsUnknown):

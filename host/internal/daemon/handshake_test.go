@@ -114,7 +114,7 @@ func TestFailedHandshakesAreLogged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := link.NewServer(handshake, 10)
+	server := link.NewServer(handshake, 10, log)
 	go func() { _ = server.Serve(agents) }()
 	defer server.Stop()
 	connect(t, agents, &tls.Config{InsecureSkipVerify: true, Certificates: other.Certificates}) //nolint:gosec // only the server is to refuse

@@ -40,7 +40,7 @@ func serveAgents(t *testing.T, files *config.TLS, log *slog.Logger) string {
 	noError(t, err)
 	handshake, err := tlsconfig.ForAgents(files, nil, nil, log)
 	noError(t, err)
-	links := link.NewServer(handshake, 10)
+	links := link.NewServer(handshake, 10, log)
 	go func() { _ = links.Serve(agents) }()
 	t.Cleanup(links.Stop)
 	web, err := listener.Listen("127.0.0.1:0", "a test")
