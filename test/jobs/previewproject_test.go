@@ -5,6 +5,7 @@ package jobs
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -102,4 +103,23 @@ services:
 	run("wiki", "pages", "pr-1-wiki")
 	run("shop", "web", "pr-1")
 	run("blog", "web", "pr-1-blog")
+}
+
+func TestPreviewKeepsSecretsThatThePoliciesProtect(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	s.expect("alice", "POST /v1/jobs", `{"secrets": {"app_key": "eA==", "app_kept": "eA=="}}`, http.StatusOK, "")
+	says(t, s.as("ci", "job", "run", cluster.Write(t, t.TempDir(), "app.hcl", `job "app/web" {
+		preview = true
+		count   = 0
+		task {
+			command = "true"
+			secret "app_key" { env = "KEY" }
+			secret "app_kept" { env = "KEPT" }
+		}
+	}`)), 0)
+	s.addRules(`deny contains "it's needed" if { input.action == "change_secret"; input.object.name == "app_kept" }`)
+	s.await("alice", "POST /v1/jobs", `{"secrets": {"app_kept": "eA=="}}`, http.StatusForbidden)
+	says(t, s.as("ci", "job", "stop", "--purge", "app/"), 0, "don't let you delete the secrets app_kept", "removed")
+	s.expect("alice", "GET /v1/secrets", "", http.StatusOK, `["app_kept"]`)
 }
