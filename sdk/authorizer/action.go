@@ -80,6 +80,7 @@ const (
 	RunJob           Action = "run_job"
 	ScaleJob         Action = "scale_job"
 	StopJob          Action = "stop_job"
+	ExportVolume     Action = "export_volume"
 	PromoteJob       Action = "promote_job"
 	DispatchJob      Action = "dispatch_job"
 	ClaimRoute       Action = "claim_route"
@@ -183,6 +184,8 @@ var actions = []ActionInfo{
 	{RunJob, JobKind, "create, change, restart or roll back a job; the object is the job as it would be"},
 	{ScaleJob, JobKind, "change only a job's count; the object has the new one"},
 	{StopJob, JobKind, "stop or purge a job, or end some of its instances"},
+	{ExportVolume, JobKind, "export a local volume, or restore its backups into another; asked for each job that uses the volume. " +
+		"The rules for stop_job apply, too"},
 	{PromoteJob, JobKind, "promote the canaries of a job's deployment"},
 	{DispatchJob, JobKind, "start a run of a batch job that has parameters"},
 	{ClaimRoute, JobKind, "give a job its routes; asked in addition to run_job whenever a job with routes is submitted or rolled back"},

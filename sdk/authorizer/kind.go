@@ -145,6 +145,8 @@ var kinds = []KindInfo{
 		text("owner", "the principal that launched it, or its framework's if it has a task or an executor; for nested launches, the parent's owner"),
 		text("executor_user", "the OS user of the executor it belongs to"),
 		{Name: "forwarded_port", Type: FieldNumber, Doc: "the port that mezzo forward connects to; not set for other requests"},
+		{Name: "template_update", Type: FieldBool, Doc: "true if the session is the job scheduler's update of a template's file; " +
+			"otherwise not set"},
 		object("executor", ExecutorKind, "the executor it belongs to; not set for standalone containers"),
 		object("framework", FrameworkKind, "the framework it belongs to; not set for standalone containers"),
 	}},
@@ -206,6 +208,13 @@ var kinds = []KindInfo{
 		text("type", "service, system or batch; group for a group of Marathon's API"),
 		text("dispatch_of", "the job that it was dispatched from"),
 		text("preview_by", "the principal who made the preview copy that it belongs to; not set for other jobs"),
+		{Name: "one_off", Type: FieldBool, Doc: "true if it's a one-off command, as from mezzo run or job exec-once; otherwise not set"},
+		text("one_off_of", "the job that it's a one-off command of; only set if its task is a copy of that job's, as from job exec-once"),
+		texts("shares_with", "the other jobs that use any of its secrets or named volumes; only for the operations run, restart and rollback"),
+		text("upload", "image or folder, for the operation upload; a tag counts as an image, and a single file as a folder"),
+		labels("image_senders", "who has sent each of its images that the job schedulers keep, by image; empty if that isn't known. "+
+			"Not set for uploads"),
+		{Name: "workspace_idle", Type: FieldNumber, Doc: "only for a workspace: after how many idle seconds it stops; 0 means never"},
 		labels("labels", "its task's labels by key"),
 		{Name: "count", Type: FieldNumber, Doc: "how many instances it has, or would have"},
 		texts("users", "the users that its task and the containers of its pod name"),

@@ -73,5 +73,9 @@ func parseTag(t *Team, name string) (job.ClusterImage, error) {
 }
 
 func onImage(t *Team, op operation, image job.ClusterImage) step {
-	return step{operation: op, object: t.unstored(op.name, image.Name), target: "image " + audit.ID(image.Name)}
+	fields := map[string]any{"name": image.Name, "operation": op.name}
+	if op.name == opUpload.name {
+		fields["upload"] = imageUpload
+	}
+	return step{operation: op, object: t.plain(fields), target: "image " + audit.ID(image.Name)}
 }

@@ -57,6 +57,8 @@ type jobObject struct {
 	count   int
 	// operation says which kind of change this is, because several kinds, such as run and restart, share one action.
 	operation string
+	// upload is folderUpload or imageUpload if the request sends something for the job.
+	upload string
 
 	tasks map[string]any // from describeTasks
 }
@@ -84,6 +86,7 @@ func (o *jobObject) standing() Standing { return o.team.standing }
 var jobFields = []string{
 	"team", "name", "membership", "operation", "type", "dispatch_of", "labels", "count", "users", "commands", "secrets", "audiences", "task",
 	"routes", "route_hosts", "route_ports", "exposed_to", "front_door", "dispatches", "preview_by",
+	"one_off", "one_off_of", "shares_with", "upload", "image_senders", "workspace_idle",
 }
 
 // Field implements authorizer.FieldSource.
@@ -104,6 +107,8 @@ func (o *jobObject) Field(name string) authorizer.Value {
 		return authorizer.OptionalString(s.DispatchOf)
 	case "preview_by":
 		return authorizer.OptionalString(s.PreviewBy)
+	case "one_off", "one_off_of", "shares_with", "upload", "image_senders", "workspace_idle":
+		return optional(o.derived(name))
 	case "dispatches":
 		return optional(s.Task.Dispatches)
 	case "count":

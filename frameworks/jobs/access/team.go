@@ -28,6 +28,8 @@ type Team struct {
 	// filter caches the policies' answer for the view_job action. filtered is when that answer was fetched.
 	filter   remoteauth.Answer
 	filtered time.Time
+	// dataUsers is nil until a decision needs it.
+	dataUsers dataUsers
 }
 
 // Team returns a caller's view of a team. The outside argument is the error message that tells non-members what to do.

@@ -39,13 +39,8 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 	if offer.Image != "" {
 		name = upload.ImagesOf(name)
 	}
-	if !uploads.Has(name, digest) {
-		if err := uploads.Check(name, digest, offer.Size); err != nil || content == nil {
-			return r, err
-		}
-		if err := uploads.Put(name, digest, offer.Size, content); err != nil {
-			return r, err
-		}
+	if complete, err := t.receive(ctx, name, digest, offer, content); err != nil || !complete {
+		return r, err
 	}
 	if offer.Image != "" {
 		var cancel context.CancelFunc
@@ -57,6 +52,30 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 		return job.UploadReceipt{Copying: true}, nil
 	}
 	return job.UploadReceipt{Stored: err == nil}, err
+}
+
+// receive stores an upload in this scheduler's folder with the given name. It returns false if it still needs the content. That's
+// also the case for a stored manifest that somebody else has sent, so that the caller becomes the sender of the image.
+func (t *Team) receive(ctx context.Context, folder, digest string, offer job.UploadOffer, content io.Reader) (complete bool, err error) {
+	uploads := t.team.Uploads
+	newSender := func() bool { return offer.Image != "" && changesSender(t, digest) }
+	switch {
+	case !uploads.Has(folder, digest):
+		if err := uploads.Check(folder, digest, offer.Size); err != nil || content == nil {
+			return false, err
+		}
+		err = uploads.Put(folder, digest, offer.Size, content)
+	case !newSender():
+		return true, nil
+	case content == nil:
+		return false, nil
+	default:
+		err = checkDigest(io.LimitReader(content, upload.MaxManifest), digest)
+	}
+	if err == nil && newSender() {
+		err = noteSender(ctx, t, digest)
+	}
+	return true, err
 }
 
 // allowUpload validates and authorizes an announced upload. An allowed upload gets an audit record only when its content is sent.
@@ -95,5 +114,10 @@ func onOffer(ctx context.Context, t *Team, state *job.State, digest string, offe
 		return step{}, errBadOffer
 	}
 	v.Spec.DropDefaults(v.ImageDefaults)
-	return t.onVersion(state, opUpload, v), nil
+	s := t.onVersion(state, opUpload, v)
+	o := s.object.(*jobObject) //nolint:forcetypeassert // onVersion always sets a *jobObject
+	if o.upload = folderUpload; offer.Image != "" {
+		o.upload = imageUpload
+	}
+	return s, nil
 }

@@ -13,13 +13,14 @@ import (
 )
 
 // A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run the
-// job. Exporting, replacing or deleting the data requires the right to stop the job, just as abandoning the data does.
+// job. Replacing or deleting the data requires the right to stop the job, just as abandoning the data does. So does
+// an export, unless the policies have rules for its own action.
 var (
 	volumeOperations = map[job.OperationKind]operation{
 		job.BackUpVolume:  {authorizer.RunJob, "back_up_volume", "BACK_UP_VOLUME", "back up a volume of"},
 		job.RestoreVolume: {authorizer.StopJob, "restore_volume", "RESTORE_VOLUME", "restore a volume of"},
 		job.MoveVolume:    {authorizer.StopJob, "move_volume", "MOVE_VOLUME", "move a volume of"},
-		job.ExportVolume:  {authorizer.StopJob, "export_volume", "EXPORT_VOLUME", "export a volume of"},
+		job.ExportVolume:  {authorizer.ExportVolume, "export_volume", "EXPORT_VOLUME", "export a volume of"},
 		job.AdoptVolume:   {authorizer.StopJob, "adopt_volume", "ADOPT_VOLUME", "adopt a volume for"},
 		job.ImportVolume:  {authorizer.StopJob, "import_volume", "IMPORT_VOLUME", "import into a volume of"},
 	}

@@ -104,6 +104,14 @@ func (v Volume) NameFor(index int) string {
 	return v.Stem() + strconv.Itoa(index)
 }
 
+// StemOf returns the name that a volume's block has, given the name of the volume, or of a temporary or retired copy of it.
+func StemOf(name string) string {
+	for _, mark := range []string{scratchMark, retiredMark, anonymousMark} {
+		name, _, _ = strings.Cut(name, mark)
+	}
+	return name
+}
+
 // SplitVolumeName splits a name from Volume.NameFor into its stem and index. The index is -1 unless the volume is anonymous.
 func SplitVolumeName(name string) (stem string, index int) {
 	at := strings.LastIndex(name, anonymousMark)

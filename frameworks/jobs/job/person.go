@@ -62,16 +62,26 @@ func (t *Task) AllTasks() []*Task {
 
 // HomeKeys returns the keys of the people whose home volumes a job mounts.
 func (s *Spec) HomeKeys() (keys []string) {
+	for _, name := range s.VolumeNames() {
+		keys = append(keys, WorkspaceKeys(name)...)
+	}
+	return keys
+}
+
+// VolumeNames returns the names of the volumes that a job mounts, including those in Docker parameters.
+func (s *Spec) VolumeNames() (names []string) {
 	for _, t := range s.Task.AllTasks() {
 		for _, v := range t.Volumes {
-			keys = append(keys, WorkspaceKeys(v.Name)...)
+			if v.Name != "" {
+				names = append(names, v.Name)
+			}
 		}
 		for _, parameter := range t.DockerParameters {
 			if option, value, _ := strings.Cut(parameter, "="); option == "volume" || option == "v" {
 				name, _, _ := strings.Cut(value, ":")
-				keys = append(keys, WorkspaceKeys(name)...)
+				names = append(names, name)
 			}
 		}
 	}
-	return keys
+	return names
 }

@@ -103,3 +103,9 @@ func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	}
 	return err
 }
+
+// NoteSender stores who has sent an image.
+func NoteSender(ctx context.Context, t *Team, sender job.ImageSender) error {
+	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.NoteSender(sender, t.State()) })
+	return err
+}

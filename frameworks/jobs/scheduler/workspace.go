@@ -26,6 +26,14 @@ func idleTimeout(t *Team) time.Duration {
 	return job.Duration(SettingsOf(t).WorkspaceIdle).Value()
 }
 
+// IdleLimit returns after how long an idle workspace stays stopped. 0 means never, as for a service or a cron job, which start again.
+func IdleLimit(t *Team, s *job.Spec) time.Duration {
+	if s.Type != job.Batch || s.Cron != nil || s.IsParameterized() {
+		return 0
+	}
+	return idleTimeout(t)
+}
+
 // activity tracks how long a workspace's instance has been idle. The time isn't stored, so a new leader counts from zero.
 type activity struct {
 	// last is the previous measurement, or nil if there was none.

@@ -23,9 +23,10 @@ import (
 const (
 	// imagesSuffix is what ImagesOf appends to a team's name. Team names have no dots, so the suffixed name can't collide with one.
 	imagesSuffix = ".images"
-	maxManifest  = 128 << 10
-	maxConfig    = 4 << 20
-	maxLayers    = 128
+	// MaxManifest limits the size of a manifest, in bytes.
+	MaxManifest = 128 << 10
+	maxConfig   = 4 << 20
+	maxLayers   = 128
 )
 
 // ImagesOf returns the name under which a team's images are stored. Pass it to the upload methods in place of the team's
@@ -97,7 +98,7 @@ func (f *Folder) manifest(images, digest string) (manifest, error) {
 	if known, found := f.manifests.Load(f.path(images, digest)); found {
 		return known.(manifest), nil //nolint:forcetypeassert // the map holds only manifests
 	}
-	if err := f.verify(images, digest, maxManifest); err != nil {
+	if err := f.verify(images, digest, MaxManifest); err != nil {
 		return manifest{}, err
 	}
 	content, size, err := f.Open(images, digest)
@@ -105,8 +106,8 @@ func (f *Folder) manifest(images, digest string) (manifest, error) {
 		return manifest{}, err
 	}
 	defer content.Close()
-	if size > maxManifest {
-		return manifest{}, fmt.Errorf("%w: a manifest can have %d KiB", job.ErrInvalid, maxManifest>>10)
+	if size > MaxManifest {
+		return manifest{}, fmt.Errorf("%w: a manifest can have %d KiB", job.ErrInvalid, MaxManifest>>10)
 	}
 	text, err := io.ReadAll(content)
 	if err != nil {
@@ -162,6 +163,12 @@ func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string
 func (f *Folder) ImageSize(team, digest string) int64 {
 	m, _ := f.manifest(ImagesOf(team), digest)
 	return m.size
+}
+
+// IsManifest reports whether this scheduler has a valid manifest with the digest.
+func (f *Folder) IsManifest(team, digest string) bool {
+	_, err := f.manifest(ImagesOf(team), digest)
+	return err == nil
 }
 
 // SpreadImage checks an image, and returns once a majority of the schedulers has each of its parts.

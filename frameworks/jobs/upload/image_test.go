@@ -228,8 +228,8 @@ func TestBadManifests(t *testing.T) {
 	good := layer(blob, 2, "")
 	must(t, check(image(2, good)))
 	for _, c := range []struct{ text, want string }{
-		{strings.Repeat("[", maxManifest), "isn't a manifest"},
-		{image(2, good) + strings.Repeat(" ", maxManifest), "128 KiB"},
+		{strings.Repeat("[", MaxManifest), "isn't a manifest"},
+		{image(2, good) + strings.Repeat(" ", MaxManifest), "128 KiB"},
 		{fmt.Sprintf(`{"schemaVersion": 2, "mediaType": %q, "manifests": [%s]}`, types.OCIImageIndex, good), "one architecture"},
 		{image(2, strings.Repeat(good+",", maxLayers)+good), "more than 128 layers"},
 		{image(maxConfig+1, ""), "config has more than 4 MiB"},

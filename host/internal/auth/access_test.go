@@ -264,7 +264,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 				Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: volumes.GetDocker()},
 			}}
 		}},
-		&Container{Name: "p.c", User: "u", Owner: "o", Executor: x, ForwardedPort: 80},
+		&Container{Name: "p.c", User: "u", Owner: "o", Executor: x, ForwardedPort: 80, TemplateUpdate: true},
 	}
 	for _, o := range objects {
 		info, ok := authorizer.KindByName(o.Kind())

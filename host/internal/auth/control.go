@@ -30,6 +30,8 @@ const RetryAfter = 2 * time.Second
 type Control struct {
 	// Daemon is what denials call the daemon: TheMaster, or "agent NAME". Set it before the first decision.
 	Daemon string
+	// IsOPA reports whether the authorizer is authorizer-opa. It may be nil.
+	IsOPA func() bool
 
 	auth  authorizer.Authorizer
 	cache *cache

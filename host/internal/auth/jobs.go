@@ -57,11 +57,24 @@ func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Princi
 		// This authorizer has no rule against the action. That grants nothing: Ruling.Jobs makes the scheduler decide by membership.
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
 	}
+	if action == authorizer.ExportVolume {
+		return c.ruleExport(ctx, who, objects)
+	}
 	r, err := c.ruleDirectly(ctx, who, action, objects)
 	if at.Jobs == authorizer.JobsUnknown && sdk.CodeOf(err) == sdk.InvalidArgument {
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Reason: "the authorizer doesn't know identities; upgrade it"}, len(objects)), nil
 	}
 	return r, err
+}
+
+// ruleExport asks about an export as a stop_job, unless the authorizer is known to apply its rules for that action to exports.
+func (c *Control) ruleExport(ctx context.Context, who Principal, objects []Object) (Ruling, error) {
+	if c.IsOPA != nil && c.IsOPA() {
+		if r, err := c.ruleDirectly(ctx, who, authorizer.ExportVolume, objects); sdk.CodeOf(err) != sdk.InvalidArgument {
+			return r, err
+		}
+	}
+	return c.ruleDirectly(ctx, who, authorizer.StopJob, objects)
 }
 
 func (c *Control) ruleDirectly(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {

@@ -20,6 +20,8 @@ type Container struct {
 	Executor *Executor
 	// ForwardedPort is the port that the caller connects to, or 0.
 	ForwardedPort uint16
+	// TemplateUpdate is set for a session in which the job scheduler replaces the files of a task's templates.
+	TemplateUpdate bool
 }
 
 // Kind returns ContainerKind.
@@ -42,6 +44,8 @@ func (c *Container) Field(name string) authorizer.Value {
 		return text(c.Owner)
 	case name == "forwarded_port" && c.ForwardedPort != 0:
 		return authorizer.NumberValue(float64(c.ForwardedPort))
+	case name == "template_update" && c.TemplateUpdate:
+		return authorizer.BoolValue(true)
 	case c.Executor == nil:
 	case name == "executor_user":
 		return text(c.Executor.User)
@@ -56,7 +60,8 @@ func (c *Container) Field(name string) authorizer.Value {
 // Each implements authorizer.FieldSource.
 func (c *Container) Each(yield func(string, authorizer.Value) bool) {
 	each(c, []string{
-		"id", "parent_id", "root_id", "user", "user_scope", "owner", "executor_user", "forwarded_port", "executor", "framework",
+		"id", "parent_id", "root_id", "user", "user_scope", "owner", "executor_user", "forwarded_port", "template_update",
+		"executor", "framework",
 	}, yield)
 }
 

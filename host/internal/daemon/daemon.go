@@ -113,7 +113,7 @@ func control(h *plugin.Host, o Options) *auth.Control {
 	if plugins := h.Of("authorizer"); len(plugins) > 0 {
 		client := pluginauthorizer.New(plugins[0])
 		c := auth.NewControl(client)
-		client.Disconnected = c.Disconnected
+		client.Disconnected, c.IsOPA = c.Disconnected, client.IsOPA
 		return c
 	}
 	o.Log.Warn("no authorizer configured: everybody may do and see everything")

@@ -185,7 +185,7 @@ func (p *policy) residual(ctx context.Context, s authorizer.Subject, action auth
 	switch {
 	case errors.As(err, &panicked):
 		return []authorizer.Finding{{Severity: authorizer.SeverityWarning, Code: "no_predicate", Message: err.Error()}}
-	case ctx.Err() != nil, errors.Is(err, errExcused):
+	case ctx.Err() != nil, errors.Is(err, errExcused), errors.Is(err, errExport):
 		return nil
 	case errors.As(err, &failed):
 		return []authorizer.Finding{{Severity: authorizer.SeverityError, Code: failed.Code, Location: location(failed.Location), Message: failed.Message}}

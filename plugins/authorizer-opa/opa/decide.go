@@ -54,18 +54,29 @@ func action(name authorizer.Action) (authorizer.ActionInfo, error) {
 
 // decideOn evaluates the policy for one object.
 func (p *policy) decideOn(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, opts ...rego.EvalOption) (authorizer.Decision, error) {
-	r, err := p.evaluate(ctx, subject, action, o, opts...)
-	switch {
-	case err != nil:
-		return authorizer.Decision{}, err
-	case p.byMembership(o.Kind):
-		return p.memberDecision(ctx, subject, action, o, r.deny), nil
-	case len(r.deny) > 0:
-		return authorizer.Decision{Reason: strings.Join(r.deny, "; ")}, nil
-	case !r.allow:
-		return authorizer.Decision{Reason: fmt.Sprintf("no rule in package %s allows %s", p.entry, action)}, nil
+	if action == authorizer.ExportVolume {
+		return p.decideExport(ctx, subject, o, opts...)
 	}
-	return authorizer.Decision{Allowed: true, Reason: strings.Join(r.reason, "; ")}, nil
+	r, err := p.evaluate(ctx, subject, action, o, opts...)
+	if err != nil {
+		return authorizer.Decision{}, err
+	}
+	return p.conclude(ctx, subject, action, o, r), nil
+}
+
+// conclude turns the values of the rules into a decision.
+func (p *policy) conclude(
+	ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, r entryValues,
+) authorizer.Decision {
+	switch {
+	case p.byMembership(o.Kind):
+		return p.memberDecision(ctx, subject, action, o, r.deny)
+	case len(r.deny) > 0:
+		return authorizer.Decision{Reason: strings.Join(r.deny, "; ")}
+	case !r.allow:
+		return authorizer.Decision{Reason: fmt.Sprintf("no rule in package %s allows %s", p.entry, action)}
+	}
+	return authorizer.Decision{Allowed: true, Reason: strings.Join(r.reason, "; ")}
 }
 
 // entryValues are the values of the rules allow, deny and reason.

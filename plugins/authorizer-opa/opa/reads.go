@@ -23,7 +23,10 @@ type needs struct {
 }
 
 func (p *policy) needsOf(action authorizer.Action) (n needs) {
-	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // skip nothing if Rego's `with` might change the action
+	// Skip nothing if Rego's `with` might change the action, or if the rules of other actions apply too.
+	skip := func(r *ast.Rule) bool {
+		return p.inexact == nil && action != authorizer.ExportVolume && excludes(r, action)
+	}
 	all := reachable(p.compiler, entryRules(p.compiler, p.entry), skip)
 	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {
 		n.input = append(n.input, "object.method")

@@ -109,6 +109,8 @@ func values(field string) (enum, examples []string) {
 		enum = []string{"privileged", "agent_ipc", "agent_pid", "own_cgroups"}
 	case "membership":
 		enum = []string{authorizer.MembershipAdmin, authorizer.MembershipMember, authorizer.MembershipBalancer, authorizer.MembershipMonitor}
+	case "upload":
+		enum = []string{"image", "folder"}
 	case "resize":
 		enum = []string{"grow", "shrink"}
 	case "method":

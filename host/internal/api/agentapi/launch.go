@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
@@ -102,7 +103,9 @@ func (e *Endpoints) permitLaunch(r *http.Request, who auth.Principal, call *v1.C
 	if err != nil {
 		return "", err
 	}
-	if err := e.permit(r, who, call.GetType().String(), l.question(s, parent)); err != nil {
+	q := l.question(s, parent)
+	q.container.TemplateUpdate = l.updatesTemplate(who, parent)
+	if err := e.permit(r, who, call.GetType().String(), q); err != nil {
 		return "", err
 	}
 	if parent != nil && parent.Trust == containerizer.InNamespace && !l.Spec.Debug {
@@ -200,6 +203,13 @@ func commandLine(c *mesos.CommandInfo) string {
 		}
 	}
 	return audit.Words(words)
+}
+
+// updatesTemplate reports whether the launch is a session in which the job scheduler replaces files in one of its own tasks.
+func (l *launching) updatesTemplate(who auth.Principal, parent *target) bool {
+	command := l.info.GetCommand()
+	replaces := l.Spec.Debug && !command.GetShell() && command.GetValue() == jobproto.ReplaceFiles
+	return replaces && parent != nil && who.Name == parent.Owner && who.Claims[team.SchedulerClaim] == "true"
 }
 
 // question returns what has to be allowed for the launch. Its owner is the parent's: that's whose container the caller enters.

@@ -41,6 +41,12 @@ func New(p *plugin.Plugin) *Authorizer {
 	}
 }
 
+// IsOPA reports whether the plugin is authorizer-opa.
+func (a *Authorizer) IsOPA() bool {
+	d := a.plugin.Description()
+	return d != nil && d.Name == "opa"
+}
+
 // Authorize asks whether a request's objects are allowed. The answer has a decision for each of them, or one if there
 // are none.
 func (a *Authorizer) Authorize(ctx context.Context, r contract.Request) (contract.Answer, error) {
