@@ -44,6 +44,7 @@ var samples = []sample{
 	{"GET /v1/members", ""},
 	{"GET /v1/backup", ""},
 	{"GET /v1/audit", ""},
+	{"GET /v1/launches", ""},
 	{"GET /v1/teams", ""},
 	{"GET /v1/usage", ""},
 	{"GET /v1/queue", ""},

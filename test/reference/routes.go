@@ -197,6 +197,10 @@ var jobRoutes = []route{
 		query: []parameter{{name: "archive", goType: "string", doc: "If it's present, the answer is a tar archive in gzip, with the backup and the uploads, all encrypted."}},
 	},
 	{
+		pattern: "GET /v1/launches", id: "listLaunches", summary: "List what the policies are asked when the stored jobs start. Only admins may",
+		audience: signedIn, response: "[]group.StoredJob",
+	},
+	{
 		pattern: "GET /health", id: "getHealth", summary: "Check that this scheduler is up to date. The field leader says whether it leads",
 		audience: everybody, response: "map[string]bool",
 	},

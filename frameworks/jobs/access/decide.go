@@ -95,10 +95,11 @@ func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bo
 
 // The values of the "part" field in the policies' input.
 const (
-	Audit   = "audit"
-	Backup  = "backup"
-	Members = "members"
-	Metrics = "metrics"
+	Audit    = "audit"
+	Backup   = "backup"
+	Launches = "launches"
+	Members  = "members"
+	Metrics  = "metrics"
 )
 
 // ShowsMetrics reports for each of a caller's teams whether the caller may read its metrics.
@@ -129,7 +130,7 @@ type Permit struct {
 // ForScheduler decides whether a caller may access a part of the scheduler, such as Metrics.
 func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part string) (Permit, error) {
 	action := authorizer.ViewScheduler
-	if part == Backup || part == Audit { // backups and audit records contain every team's private data
+	if part == Backup || part == Audit || part == Launches { // these contain every team's private data
 		action = authorizer.ManageScheduler
 	}
 	o := plainObject{authorizer.FieldsOf(present(map[string]any{"part": part, "membership": membership})), Standing{Membership: membership}}
@@ -160,6 +161,8 @@ func (p Permit) record(ctx context.Context, denied string) {
 	switch p.part {
 	case Backup:
 		e.Action, e.Object = "BACKUP", "all teams"
+	case Launches:
+		e.Action, e.Object = "LIST_LAUNCHES", "all teams"
 	case Audit:
 		e.Action, e.Object = "SEARCH_AUDIT", "all teams"
 	}

@@ -1,5 +1,6 @@
 // Package policydiff implements `mezzo policy diff`, which shows what new policies would change. It asks an authorizer to replay decision
-// logs and the launches of running tasks, and then groups the differences. It doesn't evaluate policies itself, and must not import OPA.
+// logs and the launches of running tasks and stored jobs, and then groups the differences. It doesn't evaluate policies itself, and
+// must not import OPA.
 package policydiff
 
 import (
@@ -32,12 +33,15 @@ type Report struct {
 	Decisions Changes `json:"decisions"`
 	Tasks     Changes `json:"tasks"`
 	// TasksError says why some or all running tasks weren't audited.
-	TasksError  string `json:"tasks_error,omitempty"`
+	TasksError string  `json:"tasks_error,omitempty"`
+	Jobs       Changes `json:"jobs"`
+	// JobsError says why some or all stored jobs weren't audited.
+	JobsError   string `json:"jobs_error,omitempty"`
 	BrokenCount int    `json:"broken_count"`
 	Broken      []Line `json:"broken"`
 }
 
-// Changes counts decisions or tasks by how the new policies would affect them.
+// Changes counts decisions, tasks or jobs by how the new policies would affect them.
 type Changes struct {
 	Total     int `json:"total"`
 	Unchanged int `json:"unchanged"`
@@ -58,6 +62,8 @@ type Group struct {
 	Reason    string  `json:"reason"`
 	Count     int     `json:"count"`
 	Example   Example `json:"example"`
+	// Jobs names all members of a group of jobs. Its Principal is their team.
+	Jobs []string `json:"jobs,omitempty"`
 }
 
 // Example is the first member of a Group.
@@ -79,12 +85,15 @@ type Line struct {
 type Diff struct {
 	replayer authorizer.Replayer
 	paths    []string
-	report   Report
-	err      error
+	// current replays the policies in force, which are at currentPaths. It can be nil.
+	current      authorizer.Replayer
+	currentPaths []string
+	report       Report
+	err          error
 	// entries are queued for the next call to the authorizer. The callbacks in d.waiting get the results for these entries.
 	entries [][]byte
 	size    int
-	waiting []func([]authorizer.Difference)
+	waiting []func(found, already []authorizer.Difference)
 	// finishCall waits for the latest call to the authorizer, and passes the results to that call's callbacks.
 	finishCall func()
 	last       Line // the last broken line
@@ -98,10 +107,19 @@ func New(ctx context.Context, r authorizer.Replayer, paths []string) (*Diff, err
 	return d, d.err
 }
 
-// ask queues entries for the authorizer. The callback later gets one Difference per entry. Callbacks run in the order of the calls to ask.
-func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entries ...[]byte) {
-	first := len(d.entries)
-	d.waiting = append(d.waiting, func(all []authorizer.Difference) { then(all[first : first+len(entries)]) })
+// Revision returns the revision of the new policies.
+func (d *Diff) Revision() string { return d.report.Revision }
+
+// Since names the policies that are in force. What they deny or allow already doesn't count as a change.
+func (d *Diff) Since(current authorizer.Replayer, paths []string) {
+	d.current, d.currentPaths = current, paths
+}
+
+// ask queues entries for the authorizer. The callback later gets one Difference per entry for the new policies, and one for
+// those in force. Callbacks run in the order of the calls to ask.
+func (d *Diff) ask(ctx context.Context, then func(found, already []authorizer.Difference), entries ...[]byte) {
+	first, end := len(d.entries), len(d.entries)+len(entries)
+	d.waiting = append(d.waiting, func(found, already []authorizer.Difference) { then(found[first:end], already[first:end]) })
 	for _, e := range entries {
 		d.entries, d.size = append(d.entries, e), d.size+len(e)
 	}
@@ -117,10 +135,13 @@ func (d *Diff) flush(ctx context.Context) {
 		return
 	}
 	var r authorizer.ReplayReport
+	already := authorizer.ReplayReport{Differences: make([]authorizer.Difference, len(request.Entries))}
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		r, err = d.replayer.Replay(ctx, request)
+		if r, err = d.replayer.Replay(ctx, request); err == nil && d.current != nil {
+			already, err = d.current.Replay(ctx, authorizer.ReplayRequest{Paths: d.currentPaths, Entries: request.Entries})
+		}
 		done <- err
 	}()
 	d.finishCall()
@@ -131,7 +152,7 @@ func (d *Diff) flush(ctx context.Context) {
 		}
 		if d.err = cmp.Or(d.err, err); d.err == nil {
 			for _, then := range waiting {
-				then(r.Differences)
+				then(r.Differences, already.Differences)
 			}
 		}
 	})
@@ -141,17 +162,40 @@ func (d *Diff) flush(ctx context.Context) {
 func (d *Diff) Log(ctx context.Context, name string, log io.Reader) error {
 	return split(log, func(line int, entry []byte, problem string) {
 		if entry == nil {
-			d.ask(ctx, func([]authorizer.Difference) { d.broken(Line{name, line, problem}) })
+			d.ask(ctx, func(_, _ []authorizer.Difference) { d.broken(Line{name, line, problem}) })
 			return
 		}
-		d.ask(ctx, func(found []authorizer.Difference) {
+		d.ask(ctx, func(found, already []authorizer.Difference) {
 			if x := found[0]; x.Change == authorizer.Broken {
 				d.broken(Line{name, line, x.Reason})
-			} else if g := d.report.Decisions.add(x); g != nil {
+			} else if d.decidedByNew(x, entry) {
+				d.report.Decisions.add(authorizer.Difference{})
+			} else if g, isNew := d.report.Decisions.add(beyond(x, already[0])); isNew {
 				g.Example.From, g.Example.Entry = fmt.Sprintf("%s:%d", name, line), entry
 			}
 		}, entry)
 	}, func() error { return cmp.Or(d.err, ctx.Err()) })
+}
+
+// decidedByNew reports whether an entry with a difference was decided by the new policies themselves. The difference then has another
+// cause, such as a change of teams.
+func (d *Diff) decidedByNew(x authorizer.Difference, entry []byte) bool {
+	var e struct {
+		Revision string `json:"revision"`
+	}
+	return isCertain(x) && json.Unmarshal(entry, &e) == nil && e.Revision == d.report.Revision
+}
+
+func isCertain(x authorizer.Difference) bool {
+	return x.Change == authorizer.NewlyDenied || x.Change == authorizer.NewlyAllowed
+}
+
+// beyond returns x, or no difference if the policies in force make the same change already.
+func beyond(x, already authorizer.Difference) authorizer.Difference {
+	if isCertain(x) && x.Change == already.Change {
+		return authorizer.Difference{}
+	}
+	return x
 }
 
 func (d *Diff) broken(l Line) {
@@ -182,25 +226,36 @@ func (d *Diff) Tasks(ctx context.Context, open func() (io.ReadCloser, error)) {
 }
 
 func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
+	d.askAbout(ctx, l, func(x authorizer.Difference, index int) {
+		if g, isNew := d.report.Tasks.add(x); isNew && index >= 0 {
+			g.Example = Example{Object: "task " + l.Task, From: "framework " + l.Framework, Entry: l.Entries[index]}
+		}
+	})
+}
+
+// askAbout queues a launch. The callback later gets its verdict, which is no difference if the launch is denied already.
+func (d *Diff) askAbout(ctx context.Context, l scheduler.Launch, then func(x authorizer.Difference, index int)) {
 	entries := make([][]byte, len(l.Entries))
 	for i, e := range l.Entries {
 		entries[i] = e
 	}
-	d.ask(ctx, func(found []authorizer.Difference) {
+	d.ask(ctx, func(found, already []authorizer.Difference) {
 		x, index := verdict(l.Ways, found)
-		if g := d.report.Tasks.add(x); g != nil && index >= 0 {
-			g.Example = Example{Object: "task " + l.Task, From: "framework " + l.Framework, Entry: l.Entries[index]}
-		}
+		before, _ := verdict(l.Ways, already)
+		then(beyond(x, before), index)
 	}, entries...)
 }
+
+// bestToWorst orders the values of Difference.Change for a launch.
+var bestToWorst = []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 
 // verdict returns the difference that decides whether a task could launch, and its index in found. Each element of ways is one
 // trust level, given as indexes into found. A launch needs to pass at only one level. So verdict takes the worst difference at
 // each level, and returns the best of those. In a tie, the shortest reason wins, because it lists the fewest things to fix.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
-	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {
-		return cmp.Or(slices.Index(order, found[a].Change)-slices.Index(order, found[b].Change), len(found[a].Reason)-len(found[b].Reason))
+		byChange := slices.Index(bestToWorst, found[a].Change) - slices.Index(bestToWorst, found[b].Change)
+		return cmp.Or(byChange, len(found[a].Reason)-len(found[b].Reason))
 	}
 	var worst []int
 	for _, way := range ways {
@@ -215,12 +270,12 @@ func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference
 	return found[best], best
 }
 
-// add counts a difference. It returns the difference's group if the group is new.
-func (c *Changes) add(x authorizer.Difference) *Group {
+// add counts a difference. It returns the difference's group, which is nil if nothing changes.
+func (c *Changes) add(x authorizer.Difference) (_ *Group, isNew bool) {
 	switch c.Total++; x.Change {
 	case "":
 		c.Unchanged++
-		return nil
+		return nil, false
 	case authorizer.NewlyDenied:
 		c.Denied++
 	case authorizer.NewlyAllowed:
@@ -231,20 +286,20 @@ func (c *Changes) add(x authorizer.Difference) *Group {
 	g := &Group{Change: x.Change, Principal: x.Principal, Action: x.Action, Reason: x.Reason, Count: 1, Example: Example{Object: x.Object}}
 	if x.Object = ""; c.byKey[x] != nil {
 		c.byKey[x].Count++
-		return nil
+		return c.byKey[x], false
 	}
 	if c.byKey == nil {
 		c.byKey = map[authorizer.Difference]*Group{}
 	}
 	c.byKey[x], c.Groups = g, append(c.Groups, g)
-	return g
+	return g, true
 }
 
 // Finish returns the report.
 func (d *Diff) Finish(ctx context.Context) (Report, error) {
 	d.flush(ctx)
 	d.finishCall()
-	for _, c := range []*Changes{&d.report.Decisions, &d.report.Tasks} {
+	for _, c := range []*Changes{&d.report.Decisions, &d.report.Tasks, &d.report.Jobs} {
 		c.Groups = append([]*Group{}, c.Groups...)
 		slices.SortStableFunc(c.Groups, func(a, b *Group) int { return b.Count - a.Count })
 	}

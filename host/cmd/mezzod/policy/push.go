@@ -30,9 +30,9 @@ const policyPushExitCodes = `Exit codes: 0 success, 1 nothing was changed, 2 inv
 const policyPushHelp = `Replaces the cluster's shared policies with those in FOLDER: its .rego, .json and .yaml files, including the tests. The authorizers
 need the setting shared = true.
 
-First, the command checks the policies and runs their tests. It shows which files change, which running tasks could no longer be launched,
-and with --log, which past decisions would change. It refuses policies under which you couldn't push again. After the push, it waits until
-all connected machines use the policies.
+First, the command checks the policies and runs their tests. It shows which files change, which running tasks and stored jobs could no
+longer be launched, and with --log, which past decisions would change. It refuses policies under which you couldn't push again. After the
+push, it waits until all connected machines use the policies.
 
 With --recover, neither a failed test nor a lock-out stops the push; the command doesn't look at tasks, and waits only for the leader. If your
 authorizer has other settings than shared, such as package, pass its configuration with --config.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
@@ -108,16 +107,10 @@ func (x *push) showFiles() {
 func (x *push) compare(ctx context.Context, t *policytools.Tools) error {
 	tasks := !x.cluster.recovering
 	d, err := policydiff.New(ctx, t, nil)
-	for i := 0; i < len(x.logs) && err == nil; i++ {
-		err = replayLog(ctx, d, x.logs[i], x.cmd.InOrStdin())
-	}
 	if err != nil {
 		return err
 	}
-	if tasks {
-		d.Tasks(ctx, func() (io.ReadCloser, error) { return x.launches(ctx) })
-	}
-	r, err := d.Finish(ctx)
+	r, err := x.cluster.since(ctx, d, func() error { return x.fill(x.cmd, d, x.logs, tasks) })
 	if err != nil {
 		return err
 	}
@@ -130,6 +123,9 @@ func (x *push) compare(ctx context.Context, t *policytools.Tools) error {
 	}
 	if r.TasksError != "" {
 		x.warn("Running tasks weren't audited: " + r.TasksError)
+	}
+	if r.JobsError != "" {
+		x.warn("Stored jobs weren't audited: " + r.JobsError)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -12,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -88,15 +90,45 @@ func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Ta
 		unknown = append(unknown, "/input/object/group_amounts") // the master doesn't record which tasks were in the same group
 	}
 	parts := launches(view.LaunchObjects(state, f, &master.Offer{Agent: t.Agent, Role: t.Role}), &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{op}})
-	launch := Launch{Framework: f.ID, Task: t.ID, Ways: parts.ways()}
-	for _, o := range parts.objects() {
+	return Launch{Framework: f.ID, Task: t.ID, Ways: parts.ways(), Entries: entries(who, authorizer.RunTask, unknown, parts.objects()...)}
+}
+
+// LaunchesOf returns a Launch for each task or token that a question for remoteauth.AuthorizePath asks about.
+func LaunchesOf(q remoteauth.EncodedQuestion) (all []Launch, _ error) {
+	who := *cmp.Or(q.Subject, &auth.Anonymous)
+	if q.Action == authorizer.IssueIdentity && len(q.Tasks) == 1 {
+		err := addTask(who, &q)
+		for _, fields := range q.Objects {
+			token := auth.Described(authorizer.IdentityKind, fields)
+			all = append(all, Launch{Ways: [][]int{{0}}, Entries: entries(auth.Principal{Name: who.Name}, q.Action, nil, token)})
+		}
+		return all, err
+	}
+	var unknown []string
+	if q.Executor != nil {
+		unknown = []string{"/input/object/group_amounts"}
+	}
+	for task := range slices.Chunk(q.Tasks, 1) {
+		q.Tasks = task
+		parts, err := intended(who, &q)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Launch{Ways: parts.ways(), Entries: entries(who, authorizer.RunTask, unknown, parts.objects()...)})
+	}
+	return all, nil
+}
+
+// entries returns Launch.Entries. unknown has the JSON pointers of the fields that may be wrong.
+func entries(who auth.Principal, action authorizer.Action, unknown []string, objects ...auth.Object) (all []json.RawMessage) {
+	for _, o := range objects {
 		entry := map[string]any{
-			"timestamp": time.Now().UTC(), "input": auth.Input(who, authorizer.RunTask, o), "result": map[string]bool{"allowed": true}, "erased": unknown,
+			"timestamp": time.Now().UTC(), "input": auth.Input(who, action, o), "result": map[string]bool{"allowed": true}, "erased": unknown,
 		}
 		text, _ := json.Marshal(entry) // can't fail: only JSON types
-		launch.Entries = append(launch.Entries, text)
+		all = append(all, text)
 	}
-	return launch
+	return all
 }
 
 // ways computes Launch.Ways: for each trust level that the task could run at, the indexes of the objects that judge needs allowed.
