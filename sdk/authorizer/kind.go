@@ -210,7 +210,8 @@ var kinds = []KindInfo{
 		text("preview_by", "the principal who made the preview copy that it belongs to; not set for other jobs"),
 		{Name: "one_off", Type: FieldBool, Doc: "true if it's a one-off command, as from mezzo run or job exec-once; otherwise not set"},
 		text("one_off_of", "the job that it's a one-off command of; only set if its task is a copy of that job's, as from job exec-once"),
-		texts("shares_with", "the other jobs that use any of its secrets or named volumes; only for the operations run, restart and rollback"),
+		texts("shares_with", "the other jobs that use any of its secrets or named volumes; "+
+			"only for the operations run, restart and rollback"),
 		text("upload", "image or folder, for the operation upload; a tag counts as an image, and a single file as a folder"),
 		labels("image_senders", "who has sent each of its images that the job schedulers keep, by image; empty if that isn't known. "+
 			"Not set for uploads"),

@@ -197,8 +197,10 @@ func TestOpenAPI(t *testing.T) {
 	c.call("setTag", "", "", fmt.Sprintf(`{"name": "web:v1", "digest": %q}`, u.push("web", randomImage(t, 100))))
 	c.call("listImages", "", "", "")
 	c.called["sendUpload"] = true // skipped: its request isn't JSON, and it responds like offerUpload
-	for _, id := range []string{"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth",
-		"listLaunches"} {
+	for _, id := range []string{
+		"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth",
+		"listLaunches",
+	} {
 		c.call(id, "", "", "")
 	}
 	c.called["abandonHost"] = true // skipped: it needs a volume or a lost machine, and it responds like promoteJob

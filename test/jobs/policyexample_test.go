@@ -126,6 +126,8 @@ func TestChangesNameStoredJobs(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
 	s.push("package mezzo.authz\n")
+	const repository = "RESTIC_REPOSITORY=rest:http://127.0.0.1:1/\nRESTIC_PASSWORD=x\n"
+	secrets := ok(json.Marshal(map[string][]byte{"backups": []byte(repository)}))(t)
 	const monthly = `{"name": %q, "type": "batch", "cron": {"schedule": "0 3 1 * *"}, "task": {"command": "true", "cpus": %v%s}}`
 	for _, j := range []string{
 		fmt.Sprintf(monthly, "invoices", 2, ""), fmt.Sprintf(monthly, "reports", 2, ""),
@@ -133,7 +135,6 @@ func TestChangesNameStoredJobs(t *testing.T) {
 		`{"name": "db", "count": 0, "task": {"command": "true", "cpus": 0.1,
 			"volume": [{"path": "data", "name": "shop_db", "backup": {"secret": "backups", "cpus": 2}}]}}`,
 	} {
-		secrets := ok(json.Marshal(map[string][]byte{"backups": []byte("RESTIC_REPOSITORY=rest:http://127.0.0.1:1/\nRESTIC_PASSWORD=x\n")}))(t)
 		s.expect("alice", "POST /v1/jobs", fmt.Sprintf(`{"secrets": %s, "jobs": [%s]}`, secrets, j), http.StatusOK, "")
 	}
 	says(t, s.as("alice", "job", "run", s.file("large", sleeps+";cpus = 2")), 0)

@@ -197,7 +197,8 @@ var jobRoutes = []route{
 		query: []parameter{{name: "archive", goType: "string", doc: "If it's present, the answer is a tar archive in gzip, with the backup and the uploads, all encrypted."}},
 	},
 	{
-		pattern: "GET /v1/launches", id: "listLaunches", summary: "List what the policies are asked when the stored jobs start. Only admins may",
+		pattern: "GET /v1/launches", id: "listLaunches",
+		summary:  "List what the policies are asked when the stored jobs start. Only admins may",
 		audience: signedIn, response: "[]group.StoredJob",
 	},
 	{

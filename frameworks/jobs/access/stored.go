@@ -74,8 +74,9 @@ func startable(team string, state *job.State, j *job.Job) []*job.Version {
 			continue
 		}
 		run := transfer.Run{
-			Operation: job.Operation{ID: "plan", Kind: job.BackUpVolume}, Copies: []transfer.Copy{{Volume: job.LocalVolume{Name: v.NameFor(0)}}},
-			Series: &transfer.Series{Backup: *v.Backup, Owner: *s, Name: j.Name + "/0", Volume: v.NameFor(0)},
+			Operation: job.Operation{ID: "plan", Kind: job.BackUpVolume},
+			Copies:    []transfer.Copy{{Volume: job.LocalVolume{Name: v.NameFor(0)}}},
+			Series:    &transfer.Series{Backup: *v.Backup, Owner: *s, Name: j.Name + "/0", Volume: v.NameFor(0)},
 		}
 		repository, _ := job.RepositoryIn(state.Secrets, v.Backup.Secret) // without one, the backup fails under any policies
 		if backup, err := (restic.Task{Team: team, Run: run, Repository: repository}).Job(); err == nil {

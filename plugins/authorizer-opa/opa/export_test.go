@@ -28,7 +28,8 @@ func releasedPolicies(t *testing.T, rules string) string {
 			write(t, dir, path.Base(header.Name), content.String())
 		}
 	}
-	write(t, dir, "data.json", `{"admins": ["root"], "teams": {"shop": {"members": ["alice"], "viewers": ["vera"], "deployers": {"ci": ["db"]}}}}`)
+	write(t, dir, "data.json", `{"admins": ["root"],
+		"teams": {"shop": {"members": ["alice"], "viewers": ["vera"], "deployers": {"ci": ["db"]}}}}`)
 	write(t, dir, "site.rego", "package mezzo.authz\n"+rules)
 	return dir
 }
@@ -53,7 +54,7 @@ func allowedOf(t *testing.T, a *Authorizer, action authorizer.Action, kind autho
 func TestExports(t *testing.T) {
 	t.Parallel()
 	const export, stop = `input.action == "export_volume"`, `input.action == "stop_job"`
-	both, root := []string{"root", "alice"}, []string{"root"}
+	both, root, withCI := []string{"root", "alice"}, []string{"root"}, []string{"root", "alice", "ci"}
 	for rules, want := range map[string]struct{ export, stop []string }{
 		// Policies that don't name the action decide as they did when an export was a stop_job.
 		``:                              {both, both},
@@ -62,7 +63,7 @@ func TestExports(t *testing.T) {
 		`deny contains sprintf("no %s", [input.action]) if not input.action in {"stop_job"}`: {both, both},
 		`deny contains "no" if endswith(input.action, "_volume")`:                            {both, both},
 		`allow if input.action != "stop_job"`:                                                {both, both},
-		`allow if { ` + stop + `; input.subject.principal == "ci" }`:                         {[]string{"root", "alice", "ci"}, []string{"root", "alice", "ci"}},
+		`allow if { ` + stop + `; input.subject.principal == "ci" }`:                         {withCI, withCI},
 
 		`deny contains "no" if { ` + export + `; not admin }`:            {root, both},
 		`allow if { ` + export + `; input.subject.principal == "vera" }`: {[]string{"root", "alice", "vera"}, both},

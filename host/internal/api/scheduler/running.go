@@ -123,7 +123,8 @@ func LaunchesOf(q remoteauth.EncodedQuestion) (all []Launch, _ error) {
 func entries(who auth.Principal, action authorizer.Action, unknown []string, objects ...auth.Object) (all []json.RawMessage) {
 	for _, o := range objects {
 		entry := map[string]any{
-			"timestamp": time.Now().UTC(), "input": auth.Input(who, action, o), "result": map[string]bool{"allowed": true}, "erased": unknown,
+			"timestamp": time.Now().UTC(), "input": auth.Input(who, action, o),
+			"result": map[string]bool{"allowed": true}, "erased": unknown,
 		}
 		text, _ := json.Marshal(entry) // can't fail: only JSON types
 		all = append(all, text)
