@@ -226,7 +226,7 @@ services:
 		"compose.override.yaml": "services:\n  web:\n    dns: 1.1.1.1\n    environment: {B: override}\n",
 		"base/base.yaml":        "services:\n  base:\n    image: web:${TAG}-${FLAVOR}\n    cpuset: '0'\n    volumes: ['./a:/a']\n",
 		"base/a":                "",
-		"db/compose.yaml":       "services:\n  db:\n    image: postgres\n    env_file: db.env\n    pids_limit: 5\n",
+		"db/compose.yaml":       "services:\n  db:\n    image: postgres\n    env_file: db.env\n    cpu_shares: 5\n",
 		"db/db.env":             "C=1",
 		".env":                  "\ufeffTAG=1\r\nFLAVOR=file\r\nCOMPOSE_PROFILES=debug\r\nCOMPOSE_PROJECT_NAME=store\r\n",
 		"web.env":               "A=file\r\nB=file\r\n",
@@ -235,7 +235,7 @@ services:
 	wantJob(t, p, "store/db", `'env':{'C':'1'}`)
 	wantJob(t, p, "store/debug")
 	wantIn(t, notes(p), `compose.override.yaml:3: warning: service "web": dns has no effect`, `base.yaml:4: warning: service "web": cpuset`,
-		`db/compose.yaml:5: warning: service "db": pids_limit`)
+		`db/compose.yaml:5: warning: service "db": cpu_shares`)
 }
 
 func TestFilesAsPeopleSaveThem(t *testing.T) {

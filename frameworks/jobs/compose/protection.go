@@ -20,6 +20,7 @@ func (s *service) protections() {
 		s.securityOption(option)
 	}
 	s.userNamespace()
+	s.processLimit()
 	s.storageLimit()
 	s.checkSysctls()
 	s.checkMounts()

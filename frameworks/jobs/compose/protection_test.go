@@ -37,6 +37,7 @@ func TestNoNewPrivilegesInAllSpellings(t *testing.T) {
 func TestHonoredProtections(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string][]string{
+		"pids_limit: 50": {"pids-limit=50"}, "deploy: {resources: {limits: {pids: 9}}}": {"pids-limit=9"}, "pids_limit: -1": nil,
 		"security_opt: [seccomp=builtin]": nil, "volumes: ['/srv/noexec:/noexec:ro,nosuid,nodev']": nil,
 		"volumes: [{type: bind, source: /srv, target: /a, read_only: true, bind: {recursive: readonly}}]": nil,
 	} {
