@@ -50,7 +50,8 @@ func TestMembersMoveToAnInternalNetworkTogether(t *testing.T) {
 			w.pass(40)
 			isNew := func(i *job.Instance) bool { return i.Version == 2 }
 			w.always = func() {
-				if all := w.state.Instances("db"); slices.ContainsFunc(all, isNew) && job.Count(all, (*job.Instance).Serving) > job.Count(all, isNew) {
+				all := w.state.Instances("db")
+				if slices.ContainsFunc(all, isNew) && job.Count(all, (*job.Instance).Serving) > job.Count(all, isNew) {
 					t.Fatalf("old members wait for a new one that can't reach them: %v", w.running())
 				}
 			}

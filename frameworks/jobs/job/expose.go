@@ -40,7 +40,8 @@ func (t *Task) ExposesTo(team string) bool {
 // IsReservedNetworkLabel reports whether a network label is reserved for the scheduler. Such labels open ports, so the
 // scheduler derives them from settings that the policies check.
 func IsReservedNetworkLabel(key string) bool {
-	return slices.Contains([]string{clusternet.ExposeLabel, clusternet.RoutedLabel, clusternet.FrontDoorLabel, clusternet.PrivateLabel}, key)
+	reserved := []string{clusternet.ExposeLabel, clusternet.RoutedLabel, clusternet.FrontDoorLabel, clusternet.PrivateLabel}
+	return slices.Contains(reserved, key)
 }
 
 func (t *Task) normalizeExposures(p *problems) {

@@ -56,7 +56,7 @@ func (s *Spec) normalizePrivateNetworks(p *problems) {
 		network.Aliases = normalizeAliases(p, network.Aliases)
 		names += 1 + len(s.Aliases) + len(network.Aliases)
 	}
-	p.require(names <= maxPrivateNames, "a job can have %d names on all its private networks together; remove some aliases", maxPrivateNames)
+	p.require(names <= maxPrivateNames, "a job can have %d names on its private networks together; remove some aliases", maxPrivateNames)
 }
 
 // Group returns the group whose private networks the job uses. For a dispatch, that is its parameterized job's group.
