@@ -172,7 +172,8 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 	}
 	versions = c.restartDependents(s, versions)
 	return versions, cmp.Or(c.checkTargets(s), c.Scalers.CheckScale(s), c.checkVersions(versions, s), c.volumes.CheckHomes(versions),
-		c.checkAnonymous(versions), checkLooseSecrets(c.cache, s, secrets), checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
+		c.checkAnonymous(versions), checkProtections(c.cache, s), checkLooseSecrets(c.cache, s, secrets),
+		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
 }
 
 func uses(e *cache.Entry, secrets map[string][]byte) bool {

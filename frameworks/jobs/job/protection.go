@@ -3,6 +3,7 @@ package job
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -29,4 +30,10 @@ func (r *Route) normalizeProtection(p *problems) {
 		p.require(prefix.Addr().Is4(), `route %.80q: allow takes IPv4 addresses and ranges, such as "192.0.2.0/24", not %.50q`, r.String(), entry)
 		r.Allow[n] = prefix.Masked().String()
 	}
+}
+
+// LimitsAccess reports whether a job has a protected route, or a port that is private or has a host address.
+func (s *Spec) LimitsAccess() bool {
+	isLimited := func(p Port) bool { return p.Private || p.HostIP != "" }
+	return slices.ContainsFunc(s.Routes, Route.IsProtected) || slices.ContainsFunc(s.Task.Ports, isLimited)
 }
