@@ -115,7 +115,7 @@ func (s *service) checkMounts() {
 		switch {
 		case v.Bind == nil:
 		case v.Bind.Recursive == "disabled" && !s.isUsers(v.Source, s.model.written[s.name].Volumes[n].Source):
-			s.refuseProtection(s.key("volumes", v.Target), "recursive: disabled", "mount a folder that has no mounts below it, and remove it")
+			s.refuseProtection(s.key("volumes", v.Target), "recursive: disabled", "mount a folder without mounts below it instead")
 		case v.Bind.Recursive == "readonly": // a read-only mount always covers those below it
 			v.Bind.Recursive = ""
 		}

@@ -21,6 +21,7 @@ func reclaimableARC(arcstats string) int64 {
 			stats[fields[0]], _ = strconv.ParseInt(fields[2], 10, 64)
 		}
 	}
-	evictable := stats["mru_evictable_data"] + stats["mru_evictable_metadata"] + stats["mfu_evictable_data"] + stats["mfu_evictable_metadata"]
+	evictable := stats["mru_evictable_data"] + stats["mru_evictable_metadata"] +
+		stats["mfu_evictable_data"] + stats["mfu_evictable_metadata"]
 	return max(min(evictable, stats["size"]-stats["c_min"]), 0)
 }

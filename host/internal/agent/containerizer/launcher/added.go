@@ -16,7 +16,9 @@ func (m *merged) askedCapabilities(site Privileges, s containerizer.Spec) contai
 		return asked
 	}
 	named := strings.Fields(s.Labels[docker.AddedLabel])
-	added := slices.DeleteFunc(slices.Clone(asked.Bounding), func(c string) bool { return !slices.Contains(named, c) || !m.mayAdd(site, c) })
+	added := slices.DeleteFunc(slices.Clone(asked.Bounding), func(c string) bool {
+		return !slices.Contains(named, c) || !m.mayAdd(site, c)
+	})
 	asked.Bounding = slices.DeleteFunc(slices.Clone(asked.Bounding), func(c string) bool {
 		lacking := site.Bounding != nil && !slices.Contains(site.Bounding, c)
 		return lacking && slices.Contains(docker.DefaultCapabilities, c) && !slices.Contains(added, c)

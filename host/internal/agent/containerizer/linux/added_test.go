@@ -16,6 +16,7 @@ import (
 // A capability that cap-add names is effective only if a policy has seen it, or the task could have had it without asking.
 func TestAddedCapabilities(t *testing.T) {
 	t.Parallel()
+	type site = launcher.Privileges
 	kill, both := []string{"CAP_KILL"}, []string{"CAP_KILL", "CAP_CHOWN"}
 	for name, c := range map[string]struct {
 		site        launcher.Privileges
@@ -25,12 +26,12 @@ func TestAddedCapabilities(t *testing.T) {
 	}{
 		"root in a namespace":        {user: "root", trust: inNamespace, added: "CAP_KILL", want: "21 21"},
 		"user in a namespace":        {user: "1000", trust: inNamespace, added: "CAP_KILL", want: "0 21"},
-		"site would allow the user":  {user: "1000", trust: inNamespace, added: "CAP_KILL", site: launcher.Privileges{Bounding: both}, want: "0 21"},
-		"site has fewer":             {user: "root", trust: inNamespace, added: "CAP_CHOWN", site: launcher.Privileges{Bounding: kill}, want: "20 20"},
+		"site would allow the user":  {user: "1000", trust: inNamespace, added: "CAP_KILL", site: site{Bounding: both}, want: "0 21"},
+		"site has fewer":             {user: "root", trust: inNamespace, added: "CAP_CHOWN", site: site{Bounding: kill}, want: "20 20"},
 		"user who may be root":       {user: "1000", trust: asRoot, added: "CAP_KILL", want: "20 21"},
 		"not in the bounding set":    {user: "1000", trust: asRoot, added: "CAP_SYS_ADMIN", want: "0 21"},
-		"site gives root fewer":      {user: "root", trust: asRoot, added: "CAP_CHOWN", site: launcher.Privileges{Effective: kill}, want: "20 21"},
-		"policy has allowed account": {user: "nobody", added: "CAP_KILL", site: launcher.Privileges{Bounding: both}, want: "20 21"},
+		"site gives root fewer":      {user: "root", trust: asRoot, added: "CAP_CHOWN", site: site{Effective: kill}, want: "20 21"},
+		"policy has allowed account": {user: "nobody", added: "CAP_KILL", site: site{Bounding: both}, want: "20 21"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
