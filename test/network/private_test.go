@@ -119,7 +119,7 @@ func BenchmarkProject(b *testing.B) {
 	for b.Loop() {
 		rounds++
 	}
-	out := lan.RunMachines(b, b.TempDir(), fmt.Sprintf("rounds=%d release=%q\n%s", min(rounds, 50), release, projectScript))
+	out := lan.RunMachines(b, b.TempDir(), fmt.Sprintf("rounds=%d release=%q\n%s", min(rounds, 90), release, projectScript))
 	figures := map[string][]float64{}
 	for _, match := range regexp.MustCompile(`(?m)^(near|far) ([\d.]+) ([\d.]+)$`).FindAllStringSubmatch(out, -1) {
 		today, _ := strconv.ParseFloat(match[2], 64)

@@ -23,7 +23,8 @@ func TestOutsideNamesDoNotExistWithoutServers(t *testing.T) {
 	if err := os.WriteFile(c.Usual, []byte("nameserver 0.0.0.0\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if m := c.askServers(t.Context(), "udp", new(dns.Msg).SetQuestion("outside.test.", dns.TypeA)); m == nil || m.Rcode != dns.RcodeNameError {
+	m := c.askServers(t.Context(), "udp", new(dns.Msg).SetQuestion("outside.test.", dns.TypeA))
+	if m == nil || m.Rcode != dns.RcodeNameError {
 		t.Errorf("got %v, want NXDOMAIN", m)
 	}
 }

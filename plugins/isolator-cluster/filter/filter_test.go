@@ -48,7 +48,8 @@ func TestDamageIsRepaired(t *testing.T) {
 	other := a.start("other", "10.112.1.65", nil)
 	size := func() int { return len(a.run("", "nft", "list ruleset")) }
 	whole := size()
-	for _, damage := range []string{"flush ruleset", "flush chain ip mezzo-a admit", "flush set ip mezzo-a peers", "delete table ip6 mezzo-a"} {
+	damages := []string{"flush ruleset", "flush chain ip mezzo-a admit", "flush set ip mezzo-a peers", "delete table ip6 mezzo-a"}
+	for _, damage := range damages {
 		a.run("", "nft", damage)
 		eventually(t, "the table is whole after "+damage, func() bool { return size() == whole })
 		other.expect("tcp", "10.112.1.1:80", refused)
