@@ -40,7 +40,6 @@ var reasons = map[string]string{
 	"develop":         "run the file again to send changes",
 	"device_ids":      "the agent chooses which GPUs a task gets",
 	"expose":          "services on one network reach all of each other's ports",
-	"host_ip":         "the port is published on all of the agent's addresses",
 	"retries":         "an instance is ready exactly while its check passes",
 	"external_links":  "use the other job's name in DNS",
 	"gid":             "the file belongs to the task's user",

@@ -10,7 +10,8 @@ func TestScalingAndRestartingKeepProtections(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
 	web := func(count int, allow ...string) []job.Spec {
-		s := job.Spec{Name: "web", Count: &count, Task: job.Task{Command: "x"}, Routes: []job.Route{{Host: "a.test", Port: "80", Allow: allow}}}
+		routes := []job.Route{{Host: "a.test", Port: "80", Allow: allow}}
+		s := job.Spec{Name: "web", Count: &count, Task: job.Task{Command: "x"}, Routes: routes}
 		if err := s.Normalize(); err != nil {
 			t.Fatal(err)
 		}

@@ -33,6 +33,10 @@ type backend struct {
 	rules   string
 }
 
+func (b backend) equal(o backend) bool {
+	return b.rules == o.rules && slices.Equal(b.servers, o.servers)
+}
+
 // addRoutes adds a job's routes and their backends. HTTP routes with the same servers and rules share a backend.
 func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 	var backends []backend
@@ -45,7 +49,7 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 			continue
 		}
 		b := backend{targets.servers(r), guards.httpRules(r)}
-		n := slices.IndexFunc(backends, func(other backend) bool { return other.rules == b.rules && slices.Equal(other.servers, b.servers) })
+		n := slices.IndexFunc(backends, b.equal)
 		if n < 0 {
 			n = len(backends)
 			backends = append(backends, b)

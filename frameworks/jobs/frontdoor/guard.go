@@ -133,7 +133,8 @@ func (g guards) httpRules(r job.Route) string {
 			setup = []string{setLoosePath}
 		}
 		if len(p.Allow) > 0 {
-			addresses = append(addresses, fmt.Sprintf("http-request deny if %s!{ %s -m ip %s }", p.when, clientAddress, strings.Join(p.Allow, " ")))
+			allowed := strings.Join(p.Allow, " ")
+			addresses = append(addresses, fmt.Sprintf("http-request deny if %s!{ %s -m ip %s }", p.when, clientAddress, allowed))
 		}
 		if matches, usable := g.passwords[p.PasswordSecret]; usable {
 			passwords = append(passwords, fmt.Sprintf("http-request auth realm %s if %s!%s", p.Host, p.when, matches))

@@ -264,7 +264,8 @@ func (c *Check) normalize(p *problems, t *Task, block string) {
 	}
 	p.between(block+".number", c.Number, 0, 65535)
 	p.require(c.IsCommand() || c.Number != 0 || t.PortIndex(c.Port) >= 0,
-		"the %s check needs a block like: port %.40q {}, or the number of a port in the container, as in port = 8080", block, cmp.Or(c.Port, "http"))
+		"the %s check needs a block like: port %.40q {}, or the number of a port in the container, as in port = 8080",
+		block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)
 	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }

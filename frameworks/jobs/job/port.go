@@ -21,8 +21,8 @@ type Port struct {
 	Keep bool `json:"keep,omitempty" hcl:"keep,optional"`
 	// To is where a task with a network of its own listens. By default, it's the same number as on the agent.
 	To int `json:"to,omitempty" hcl:"to,optional"`
-	// Listen is like `to`, for a program that takes its port from $PORT or $PORT_NAME: those variables have this number, too. On the agent's
-	// network, it's ignored, so the same file works on every network.
+	// Listen is like `to`, for a program that takes its port from $PORT or $PORT_NAME: those variables have this number, too. On the
+	// agent's network, it's ignored, so the same file works on every network.
 	Listen int `json:"listen,omitempty" hcl:"listen,optional"`
 	// Protocol is "tcp", "udp" or "tcp,udp".
 	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`

@@ -35,7 +35,9 @@ func TestInvalidPublishing(t *testing.T) {
 		"other than loopback":    {Ports: []job.Port{{Name: "a", HostIP: "127.0.0.1"}}},
 		`not "x"`:                {Ports: []job.Port{{Name: "a", HostIP: "192.0.2.1,x"}}},
 		"remove networks":        {Ports: []job.Port{{Name: "a", HostIP: "192.0.2.1"}}, Networks: []string{"host"}},
-		"the same host_ip":       {Ports: []job.Port{{Name: "a", Static: 53, HostIP: "192.0.2.1"}, {Name: "b", Static: 53, Protocol: "udp"}}},
+		"the same host_ip": {
+			Ports: []job.Port{{Name: "a", Static: 53, HostIP: "192.0.2.1"}, {Name: "b", Static: 53, Protocol: "udp"}},
+		},
 	} {
 		task.Image = "web"
 		if err := (&job.Spec{Name: "web", Task: task}).Normalize(); err == nil || !strings.Contains(err.Error(), want) {

@@ -18,7 +18,8 @@ func PasswordIn(secrets map[string][]byte, name string) []byte {
 func (r *Route) normalizeProtection(p *problems) {
 	p.require(!r.IsTCP() || r.PasswordSecret == "", "route %q passes connections on as they are, so it can't ask for a password", r.Claim())
 	// An empty list often comes from an unset variable, so it must not admit everybody.
-	p.require(r.Allow == nil || len(r.Allow) > 0, "route %.80q: allow is empty; list the addresses, or remove it to admit everybody", r.String())
+	p.require(r.Allow == nil || len(r.Allow) > 0,
+		"route %.80q: allow is empty; list the addresses, or remove it to admit everybody", r.String())
 	// A line of HAProxy's configuration can have only 64 words.
 	p.require(len(r.Allow) <= maxBlocks, "route %.80q: allow can have up to %d entries", r.String(), maxBlocks)
 	for n, entry := range r.Allow {
@@ -27,7 +28,8 @@ func (r *Route) normalizeProtection(p *problems) {
 			text += "/32"
 		}
 		prefix, _ := netip.ParsePrefix(text)
-		p.require(prefix.Addr().Is4(), `route %.80q: allow takes IPv4 addresses and ranges, such as "192.0.2.0/24", not %.50q`, r.String(), entry)
+		p.require(prefix.Addr().Is4(),
+			`route %.80q: allow takes IPv4 addresses and ranges, such as "192.0.2.0/24", not %.50q`, r.String(), entry)
 		r.Allow[n] = prefix.Masked().String()
 	}
 }

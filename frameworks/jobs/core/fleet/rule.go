@@ -52,7 +52,8 @@ func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 		for _, address := range p.HostIPs() {
 			if !seen[address] {
 				listed := job.Constraint{Attribute: clusternet.AddressesAttribute, Like: "(.*,)?" + regexp.QuoteMeta(address) + "(,.*)?"}
-				rules = append(rules, Rule{Constraint: listed, pattern: fl.patterns.get(listed), broken: fmt.Sprintf(withoutAddress, address)})
+				broken := fmt.Sprintf(withoutAddress, address)
+				rules = append(rules, Rule{Constraint: listed, pattern: fl.patterns.get(listed), broken: broken})
 			}
 			seen[address] = true
 		}
