@@ -70,7 +70,7 @@ func (s *schemas) of(pkg, goType string) object {
 		return object{"type": "string", "format": "date-time"}
 	case "[]byte":
 		return object{"type": "string", "contentEncoding": "base64"}
-	case "any":
+	case "any", "json.RawMessage":
 		return object{}
 	}
 	if element, ok := strings.CutPrefix(goType, "[]"); ok {

@@ -24,7 +24,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
-	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
@@ -114,7 +113,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/members":            s.forAdmins(access.Members, s.members, team.Scheduler), // `mezzo cluster join` has only the cluster's key
 		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
 		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
-		"GET " + group.LaunchesPath:  s.forAdmins(access.Launches, s.onLeader(s.listLaunches)),
+		"GET /v1/launches":           s.forAdmins(access.Launches, s.onLeader(s.listLaunches)),
 		"GET /v1/queue":              handler(s.listQueue),
 		"GET /v1/teams":              handler(s.listTeams),
 		"GET /v1/usage":              handler(s.serveUsage),

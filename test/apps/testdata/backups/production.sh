@@ -70,7 +70,7 @@ refused "$enters" dev forward prod/db 8080
 refused "$enters" dev cp repository prod/db:/data/
 refused "$enters|production's files" dev cp prod/db:/data/table .
 for who in shop-dev shop; do refused "$enters" as $who exec prod/db -- mezzo:replace-files '' /etc/peers forged; done
-refused '.' dev logs --file dump prod/db
+refused "production's files" dev logs --file dump prod/db
 same "$(as sam logs --file dump prod/db)" private
 
 changes='only sre and CI change production'
@@ -81,9 +81,9 @@ refused "$changes" plain thief 'secret "prod-password" { env = "PASSWORD" }'
 refused "$changes" plain thief 'volume "/data" {\nname = "shop_db"\nread_only = true\n}'
 refused "$changes" plain thief 'volume "/data" {\nname = "shop_copy"\nbackup { secret = "prod-backups" }\n}'
 refused "$changes" volume export stolen.tar
-as sam job volume export shop_db export.tar
+eventually 'as sam job volume export shop_db export.tar' # a backup may be running
 refused "$changes" volume import export.tar
-agent=$(as admin agent list -o json | jq -er '.[0].id')
+agent=$(curl -fsS --cacert ca.pem -u "admin:$(cat admin)" https://10.7.0.1:5050/slaves | jq -er '.slaves[0].id')
 refused 'only sre copies volumes' curl -sS --fail-with-body --cacert ca.pem -u "shop-dev:$(cat shop-dev)" \
 	"https://10.7.0.1:5050/agents/$agent/volumes/export?driver=local&name=shop_db"
 
