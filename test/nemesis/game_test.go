@@ -22,6 +22,7 @@ const (
 	releasesWhole  rule = "once a deployment has ended, every instance runs the current release, and no deployment kills a migration"
 	runsCount      rule = "nothing runs more often than it should, and every index of an array succeeds"
 	teamsApart     rule = "no team reaches the other's containers"
+	networksHold   rule = "no job reaches into or out of a preview, or across private networks"
 	clientsServed  rule = "with one machine sick, clients are served again within 20 s"
 	strengthReturn rule = "the cluster returns to full strength without a command"
 	statusHonest   rule = "mezzo status never says healthy once clients have failed for 20 s"
@@ -94,6 +95,7 @@ func newGame(t *testing.T, bin, reports string) *game {
 	g.workloads = []workload{
 		g.database, &web{game: g}, &probers{game: g}, &cron{game: g}, &arrays{game: g}, &gang{game: g},
 		&changes{game: g}, &launcher{game: g}, &daemons{game: g}, &proxies{game: g}, &etcd{game: g},
+		&afterUpgrade{game: g, workload: &privateProbers{game: g}},
 	}
 	newServer(t, recordsPort, g.records).Start()
 	return g
