@@ -97,4 +97,5 @@ as sam job exec-once prod/db -- version
 echo the data stays closed after a purge
 as sam job stop --purge prod/db
 refused "$changes" plain thief 'volume "/data" { name = "shop_db" }'
-refused "$changes" volume export stolen.tar
+refused "$changes|not found" volume export stolen.tar # a refusal about a purged job doesn't say that it existed
+eventually 'as sam job volume export shop_db export.tar'
