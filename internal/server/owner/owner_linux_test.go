@@ -117,6 +117,33 @@ func TestHalfClosedIPv6SocketIsServed(t *testing.T) {
 	}
 }
 
+func TestKernelAndProcAgree(t *testing.T) {
+	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
+		l := listen(t, address)
+		client := must(dialerOf(t, stranger).Dial("tcp", l.Addr().String()))
+		defer client.Close()
+		from, to := client.LocalAddr().(*net.TCPAddr), l.Addr().(*net.TCPAddr)
+		got, found := askKernel(from, to)
+		if !found {
+			t.Skip("the kernel lacks sock_diag")
+		}
+		want, err := findInProc(from, to)
+		if err != nil { // see findSocket
+			want = must(findInProc(from, to))
+		}
+		if got != want || got.uid != "4711" {
+			t.Errorf("%s: got %v, want %v", address, got, want)
+		}
+	}
+}
+
+func TestListeningSocketIsNoClient(t *testing.T) {
+	from, to := listen(t, "127.0.0.1:0").Addr().(*net.TCPAddr), listen(t, "127.0.0.1:0").Addr().(*net.TCPAddr)
+	if s, err := findSocket(from, to); !errors.Is(err, errNoPeer) {
+		t.Errorf("got %v and %v, want errNoPeer", s, err)
+	}
+}
+
 func TestListenerSkipsStrangers(t *testing.T) {
 	l := Listener(listen(t, "127.0.0.1:0"), slog.New(slog.DiscardHandler))
 	defer must(dialerOf(t, stranger).Dial("tcp", l.Addr().String())).Close()

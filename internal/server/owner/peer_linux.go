@@ -21,9 +21,6 @@ var errNoPeer = errors.New("the kernel doesn't say who owns your connection; it 
 func checkPeer(c net.Conn) error {
 	client, server := c.RemoteAddr().(*net.TCPAddr), c.LocalAddr().(*net.TCPAddr) //nolint:forcetypeassert // see newGuard
 	peer, err := findSocket(client, server)
-	if errors.Is(err, errNoPeer) { // the kernel can skip a socket while others come and go
-		peer, err = findSocket(client, server)
-	}
 	switch {
 	case err != nil:
 		return err
@@ -41,8 +38,18 @@ func admittedUsers() []string {
 	return []string{"0", fmt.Sprint(os.Geteuid()), os.Getenv("SUDO_UID"), string(login)}
 }
 
-// findSocket looks up a connected socket. It reads /proc instead of using sock_diag, which small kernels and sandboxes lack.
+// findSocket looks up a connected socket. Small kernels and sandboxes lack sock_diag, so it falls back to /proc.
 func findSocket(from, to *net.TCPAddr) (socket, error) {
+	if s, found := askKernel(from, to); found {
+		return s, nil
+	}
+	if s, err := findInProc(from, to); !errors.Is(err, errNoPeer) {
+		return s, err
+	}
+	return findInProc(from, to) // the kernel can skip a socket while others come and go
+}
+
+func findInProc(from, to *net.TCPAddr) (socket, error) {
 	if from.IP.To4() != nil {
 		if s, err := findIn("tcp", spell(from.IP.To4(), from.Port), spell(to.IP.To4(), to.Port)); !errors.Is(err, errNoPeer) {
 			return s, err
