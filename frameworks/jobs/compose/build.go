@@ -23,7 +23,8 @@ func (s *service) build() {
 	if owner.Image == "" {
 		s.task.Image = job.UnbuiltImage
 	}
-	if owner.PullPolicy == types.PullPolicyBuild || owner.PullPolicy == types.PullPolicyNever { // the image isn't in a registry
+	neverPulled := owner.PullPolicy == types.PullPolicyNever || s.config.PullPolicy == types.PullPolicyNever
+	if neverPulled || owner.PullPolicy == types.PullPolicyBuild { // the image isn't in a registry
 		s.task.Image, s.config.PullPolicy = job.UnbuiltImage, ""
 	}
 }

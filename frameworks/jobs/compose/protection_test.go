@@ -79,3 +79,13 @@ func TestProtectionsThatCantBeEnforced(t *testing.T) {
 		wantIn(t, notes(mustLoad(t, all, compose.Options{})), `:4: warning: service "web"`)
 	}
 }
+
+func TestBuiltImageIsNeverPulled(t *testing.T) {
+	t.Parallel()
+	const services = "services:\n  web: {build: ., image: acme/app}\n  worker: {image: acme/app, pull_policy: never}\n"
+	p := mustLoad(t, files{"compose.yaml": services}, compose.Options{})
+	worker := p.Jobs[slices.IndexFunc(p.Jobs, func(s job.Spec) bool { return strings.HasSuffix(s.Name, "/worker") })].Task
+	if worker.Image != job.UnbuiltImage || worker.Build == nil {
+		t.Errorf("the worker has the image %q and the build %v", worker.Image, worker.Build)
+	}
+}
