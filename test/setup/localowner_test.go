@@ -14,6 +14,8 @@ var (
 	localOwner string
 	//go:embed testdata/local-history.sh
 	localHistory string
+	//go:embed testdata/local-containers.sh
+	localContainers string
 )
 
 func TestLocalServesOnlyItsOwner(t *testing.T) {
@@ -33,4 +35,11 @@ func TestLocalServesOnlyItsOwner(t *testing.T) {
 func TestTypedInputStaysOutOfTheSandbox(t *testing.T) {
 	lan.RunLocal(t, nil, localHistory,
 		`(?s)typed-42.*typed-42`, `^on disk: \[/var/lib/home/.bash_history\]$`, `^notes: 200$`, `^.viminfo: 404$`, `^listed: notes$`)
+}
+
+func TestLocalServesItsContainers(t *testing.T) {
+	images := t.TempDir()
+	lan.SaveImage(t, images)
+	lan.RunLocal(t, nil, "images="+images+"\n"+localContainers, `^reader-false: run 1 succeeded`, `^reader-true: run 1 succeeded`,
+		`^head-false: run 1 succeeded`, `^head-true: run 1 succeeded`)
 }
