@@ -138,7 +138,8 @@ func (s *service) checkRest() {
 		s.refuseProtection(s.key("isolation"), "isolation: hyperv", "name a runtime that uses virtual machines, or "+removeIt)
 	}
 	if c.LogDriver == "none" || c.Logging != nil && c.Logging.Driver == "none" {
-		s.refuseProtection(s.key("logging"), "the logging driver none", "remove it, and send output that nobody may read to /dev/null")
+		s.refuseProtection(s.key("logging"), "the logging driver none",
+			"remove it; your team's viewers can read the output, so send what they mustn't see to /dev/null")
 	}
 	pinned := strings.Contains(s.task.Image, "@") || strings.HasPrefix(s.task.Image, clusterimage.Host+"/")
 	if c.PullPolicy == types.PullPolicyNever && !pinned { // a registry could have a stranger's image of that name
