@@ -132,6 +132,11 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 // checkSpec checks that a spec can follow its job's current one.
 func (c *Core) checkSpec(s *job.Spec, restart bool) error {
 	e := c.cache.Jobs[s.Name]
+	if e == nil || !slices.Equal(e.Spec().Task.Ports, s.Task.Ports) { // a stored job can wait for its machine to return
+		if err := c.Fleet.CheckAddresses(s); err != nil {
+			return err
+		}
+	}
 	switch {
 	case e != nil && e.Spec().Type != s.Type:
 		return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, s.Name, e.Spec().Type)

@@ -21,9 +21,7 @@ echo "admin: $(fetch http://192.168.7.7:8123/)"
 refused 'connect' fetch http://10.7.0.2:8123/
 refused 'connect' on 2 curl -fsS -m 10 http://127.0.0.1:8123/
 sed 's/7\.7:/7.8:/; s/name: shop/name: lost/' compose.yaml >lost.yaml
-as shop-dev job run --detach lost.yaml
-eventually 'as shop-dev job status lost/admin | grep "without the address"'
-as shop-dev job status lost/admin
+refused 'without the address' as shop-dev job run lost.yaml
 
 # A private port behind a protected route.
 cat >web.hcl <<END

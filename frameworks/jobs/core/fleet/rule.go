@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
@@ -61,7 +62,24 @@ func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 	return rules
 }
 
-const withoutAddress = "without the address %s (an agent lists its addresses when it starts, from 0.4.0 on)"
+// CheckAddresses refuses a task whose ports have addresses that no agent has. Such a task would wait for good, as after a typo.
+func (fl *Fleet) CheckAddresses(s *job.Spec) error {
+	rules, why := fl.addressRules(s.Task.Ports), ""
+	if len(rules) == 0 {
+		return nil
+	}
+	for _, a := range step.Sorted(fl.Agents) {
+		if why = Mismatch(rules, a); why == "" {
+			return nil
+		}
+	}
+	if why == "" { // there is no agent yet
+		return nil
+	}
+	return fmt.Errorf("%w: job %q can't publish its ports, because each agent is one %s", job.ErrConflict, s.Name, why)
+}
+
+const withoutAddress = "without the address %s (an agent lists its addresses when it starts)"
 
 const withoutParts = "that can't share a GPU (it has no GPUs, has MIG devices, or runs an older release)"
 
