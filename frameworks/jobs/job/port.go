@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -83,7 +82,11 @@ func (i *Instance) PortNumbers() (numbers []int) {
 
 // AddressOf returns HOST:PORT for one of the instance's published ports.
 func (i *Instance) AddressOf(p BoundPort) string {
-	return net.JoinHostPort(cmp.Or(p.HostIP, i.Address), strconv.Itoa(p.Number))
+	host := cmp.Or(p.HostIP, i.Address)
+	if strings.Contains(host, ":") { // the scheduler's core must not depend on package net
+		host = "[" + host + "]"
+	}
+	return host + ":" + strconv.Itoa(p.Number)
 }
 
 func (t *Task) hasHostIPs() bool {

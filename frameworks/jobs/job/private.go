@@ -65,7 +65,9 @@ func (s *Spec) Group() string { return path.Dir(cmp.Or(s.DispatchOf, s.Name)) }
 // Seal gives a preview's job a private network if it has none, so that it's apart from the team's other jobs. Call it after ChooseNetwork.
 func (s *Spec) Seal() {
 	t := &s.Task
-	isCluster := func(parameter string) bool { return parameter == "network="+clusternet.Name || parameter == "net="+clusternet.Name }
+	isCluster := func(parameter string) bool {
+		return parameter == "network="+clusternet.Name || parameter == "net="+clusternet.Name
+	}
 	joins := slices.Contains(t.Networks, clusternet.Name) || slices.ContainsFunc(t.DockerParameters, isCluster)
 	if s.Preview && joins && len(t.PrivateNetworks) == 0 {
 		t.Networks, t.ClusterNetwork = []string{clusternet.Name}, true
