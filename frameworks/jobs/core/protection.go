@@ -17,7 +17,7 @@ func checkProtections(stored *cache.Cache, s job.Submission) error {
 			continue
 		}
 		if maps.Equal(spec.Meta, e.Spec().Meta) && (s.Restart || *spec.Count != *e.Spec().Count) {
-			return fmt.Errorf("%w %q: scaling or restarting it would open its routes or ports; upgrade your mezzo, "+
+			return fmt.Errorf("%w %q: scaling or restarting it would open its routes, ports or networks; upgrade your mezzo, "+
 				"or remove the protection in a separate step", job.ErrInvalid, spec.Name)
 		}
 	}

@@ -26,3 +26,25 @@ func TestScalingAndRestartingKeepProtections(t *testing.T) {
 	}
 	w.done(w.Submit(job.Submission{Jobs: web(1), Expect: read}))
 }
+
+func TestRestartingKeepsPrivateNetworks(t *testing.T) {
+	t.Parallel()
+	for _, preview := range []bool{false, true} {
+		w := newWorld(t, "a")
+		db := func(networks ...job.PrivateNetwork) []job.Spec {
+			task := job.Task{Command: "x", Networks: []string{"cluster"}, PrivateNetworks: networks}
+			s := job.Spec{Name: "shop/db", Preview: preview, Task: task}
+			if err := s.Normalize(); err != nil {
+				t.Fatal(err)
+			}
+			s.Seal()
+			return []job.Spec{s}
+		}
+		back, read := job.PrivateNetwork{Name: "back", Internal: true}, map[string]int{"shop/db": 1}
+		w.done(w.Submit(job.Submission{Jobs: db(back)}))
+		w.pass(1)
+		_, err := w.Submit(job.Submission{Jobs: db(), Expect: read, Restart: true})
+		w.contains(err, "would open its routes")
+		w.done(w.Submit(job.Submission{Jobs: db(back), Expect: read, Restart: true}))
+	}
+}

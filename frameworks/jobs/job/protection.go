@@ -34,8 +34,11 @@ func (r *Route) normalizeProtection(p *problems) {
 	}
 }
 
-// LimitsAccess reports whether a job has a protected route, or a port that is private or has a host address.
+// LimitsAccess reports whether a job has a protected route, a port that is private or has a host address, or private networks
+// beyond the one that Seal gives to a preview.
 func (s *Spec) LimitsAccess() bool {
 	isLimited := func(p Port) bool { return p.Private || p.HostIP != "" }
-	return slices.ContainsFunc(s.Routes, Route.IsProtected) || slices.ContainsFunc(s.Task.Ports, isLimited)
+	isAskedFor := func(n PrivateNetwork) bool { return !s.Preview || n.Name != DefaultPrivateNetwork || n.Internal }
+	return slices.ContainsFunc(s.Routes, Route.IsProtected) || slices.ContainsFunc(s.Task.Ports, isLimited) ||
+		slices.ContainsFunc(s.Task.PrivateNetworks, isAskedFor)
 }
