@@ -32,6 +32,8 @@ func InstanceVethPrefix(instance string) string {
 type Container struct {
 	Address netip.Addr
 	Labels  clusternet.Labels
+	// Principal is only compared with the owner of a zone's block.
+	Principal string
 	// Forwards are the task's port mappings.
 	Forwards []clusternet.Forward
 	// Downloading gives an internal container a way out. It's for the agent's downloads, while the container has no process yet.

@@ -289,6 +289,7 @@ func (m *machine) attach(address string, labels map[string]string, forwards ...c
 	parsed, err := clusternet.ParseLabels(labels)
 	must(m.t, err)
 	c := container{newSpace(m.t), Container{Address: netip.MustParseAddr(address), Labels: parsed, Forwards: forwards, Created: time.Now()}}
+	c.Principal = "shop" // the owner of testZones
 	m.ip("link add %s up type veth peer name eth0 netns %s; route append local 169.254.1.1 dev %[1]s; "+
 		"route add %[3]s dev %[1]s src 169.254.1.1", VethName(m.instance, c.Address), c.path(), address)
 	c.ip("link set lo up; link set eth0 up; addr add %s/32 dev eth0; route add default via 169.254.1.1 dev eth0 onlink", address)

@@ -57,7 +57,8 @@ func (l *leases) clientsOf(server lease.Group, admits func(client, server cluste
 // isInItsZone reports whether a container's block is for the container's private networks. A zone's block can be freed while a
 // container still has an address in it, for example if the container outlives its kill. It must not act as the block's next owner.
 func (l *leases) isInItsZone(c Container) bool {
-	return l.owners[l.groupOf(c.Address)].Zone == c.Labels.Private.Zone()
+	owner := l.owners[l.groupOf(c.Address)]
+	return owner.Zone == c.Labels.Private.Zone() && (owner.Zone == "" || owner.Principal == c.Principal)
 }
 
 // confine lets a new flow of an internal container go on only if it leads straight to a container on one of its networks.

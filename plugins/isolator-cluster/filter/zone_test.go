@@ -167,3 +167,15 @@ func TestContainerWithoutItsBlockIsCutOff(t *testing.T) {
 	a.open(db.Container, sealed.Container)
 	sealed.expectBoth("10.112.1.1:80", silent)
 }
+
+// Two teams whose networks have the same names have the same zone.
+func TestContainerDoesntPassForAnotherTeamInItsZone(t *testing.T) {
+	a, _, _ := newZones(t)
+	db := a.start("db", "10.112.1.65", nil)
+	stale := a.attach(addressIn(frontOnly, 1, 1), privateLabel(frontOnly))
+	a.view.Own.Blocks = slices.Clone(a.view.Own.Blocks)
+	n := slices.IndexFunc(a.view.Own.Blocks, func(b lease.Block) bool { return b.Prefix.Contains(stale.Address) })
+	a.view.Own.Blocks[n].Principal = "billing"
+	a.setView()
+	stale.expectBoth(db.Address.String()+":80", silent)
+}

@@ -58,7 +58,9 @@ func recordFor(s isolator.Spec) (*record, error) {
 }
 
 func (r *record) forFilter() filter.Container {
-	c := filter.Container{Address: r.Address, Labels: r.parsed, Created: r.Created, Downloading: r.Downloading}
+	c := filter.Container{
+		Address: r.Address, Labels: r.parsed, Principal: r.Group.Principal, Created: r.Created, Downloading: r.Downloading,
+	}
 	for _, f := range r.Forwards {
 		c.Forwards = append(c.Forwards, clusternet.Forward(f))
 	}
