@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +23,7 @@ const (
 	clusterNetwork = "cluster"
 	frontDoorLabel = "mezzo.front_door"
 	// A group is one principal's containers or front doors. Its name is one of these prefixes, followed by the principal.
-	// Containers with private networks form further groups, whose names start with their zone.
+	// Containers with private networks form further groups, whose names start with their zone's key.
 	containersOf, frontDoorsOf = "/", "front_door/"
 	// The leader forgets an agent's group once mostMisses checks in a row have found no task of that group.
 	checkInterval, mostMisses = 10 * time.Second, 4
@@ -143,7 +142,7 @@ func (sets groupSets) add(agent, principal string, info *mesos.TaskInfo) {
 			sets[agent][frontDoorsOf+principal] = true
 		} else if n.Name == clusterNetwork {
 			private, _ := clusternet.ParsePrivate(n.Labels[clusternet.PrivateLabel]) // the agent refuses a task with a wrong label
-			sets[agent][url.PathEscape(private.Zone())+containersOf+principal] = true
+			sets[agent][clusternet.ZoneKey(private.Zone())+containersOf+principal] = true
 		}
 	}
 }

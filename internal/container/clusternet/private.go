@@ -96,6 +96,16 @@ func (p Private) Zone() string {
 	return hashed.String()
 }
 
+// ZoneKey returns the name under which the leading master vouches for a zone, or "" for no zone. It's a hash, so that it's short,
+// and no zone that an agent makes up can have the name of something else.
+func ZoneKey(zone string) string {
+	if zone == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(zone))
+	return hex.EncodeToString(sum[:16])
+}
+
 // AddTo adds the private networks, if any, to a task's network labels. It extends RoutedLabel, so set that label first.
 func (p Private) AddTo(labels map[string]string) {
 	if p.IsZero() {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"net/url"
 	"reflect"
 	"strings"
 	"testing"
@@ -349,7 +348,7 @@ func (m *masters) launch(misses int, groups ...lease.Group) lease.Lease {
 	r, launched := request(1), lease.Launched{Containers: []string{"shop"}, Misses: map[string]int{}}
 	for _, g := range groups {
 		r.Wants = append(r.Wants, want(g, 1))
-		launched.Misses[url.PathEscape(g.Zone)+"/"+g.Principal] = misses
+		launched.Misses[clusternet.ZoneKey(g.Zone)+"/"+g.Principal] = misses
 	}
 	m.put("a", r)
 	data, _ := json.Marshal(launched)
@@ -396,6 +395,43 @@ func TestZoneMustMatchItsKind(t *testing.T) {
 			if l := m.launch(0, g); len(l.Blocks) > 0 || !strings.Contains(l.Refusal, "invalid") {
 				t.Errorf("kind %q: got %+v", kind, l)
 			}
+		}
+	})
+}
+
+// A zone whose name looks like a kind would be connected to all of the team's ordinary containers.
+func TestFrontDoorProvesNoZone(t *testing.T) {
+	withMasters(t, config("10.64.0.0/16"), func(t *testing.T, m *masters) {
+		m.put("a", request(1, want(lease.Group{Principal: "shop", Zone: string(lease.FrontDoor)}, 1)))
+		m.Put(key(lease.LaunchedName("a")), []byte(`{"front_doors":["shop"],"misses":{"front_door/shop":0}}`))
+		m.settle()
+		m.expect("a")
+	})
+}
+
+func TestZonesOfOneTeamLeaveTheRangeToOthers(t *testing.T) {
+	withMasters(t, config("10.64.0.0/24"), func(t *testing.T, m *masters) {
+		m.launch(0, preview("shop", 0), preview("shop", 1))
+		l := m.launch(0, preview("shop", 0), preview("shop", 1), preview("shop", 2), preview("shop", 3), preview("billing", 0))
+		if want := []lease.Group{preview("shop", 3)}; !reflect.DeepEqual(l.Refused, want) {
+			t.Errorf("got %+v, want only %v to be refused", l, want)
+		}
+	})
+}
+
+func TestZonesOfOneTeamLeaveDocumentsToOthers(t *testing.T) {
+	withMasters(t, Config{Range: "10.64.0.0/12", BlockSize: 64, MaxBlocksPerAgent: 2048}, func(t *testing.T, m *masters) {
+		var private clusternet.Private
+		for n := range clusternet.MaxPrivateNetworks {
+			private.Networks = append(private.Networks, clusternet.PrivateNetwork{Name: fmt.Sprint(n), Internal: true})
+		}
+		large := lease.GroupOf("shop", clusternet.Labels{Private: private})
+		m.launch(0, large, preview("billing", 0))
+		data, _ := json.Marshal(request(1, want(large, 1500*64), want(preview("billing", 0), 2*64)))
+		m.Put(key(document.AgentEntry("a")), data)
+		m.settle()
+		if refused := m.lease("a").Refused; !reflect.DeepEqual(refused, []lease.Group{large}) {
+			t.Errorf("got %v refused, want only the large zone", refused)
 		}
 	})
 }

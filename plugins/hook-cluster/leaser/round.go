@@ -40,6 +40,7 @@ type round struct {
 	leases  map[string]lease.Lease // by agent ID; only agents that have an entry are included
 	keys    map[string]string      // the agent ID for each public key
 	pool    *pool
+	zones   zoneUsage
 	report  clusternet.Report
 
 	changes []document.Change
@@ -47,7 +48,10 @@ type round struct {
 }
 
 func newRound(s settings, owner string, documents document.Set) *round {
-	return &round{settings: s, owner: owner, documents: documents, leases: map[string]lease.Lease{}, keys: map[string]string{}}
+	return &round{
+		settings: s, owner: owner, documents: documents,
+		leases: map[string]lease.Lease{}, keys: map[string]string{}, zones: zoneUsage{},
+	}
 }
 
 // plan returns the changes that answer the agents' requests. There are none if the documents are up to date.
@@ -141,6 +145,7 @@ func (r *round) fillPool(network lease.Network) {
 	for _, l := range r.leases {
 		for _, b := range slices.Concat(l.Blocks, l.Withdrawn) {
 			r.pool.reserve(b.Prefix)
+			r.zones.add(b.Group)
 		}
 	}
 }
@@ -205,9 +210,12 @@ func (r *round) launched(agentID string) (l lease.Launched) {
 // grant adds address blocks to a lease until w.Group has at least w.Addresses addresses. If it can't, it records the reason in the lease.
 func (r *round) grant(l *lease.Lease, w lease.Want) {
 	for _, has := l.BlocksOf(w.Group); has < w.Addresses; {
+		refusal := r.zones.refusal(w.Group, r.pool.free)
 		if limit := r.reachedLimit(l, w.Group); limit != "" {
-			l.Refusal = "the agent has its limit of " + limit + ": raise max_blocks_per_agent in the masters' plugin"
-			l.Refused = append(l.Refused, w.Group)
+			refusal = "the agent has its limit of " + limit + ": raise max_blocks_per_agent in the masters' plugin"
+		}
+		if refusal != "" {
+			l.Refusal, l.Refused = refusal, append(l.Refused, w.Group)
 			return
 		}
 		block, found := r.pool.take()
@@ -218,6 +226,7 @@ func (r *round) grant(l *lease.Lease, w lease.Want) {
 			return
 		}
 		l.Blocks = append(l.Blocks, lease.Block{Group: w.Group, Prefix: block})
+		r.zones.add(w.Group)
 		has += lease.Size(block)
 	}
 }

@@ -1,8 +1,9 @@
 package lease
 
 import (
-	"net/url"
 	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
 // LaunchedName returns the name of the document that holds an agent's [Launched] value.
@@ -15,7 +16,7 @@ type Launched struct {
 	FrontDoors []string `json:"front_doors"`
 	// Misses maps KIND/PRINCIPAL to the number of checks in a row that found no task of that group. After a few misses, the
 	// leader drops the group. Misses is nil if an older master wrote the document, because older masters make no such checks.
-	// A group with a zone is listed only here, as ZONE/PRINCIPAL, with the zone escaped by url.PathEscape.
+	// A group with a zone is listed only here, as KEY/PRINCIPAL; see clusternet.ZoneKey.
 	Misses map[string]int `json:"misses"`
 }
 
@@ -62,7 +63,7 @@ func (l Launched) Has(g Group) bool {
 // name returns the group's key in Launched.Misses.
 func (g Group) name() string {
 	if g.Zone != "" {
-		return url.PathEscape(g.Zone) + "/" + g.Principal
+		return clusternet.ZoneKey(g.Zone) + "/" + g.Principal
 	}
 	return string(g.Kind) + "/" + g.Principal
 }
