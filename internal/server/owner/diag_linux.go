@@ -42,7 +42,8 @@ func askKernel(from, to *net.TCPAddr) (_ socket, found bool) {
 	if err != nil {
 		return socket{}, false
 	}
-	defer syscall.Close(fd)                                        //nolint:errcheck // nothing is buffered
+	defer syscall.Close(fd) //nolint:errcheck // nothing is buffered
+
 	message, _ := binary.Append(nil, binary.NativeEndian, request) // can't fail: only plain values
 	if _, err := syscall.Write(fd, message); err != nil {
 		return socket{}, false
@@ -55,12 +56,14 @@ func askKernel(from, to *net.TCPAddr) (_ socket, found bool) {
 	}
 	_, _ = binary.Decode(buffer, binary.NativeEndian, &answer)
 	// If there is no such connection, the kernel answers with the socket that listens on the port. That one has no ToPort.
-	found = answer.Header.Type == sockDiagByFamily && answer.ID.ToPort == request.ID.ToPort && answer.Inode != 0 && answer.State != stateSynSent
+	isClient := answer.Header.Type == sockDiagByFamily && answer.ID.ToPort == request.ID.ToPort
+	found = isClient && answer.Inode != 0 && answer.State != stateSynSent
 	return socket{strconv.FormatUint(uint64(answer.UID), 10), strconv.FormatUint(uint64(answer.Inode), 10)}, found
 }
 
 func requestFor(from, to *net.TCPAddr) diagRequest {
-	r := diagRequest{Family: syscall.AF_INET6, Protocol: syscall.IPPROTO_TCP}                                      // this also finds IPv4 sockets, by their mapped addresses
+	// AF_INET6 also finds IPv4 sockets, by their mapped addresses.
+	r := diagRequest{Family: syscall.AF_INET6, Protocol: syscall.IPPROTO_TCP}
 	r.Header = syscall.NlMsghdr{Len: uint32(binary.Size(r)), Type: sockDiagByFamily, Flags: syscall.NLM_F_REQUEST} //nolint:gosec // small
 	r.ID = socketID{From: from.AddrPort().Addr().As16(), To: to.AddrPort().Addr().As16(), Cookie: [2]uint32{noCookie, noCookie}}
 	binary.BigEndian.PutUint16(r.ID.FromPort[:], from.AddrPort().Port())
