@@ -147,6 +147,7 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 	if err := i.disconnect(c, address); err != nil {
 		return explain("disconnect from", err)
 	}
+	i.store.forgetReleased(i.addresses.expire(time.Now()))
 	i.store.noteReleased(address)
 	if err := i.store.remove(c); err != nil {
 		return netns.Visible(err)

@@ -18,6 +18,7 @@ type pool struct {
 	holders  map[string]holder // by container ID
 	taken    map[netip.Addr]bool
 	released map[netip.Addr]time.Time // when each address was last released; no entry if it was never used
+	expired  time.Time                // when expire last searched released
 }
 
 type holder struct {
@@ -88,6 +89,24 @@ func (p *pool) release(id string) {
 	p.released[address] = time.Now()
 	delete(p.taken, address)
 	delete(p.holders, id)
+}
+
+// expire forgets the addresses that were released more than a day ago, and returns them. Zones get new blocks all the time, so
+// these records would pile up. It searches at most once an hour.
+func (p *pool) expire(now time.Time) (old []netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now.Sub(p.expired) < time.Hour {
+		return nil
+	}
+	p.expired = now
+	for address, released := range p.released {
+		if now.Sub(released) > 24*time.Hour {
+			delete(p.released, address)
+			old = append(old, address)
+		}
+	}
+	return old
 }
 
 func (p *pool) of(id string) (netip.Addr, bool) {

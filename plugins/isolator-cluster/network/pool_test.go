@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -60,5 +62,21 @@ func TestPoolGivesEachAddressOnce(t *testing.T) {
 	launches.Wait()
 	if address, err := p.take("late", lease.Group{}, upTo(blocks)); !errors.Is(err, errUsedUp) {
 		t.Errorf("a full pool returns %s, %v", address, err)
+	}
+}
+
+func TestReleasedAddressesAreForgottenAfterADay(t *testing.T) {
+	t.Parallel()
+	p, s := newPool(), store{t.TempDir()}
+	if err := os.Mkdir(filepath.Join(s.dir, releasedFolder), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s.noteReleased(netip.MustParseAddr("10.64.0.1"))
+	p.recoverReleased(s.released())
+	for day, want := range []int{1, 0} {
+		s.forgetReleased(p.expire(time.Now().Add(time.Duration(day) * 25 * time.Hour)))
+		if stored := s.released(); len(stored) != want || len(p.released) != want {
+			t.Errorf("day %d: got %v on disk and %v in memory, want %d each", day, stored, p.released, want)
+		}
 	}
 }

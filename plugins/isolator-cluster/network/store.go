@@ -102,6 +102,13 @@ func (s store) noteReleased(address netip.Addr) {
 	_ = os.WriteFile(filepath.Join(s.dir, releasedFolder, address.String()), nil, 0o600)
 }
 
+// forgetReleased deletes what noteReleased has recorded. After an error, the next plugin process tries again.
+func (s store) forgetReleased(addresses []netip.Addr) {
+	for _, address := range addresses {
+		_ = os.Remove(filepath.Join(s.dir, releasedFolder, address.String()))
+	}
+}
+
 // released returns when each address was last released. It skips any entries that it can't read.
 func (s store) released() map[netip.Addr]time.Time {
 	times := map[netip.Addr]time.Time{}
