@@ -30,3 +30,14 @@ func TestHostAddresses(t *testing.T) {
 		t.Error("TCP at one address was merged with UDP at all")
 	}
 }
+
+func TestPreviewPublishesNoWayAroundItsPassword(t *testing.T) {
+	t.Parallel()
+	for protection, private := range map[string]bool{"": false, ", allow: [192.0.2.0/24]": true} {
+		file := web("ports: ['80:8000']\nx-mezzo: {route: {host: shop.example.com, port: 8000" + protection + "}}")
+		ports := mustLoad(t, files{"compose.yaml": file}, compose.Options{Name: "pr-1", Preview: true}).Jobs[0].Task.Ports
+		if len(ports) != 1 || ports[0].Private != private {
+			t.Errorf("with %q: got %+v", protection, ports)
+		}
+	}
+}

@@ -93,9 +93,7 @@ func (s *service) makePreview() {
 	if s.spec.ScheduleIsOff() {
 		s.inform(s.key(extensionKey, "cron"), "its schedule is off in a preview; run it with `mezzo job restart`, or set cron.in_previews")
 	}
-	for n := range s.task.Ports {
-		s.task.Ports[n].Prefer, s.task.Ports[n].Keep = 0, false
-	}
+	s.previewPorts()
 	for n, v := range s.task.Volumes {
 		s.task.Volumes[n].Backup = nil
 		if v.HostPath != "" && !v.ReadOnly {
@@ -121,6 +119,20 @@ func (s *service) makePreview() {
 		}
 		if r.Secret != "" { // the secret's certificate is for the original host
 			r.TLS, r.Secret = "", ""
+		}
+	}
+}
+
+// previewPorts gives up the original's port numbers. Beside a protected route, nothing is published, since that would be a way around it.
+func (s *service) previewPorts() {
+	protected := slices.ContainsFunc(s.spec.Routes, job.Route.IsProtected)
+	if protected && len(s.task.Ports) > 0 {
+		s.inform(s.key("ports"), "a preview with a protected route publishes no ports; reach them with `mezzo forward`")
+	}
+	for n := range s.task.Ports {
+		p := &s.task.Ports[n]
+		if p.Prefer, p.Keep = 0, false; protected {
+			p.Private, p.HostIP = true, ""
 		}
 	}
 }
