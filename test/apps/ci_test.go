@@ -34,5 +34,5 @@ func TestDeployFromCI(t *testing.T) {
 		`^one staging-ci-key$`, `^gaps: shop/worker$`, `^the printed command shows: no such column$`,
 		`^the client has seen: one production-ci-key,two production-ci-key,two new-key$`,
 		`^migrating to bad$`, `^after the rollback: one new-key$`, `^branch preview-ci-key$`,
-		`^left: site-password staging_api_key$`))
+		`^left: preview_password staging_api_key$`))
 }

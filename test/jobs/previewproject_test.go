@@ -57,6 +57,9 @@ func TestPreviewsBelongToTheirProjects(t *testing.T) {
 	says(t, s.as("ci", "job", "run", shop, "-p", "pr-1"), 1, "give it its own with `mezzo job secret set pr-1_shop_password`")
 	edited := previewProject(t, "shop", "x-mezzo: {preview_name: password}")
 	says(t, s.as("ci", "job", "run", edited, "-p", "pr-1"), 1, `can't give a preview the secret "password"`)
+	guessing := cluster.Write(t, t.TempDir(), "compose.yaml",
+		"services: {web: {image: app, x-mezzo: {route: {host: shop.example.com, port: 80, password_secret: password}}}}")
+	says(t, s.as("ci", "job", "run", guessing, "-p", "pr-3", "--preview"), 1, `can't give a preview the secret "password"`)
 	says(t, s.as("alice", "job", "run", edited, "-p", "pr-2"), 0)
 	says(t, s.as("ci", "job", "run", edited, "-p", "pr-2"), 0)
 	says(t, s.as("ci", "job", "run", edited, "-p", "pr-1"), 1, `can't give a preview the secret "password"`)

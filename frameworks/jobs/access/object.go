@@ -118,7 +118,11 @@ func (o *jobObject) Field(name string) authorizer.Value {
 	case "commands":
 		return optional(commandsOf(*s, o.team.team.Domain))
 	case "secrets":
-		return optional(secretsOf(&s.Task))
+		names := secretsOf(&s.Task)
+		for _, r := range s.Routes {
+			names = append(names, r.PasswordSecret)
+		}
+		return optional(distinct(names))
 	case "users", "audiences", "task":
 		if o.tasks == nil {
 			o.tasks = describeTasks(o.team.team.Preview(o.version))

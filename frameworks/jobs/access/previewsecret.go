@@ -21,10 +21,10 @@ func checkPreviewSecrets(state *job.State, caller Standing, specs []job.Spec) er
 	}
 	for n := range specs {
 		s := &specs[n]
-		for _, secret := range s.Task.AllSecrets() {
-			if s.Preview && !secret.Plugin && !mayGiveToPreview(state, caller, s, secret.Name) {
+		for _, secret := range s.SecretNames() { // also those of routes, whose passwords anybody can guess at
+			if s.Preview && !mayGiveToPreview(state, caller, s, secret) {
 				return fmt.Errorf("%w %q: a deployer can't give a preview the secret %.100q; use one whose name begins with %s, "+
-					"or remove preview_name, so that the preview has its own", job.ErrInvalid, s.Name, secret.Name, job.SharedWithPreviews)
+					"or remove preview_name, so that the preview has its own", job.ErrInvalid, s.Name, secret, job.SharedWithPreviews)
 			}
 		}
 	}

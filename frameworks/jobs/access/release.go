@@ -93,7 +93,8 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number, expect in
 	describe := func(state *job.State) []step { return groupRollbackSteps(t, state, back) }
 	r, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) { return scheduler.RollBackGroup(ctx, t.team, back) })
 	if len(kept) > 0 {
-		r.Note = job.Shorten("you may not stop what later releases have added, so it keeps running: " + strings.Join(kept, ", "))
+		note := job.Shorten("you may not stop what later releases have added, so it keeps running: " + strings.Join(kept, ", "))
+		r.Note = strings.TrimPrefix(r.Note+"; "+note, "; ")
 	}
 	return t.censor(ctx, r), err
 }

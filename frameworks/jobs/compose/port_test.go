@@ -41,3 +41,11 @@ func TestPreviewPublishesNoWayAroundItsPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowWithoutEntriesIsRefused(t *testing.T) {
+	t.Parallel()
+	file := web("x-mezzo: {route: {host: shop.example.com, port: 8000, allow: null}}")
+	if p, err := compose.Load(t.Context(), compose.Options{Name: "shop", Files: []string{"-"}, Stdin: []byte(file)}); err == nil {
+		t.Errorf("got the routes %+v", p.Jobs[0].Routes)
+	}
+}

@@ -30,7 +30,7 @@ func (t *translator) storeSecret(name string) string {
 	definition, k := types.FileObjectConfig(t.model.Secrets[name]), key{"secrets", name}
 	t.used[k.String()] = true
 	if definition.External {
-		t.inform(k, "it must be one of your team's secrets; store it with `mezzo job secret set %s`", definition.Name)
+		t.inform(k, "it must be one of your team's secrets; if it's missing, store it with `mezzo job secret set %s`", definition.Name)
 		return definition.Name
 	}
 	if slices.ContainsFunc(t.result.Secrets, func(s Secret) bool { return s.Name == definition.Name }) {

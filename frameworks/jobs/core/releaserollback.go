@@ -34,7 +34,7 @@ func (c *Core) RollBackGroup(back job.GroupRollback) (job.Receipt, error) {
 		return receipt, err
 	}
 	d := c.releases.DraftRollback(back, c.namesOfRollback(back, versions))
-	receipt.Gaps = c.findGaps(versions...)
+	receipt.Gaps, receipt.Note = c.findGaps(versions...), c.openingNote(versions)
 	migrations := c.migrationsAmong(group, slices.AppendSeq(slices.Clone(back.Stop), maps.Keys(back.Target.Versions)))
 	maps.Copy(migrations, back.Target.Migrations(c.Job))
 	c.restoreVersions(versions, back.Stop, migrations, receipt.Deployment)
@@ -45,7 +45,8 @@ func (c *Core) RollBackGroup(back job.GroupRollback) (job.Receipt, error) {
 		receipt.Versions[v.Spec.Name] = v.Number
 	}
 	if len(back.Stopped) > 0 {
-		receipt.Note = job.Shorten("these jobs stay stopped: " + strings.Join(back.Stopped, ", "))
+		stopped := job.Shorten("these jobs stay stopped: " + strings.Join(back.Stopped, ", "))
+		receipt.Note = strings.TrimPrefix(receipt.Note+"; "+stopped, "; ")
 	}
 	receipt.Release = job.ReleaseID{Group: group, Number: c.releases.Begin(d).Number}
 	return receipt, nil

@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
@@ -31,6 +32,7 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 		return job.Receipt{}, err
 	}
 	id, covered, gaps, drafts := c.NewID(), c.findCovered(versions), c.findGaps(v), c.draftChanges(versions, r.Author)
+	note = cmp.Or(c.openingNote(versions), note)
 	switch current := e.Current(); {
 	case c.cache.GoesBackWhole(e) && job.SameRelease(v, c.cache.Releases.Released(&e.Job)) && !job.SameRelease(v, current):
 		drafts, note = nil, cmp.Or(note, "that fails the job's release; see `mezzo job history "+c.cache.Releases.Owner(name)+"`")
@@ -57,4 +59,18 @@ func (c *Core) copyOf(e *cache.Entry, earlier *job.Version) *job.Version {
 		v.Spec.Task.Volumes = earlier.Spec.Task.Volumes // the revision stays, so its volumes must, too
 	}
 	return &v
+}
+
+// openingNote names the jobs that a rollback makes more open, or returns "". People roll back for the code, and wouldn't expect that.
+func (c *Core) openingNote(versions []*job.Version) string {
+	var names []string
+	for _, v := range versions {
+		if c.cache.Jobs[v.Spec.Name].Spec().Opens(&v.Spec) {
+			names = append(names, v.Spec.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return job.Shorten("these jobs become MORE OPEN, as they had no protected route or private network then: " + strings.Join(names, ", "))
 }

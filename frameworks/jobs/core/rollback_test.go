@@ -100,3 +100,15 @@ func TestScaleWhileAnUpdateWaits(t *testing.T) {
 		})
 	}
 }
+
+func TestRollbackSaysThatItOpensARoute(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "r")
+	for _, protection := range []string{"", `allow = ["192.0.2.1"]`} {
+		w.web(1, "serve", `route { host = "shop.example.com"; `+protection+` }`)
+		w.pass(30)
+	}
+	r, err := w.Rollback("web", job.Rollback{})
+	w.done(r, err)
+	w.contains(r.Note, "MORE OPEN")
+}

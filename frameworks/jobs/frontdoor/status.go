@@ -22,6 +22,7 @@ func (t *Table) Status(team, name string) (all []job.RouteStatus) {
 	for _, r := range j.WantedRoutes() {
 		s := job.RouteStatus{Host: r.Host, Path: r.Path, TCPPort: r.TCPPort, Port: r.Port, URL: t.url(r, doors)}
 		s.Instances = len(targets.servers(r))
+		s.Protected = slices.ContainsFunc(guards.of(r), func(g guard) bool { return g.when == "" })
 		n := slices.IndexFunc(t.routes, func(o Route) bool { return o.Same(r) })
 		switch {
 		case r.IsTCP() && j.Claims.HasLost(r.Claim()):

@@ -42,3 +42,14 @@ func (s *Spec) LimitsAccess() bool {
 	return slices.ContainsFunc(s.Routes, Route.IsProtected) || slices.ContainsFunc(s.Task.Ports, isLimited) ||
 		slices.ContainsFunc(s.Task.PrivateNetworks, isAskedFor)
 }
+
+// Opens reports whether a job would be open to more clients with another spec: it keeps a route but not its protection, or it leaves
+// its private networks.
+func (s *Spec) Opens(next *Spec) bool {
+	if len(s.Task.PrivateNetworks) > 0 && len(next.Task.PrivateNetworks) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(next.Routes, func(r Route) bool {
+		return !r.IsProtected() && slices.ContainsFunc(s.Routes, func(o Route) bool { return o.Same(r) && o.IsProtected() })
+	})
+}

@@ -294,6 +294,8 @@ type RouteStatus struct {
 	Port string `json:"port"`
 	// TCPPort is set instead of Host and Path for a TCP route.
 	TCPPort int `json:"tcp_port,omitempty"`
+	// Protected is set if the route asks for a password, or admits only some addresses.
+	Protected bool `json:"protected,omitempty"`
 	// URL starts with https once the route has a certificate. A TCP route's URL starts with tcp, and has one front door's address.
 	URL string `json:"url"`
 	// Instances is the number of instances that can receive the route's requests.

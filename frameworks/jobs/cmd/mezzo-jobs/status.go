@@ -132,9 +132,16 @@ func printRoutes(s api.Status) {
 		if r.Problem != "" {
 			say("Route %s isn't served: %s", r.URL, r.Problem)
 		} else {
-			say("Route %s leads to port %s of %d of the instances", r.URL, r.Port, r.Instances)
+			say("Route %s leads to port %s of %d of the instances%s", r.URL, r.Port, r.Instances, protectionOf(r))
 		}
 	}
+}
+
+func protectionOf(r job.RouteStatus) string {
+	if r.Protected {
+		return "; it's private"
+	}
+	return ""
 }
 
 func stateOf(i *job.Instance) string {
