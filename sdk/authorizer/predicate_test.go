@@ -256,8 +256,9 @@ func TestActions(t *testing.T) {
 			t.Errorf("ActionByName(%s): got %+v", a.Action, b)
 		}
 	}
-	if len(seen) != 78 {
-		t.Errorf("got %d actions, want Mesos's 53, kill_task, five for local volumes, one for plugins, one for identities, two for the network and 15 of the job scheduler", len(seen))
+	if len(seen) != 79 {
+		t.Errorf("got %d actions, want Mesos's 53, kill_task, five for local volumes, one for plugins, one for identities, "+
+			"two for the network and 16 of the job scheduler", len(seen))
 	}
 	if _, ok := authorizer.ActionByName("sing"); ok {
 		t.Error("ActionByName finds an action that doesn't exist")

@@ -34,7 +34,8 @@ func (s *service) decodeExtension(x extension) extension {
 	}
 	// Convert the settings to JSON, so that the HCL decoder can read them like the blocks of a job file.
 	text, _ := json.MarshalIndent(settings, "", "\t") // can't fail: compose-go has already encoded the settings to validate the file
-	text = bytes.ReplaceAll(text, []byte(`"allow": null`), []byte(`"allow": []`)) // a list without entries must not admit everybody
+	// In YAML, a list without entries is null. It must not admit everybody.
+	text = bytes.ReplaceAll(text, []byte(`"allow": null`), []byte(`"allow": []`))
 	file, problems := hcljson.Parse(text, extensionKey)
 	if !problems.HasErrors() {
 		problems = gohcl.DecodeBody(file.Body, nil, &x)

@@ -16,7 +16,7 @@ type Config struct {
 
 	BlockSize int `config:"block_size" default:"64" doc:"How many addresses an agent gets at a time for one team. It must be a power of two from 4 to 1024."`
 
-	MaxBlocksPerAgent int `config:"max_blocks_per_agent" default:"256" doc:"How many blocks one agent can have, so that a compromised agent can't use up the range. It can have as many again for private networks."`
+	MaxBlocksPerAgent int `config:"max_blocks_per_agent" default:"256" doc:"How many blocks one agent can have, so that a compromised agent can't use up the range."`
 }
 
 // mostBlocksPerAgent keeps a lease well below the size limit of a document.
