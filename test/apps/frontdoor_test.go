@@ -163,5 +163,6 @@ func TestFrontDoor(t *testing.T) {
 		eventually 'as admin job status ingress'
 		as admin job status ingress`,
 		`^Route http://first\.test/ isn't served: no front door is installed`, `^Route http://shop\.test/ leads to port 8000 of 3 of the instances`,
-		`^answers: one@10\.7\.0\.254 two@10\.7\.0\.254$`, `^ingress: version 2 is deployed, 1 of 1 ready\nStarted by admin\n\nINSTANCE`)
+		`^answers: one@10\.7\.0\.254 two@10\.7\.0\.254$`,
+		`^ingress: version 2 is deployed, 1 of 1 ready\nStarted by admin\nImage .*\n\nINSTANCE`)
 }

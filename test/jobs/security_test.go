@@ -71,6 +71,7 @@ func TestTeams(t *testing.T) {
 	says(t, as("alice").mezzo("job", "scheduler", "backup", filepath.Join(dir, "backup")), 1, "only the admins")
 	says(t, as("haproxy").mezzo("job", "stop", "site"), 1, "isn't a member")
 	says(t, as("mallory").mezzo("job", "status"), 1, "isn't a member")
+	says(t, as("mallory").run("site", `task { image = "app" }`), 1, "isn't a member")
 	for _, line := range []string{
 		`msg=audit principal=alice .* action=RUN_JOB object="team web: job site" decision=allowed`,
 		`msg=audit principal=haproxy .* action=STOP_JOB object="job site" reason=.* decision=denied`,

@@ -214,6 +214,9 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
 	}
+	if t.policies == nil { // the request has no team to complete it from, and will be denied
+		return nil
+	}
 	if err := markSetters(ctx, t, ch); err != nil {
 		return err
 	}
