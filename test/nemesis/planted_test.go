@@ -54,7 +54,10 @@ func plantedBugs() []planted {
 	}, {
 		name: "the firewall admits every team",
 		edits: []edit{
-			{"plugins/isolator-cluster", "plugins/isolator-cluster/filter/rules.go", `in(memberSet, destination, packetMark), `, ``},
+			{
+				"plugins/isolator-cluster", "plugins/isolator-cluster/filter/rules.go",
+				`in(peerSet, destination.network(l.blockBits), packetMark), `, ``,
+			},
 		},
 		rounds: []round{{{fault: killAgent, target: anyMachine, hold: 10 * time.Second}}},
 		breaks: teamsApart,
