@@ -16,8 +16,8 @@ func previewJob(name, project, task string) string {
 func TestPreviewAdmitsNoOtherProject(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
-	w.submit(`job "shop/db" { task { command = "db" } }` + "\n" + previewJob("pr-1/db", "", ""))
-	w.submit(previewJob("pr-1/web", "shop", "")) // a preview without a project goes to the first one that runs it
+	w.submit("%s", `job "shop/db" { task { command = "db" } }`+"\n"+previewJob("pr-1/db", "", ""))
+	w.submit("%s", previewJob("pr-1/web", "shop", "")) // a preview without a project goes to the first one that runs it
 	for file, want := range map[string]string{
 		previewJob("pr-1/db", "blog", ""):                                   "a preview of another project",
 		previewJob("pr-1/new", "blog", ""):                                  "a preview of another project",
@@ -29,14 +29,14 @@ func TestPreviewAdmitsNoOtherProject(t *testing.T) {
 		w.contains(err, want)
 	}
 	w.purgeAll(true, "pr-1/db", "pr-1/web")
-	w.submit(previewJob("pr-1/db", "blog", ""))
+	w.submit("%s", previewJob("pr-1/db", "blog", ""))
 }
 
 func TestPreviewsScheduleIsOffUnlessTurnedOn(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
 	deploy := func(name, project string, on bool) {
-		w.submit(fmt.Sprintf(`job %q { type = "batch"; preview = true; preview_of = %q; task { command = "true" }
+		w.submit("%s", fmt.Sprintf(`job %q { type = "batch"; preview = true; preview_of = %q; task { command = "true" }
 			cron { schedule = "@every 1m"; in_previews = %t } }`, name, project, on))
 	}
 	runs := func() []int {
@@ -66,8 +66,8 @@ func TestPurgeFreesOnlyThePreviewsUnusedSecrets(t *testing.T) {
 		secrets[name], blocks = []byte("x"), blocks+fmt.Sprintf(`secret %q { env = "S%d" } `, name, n)
 	}
 	w.done(w.Submit(job.Submission{Secrets: secrets}))
-	w.submit(previewJob("pr-1-shop/web", "shop", blocks) +
-		previewJob("pr-1-shop/db", "shop", `secret "pr-1-shop_db" { env = "S" } volume "d" { name = "own" }`) +
+	w.submit("%s", previewJob("pr-1-shop/web", "shop", blocks)+
+		previewJob("pr-1-shop/db", "shop", `secret "pr-1-shop_db" { env = "S" } volume "d" { name = "own" }`)+
 		`job "other" { task { command = "run"; secret "pr-1-shop_lent" { env = "S" } } }`)
 	w.submit(`job "other" { task { command = "run" } }`) // it can still go back
 	w.pass(20)
