@@ -5,6 +5,7 @@ package network
 import (
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -93,15 +94,12 @@ func TestPrivateNetworksHold(t *testing.T) { //nolint:paralleltest // it looks a
 	expect("preview", "pr;sealed", "refused", "refused", "outside", "outside")
 
 	kept := []string{clusternet.Private{Networks: []clusternet.PrivateNetwork{{Name: "back", Internal: true}}}.Zone(), ""}
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Second) { // the leader frees blocks after 40 seconds
-		zones, err := leasedZones(c)
-		if slices.Equal(zones, kept) {
-			break
+	cluster.Within(t, 2*time.Minute, "the leader frees the blocks of ended zones", func() error {
+		if zones, err := leasedZones(c); !slices.Equal(zones, kept) {
+			return errors.Join(fmt.Errorf("the agent has blocks of the zones %q, want %q", zones, kept), err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the agent has blocks of the zones %q, want %q: %v", zones, kept, err)
-		}
-	}
+		return nil
+	})
 	expect("next-preview", "pr;sealed", "refused", "refused", "outside", "outside")
 	expect("next-app", "back/internal,front", "open", "open", "outside", "outside")
 }

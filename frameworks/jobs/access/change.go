@@ -198,10 +198,8 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 		}
 		return t.team.SubmitNormalized(ctx, ch.Submission)
 	})
-	for _, note := range []string{onImages, ch.note} {
-		if err == nil && note != "" {
-			r.Note = strings.TrimPrefix(r.Note+"; "+note, "; ")
-		}
+	if err == nil {
+		r.Note = job.JoinNotes(r.Note, onImages, ch.note)
 	}
 	return t.censor(ctx, r), err
 }

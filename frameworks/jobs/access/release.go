@@ -94,7 +94,7 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number, expect in
 	r, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) { return scheduler.RollBackGroup(ctx, t.team, back) })
 	if len(kept) > 0 {
 		note := job.Shorten("you may not stop what later releases have added, so it keeps running: " + strings.Join(kept, ", "))
-		r.Note = strings.TrimPrefix(r.Note+"; "+note, "; ")
+		r.Note = job.JoinNotes(r.Note, note)
 	}
 	return t.censor(ctx, r), err
 }

@@ -46,7 +46,7 @@ func (c *Core) RollBackGroup(back job.GroupRollback) (job.Receipt, error) {
 	}
 	if len(back.Stopped) > 0 {
 		stopped := job.Shorten("these jobs stay stopped: " + strings.Join(back.Stopped, ", "))
-		receipt.Note = strings.TrimPrefix(receipt.Note+"; "+stopped, "; ")
+		receipt.Note = job.JoinNotes(receipt.Note, stopped)
 	}
 	receipt.Release = job.ReleaseID{Group: group, Number: c.releases.Begin(d).Number}
 	return receipt, nil

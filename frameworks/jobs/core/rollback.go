@@ -32,12 +32,12 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 		return job.Receipt{}, err
 	}
 	id, covered, gaps, drafts := c.NewID(), c.findCovered(versions), c.findGaps(v), c.draftChanges(versions, r.Author)
-	note = cmp.Or(c.openingNote(versions), note)
+	note = job.JoinNotes(c.openingNote(versions), note)
 	switch current := e.Current(); {
 	case c.cache.GoesBackWhole(e) && job.SameRelease(v, c.cache.Releases.Released(&e.Job)) && !job.SameRelease(v, current):
-		drafts, note = nil, cmp.Or(note, "that fails the job's release; see `mezzo job history "+c.cache.Releases.Owner(name)+"`")
+		drafts, note = nil, job.JoinNotes(note, "that fails the job's release; see `mezzo job history "+c.cache.Releases.Owner(name)+"`")
 	case v.Revision == current.Revision && *v.Spec.Count != *current.Spec.Count:
-		note = cmp.Or(note, "that only undoes a change of the count; to go further back, name a version")
+		note = job.JoinNotes(note, "that only undoes a change of the count; to go further back, name a version")
 	}
 	if c.Rollouts.Deploy(e, v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
 		c.Runs.Start(e)

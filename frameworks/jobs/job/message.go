@@ -2,6 +2,7 @@ package job
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -84,4 +85,9 @@ func Beginning(text string, size int) string {
 		}
 	}
 	return strings.Clone(text)
+}
+
+// JoinNotes joins the parts of a Receipt.Note, and leaves out the empty ones.
+func JoinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(notes), func(note string) bool { return note == "" }), "; ")
 }

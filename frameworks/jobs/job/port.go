@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Port is a port that an instance listens on. Unless it's private, the instance gets a port of its agent that leads to it.
+// Port is a port that an instance listens on. Unless it's private, it's published on the instance's agent.
 type Port struct {
 	Name string `json:"name" hcl:"name,label"`
 	// Static is a fixed number among the agent's `ports`. By default, any free one is used.

@@ -26,7 +26,7 @@ func listen(t *testing.T, address string) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
 	if err != nil {
-		t.Skipf("the machine lacks the address: %v", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
 	return l
@@ -36,7 +36,7 @@ func listen(t *testing.T, address string) net.Listener {
 func dialerOf(t *testing.T, uid int) *net.Dialer {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		t.Fatal("the test needs root")
 	}
 	return &net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
 		return errors.Join(c.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), uid, uid) }), err)
@@ -101,7 +101,7 @@ func TestHalfClosedIPv6SocketIsServed(t *testing.T) {
 	l := listen(t, "127.0.0.1:0")
 	fd, err := syscall.Socket(syscall.AF_INET6, syscall.SOCK_STREAM, 0)
 	if err != nil {
-		t.Skipf("the machine lacks IPv6: %v", err)
+		t.Fatal(err)
 	}
 	defer syscall.Close(fd)
 	to := l.Addr().(*net.TCPAddr).AddrPort()
@@ -125,7 +125,7 @@ func TestKernelAndProcAgree(t *testing.T) {
 		from, to := client.LocalAddr().(*net.TCPAddr), l.Addr().(*net.TCPAddr)
 		got, found := askKernel(from, to)
 		if !found {
-			t.Skip("the kernel lacks sock_diag")
+			t.Fatal("sock_diag didn't find the socket")
 		}
 		want, err := findInProc(from, to)
 		if err != nil { // see findSocket

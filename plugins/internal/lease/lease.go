@@ -40,8 +40,8 @@ type Kind string
 const (
 	// FrontDoor containers can reach the routed ports of all other containers.
 	FrontDoor Kind = "front_door"
-	// Confined is the kind of the zones that must not reach their team's ordinary containers. It's for agents that don't know
-	// zones. They take a zone of no kind for a part of the team, and a zone of this kind for a stranger, and both are right.
+	// Confined is the kind of the zones that must not reach their team's ordinary containers. An agent that doesn't know
+	// zones treats a block of this kind as another team's, so it keeps them apart, too.
 	Confined Kind = "confined"
 )
 

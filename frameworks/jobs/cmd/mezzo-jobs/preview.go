@@ -50,7 +50,7 @@ type storedPreview struct {
 
 func (p *storedPreview) exists() bool { return len(p.jobs) > 0 }
 
-// isForeign reports whether the preview is another project's. One that names no project is, if none of its services is in l.
+// isForeign reports whether the preview is another project's. If it names no project, it's foreign unless l has one of its services.
 func (p *storedPreview) isForeign(l *loaded) bool {
 	if p.project != "" {
 		return p.project != l.Project.Original
@@ -128,8 +128,5 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 		return false, nil //nolint:nilerr // a project that loads only with --project-name isn't a copy of another project
 	}
 	err = a.client.Get(ctx, "/v1/preview/"+url.PathEscape(renamed.Jobs[0].Name)+"?of="+url.QueryEscape(original.Name), &preview)
-	if leader.IsStatus(err, http.StatusNotFound) { // 0.2.0 schedulers don't support previews
-		return false, nil
-	}
 	return preview, err
 }

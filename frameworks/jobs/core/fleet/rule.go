@@ -46,7 +46,7 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	return rules
 }
 
-// addressRules keeps a task on the agents that have the addresses of its ports. An older agent lists none, and would open a port at all.
+// addressRules keeps a task on the agents that have the addresses of its ports. An older agent would ignore them, and lists none.
 func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 	seen := map[string]bool{}
 	for _, p := range ports {
@@ -76,7 +76,7 @@ func (fl *Fleet) CheckAddresses(s *job.Spec) error {
 	if why == "" { // there is no agent yet
 		return nil
 	}
-	return fmt.Errorf("%w: job %q can't publish its ports, because each agent is one %s", job.ErrConflict, s.Name, why)
+	return fmt.Errorf("%w: job %q can't publish its ports, because the cluster has only agents %s", job.ErrConflict, s.Name, why)
 }
 
 const withoutAddress = "without the address %s (an agent lists its addresses when it starts)"
