@@ -14,14 +14,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/command"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
-	schedulers "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/backupfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/journal"
-	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
@@ -29,12 +29,12 @@ const recoverHelp = `Continue after most schedulers are lost for good. Run it on
 It becomes the only member, and the latest changes may be lost. Start the others with an empty
 data_dir: they join by themselves.`
 
-func (a *app) newScheduler() *cobra.Command {
+func newScheduler(login *leader.Login, address *string) *cobra.Command {
 	var data, network string
 	var untilEOF bool
-	c := command("scheduler [CONFIG]", "Run the job scheduler", "mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
+	c := command.New("scheduler [CONFIG]", "Run the job scheduler", "mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
 		func(ctx context.Context, args []string) error {
-			config, err := a.configuration(args, data, network)
+			config, err := configuration(args, data, network, login, *address)
 			if err != nil {
 				return err
 			}
@@ -57,19 +57,17 @@ func (a *app) newScheduler() *cobra.Command {
 	c.Flags().StringVar(&network, "default-network", "", "with --data, the `NETWORK` of jobs that have an image and name none, such as cluster")
 	c.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when the input is closed, so that the scheduler ends with `mezzo local`")
 	c.Flags().Lookup("until-eof").Hidden = true
-	recovery := command("recover CONFIG", "Continue after most schedulers are lost", "mezzo job scheduler recover /etc/mezzo/jobs.hcl",
+	recovery := command.New("recover CONFIG", "Continue after most schedulers are lost", "mezzo job scheduler recover /etc/mezzo/jobs.hcl",
 		func(ctx context.Context, args []string) error {
 			return offline(args[0], func(o store.Options) error { return store.Recover(ctx, o) })
 		})
 	recovery.Long = recoverHelp
-	inspection := command("inspect CONFIG", "Describe a configuration for mezzo config and mezzo doctor", "mezzo job scheduler inspect jobs.hcl", inspect)
+	inspection := command.New("inspect CONFIG", "Describe a configuration for mezzo config and mezzo doctor", "mezzo job scheduler inspect jobs.hcl", inspect)
 	inspection.Hidden = true
 	inspection.PersistentPreRunE = func(*cobra.Command, []string) error { return nil } // it needs no login
 	c.AddCommand(recovery, inspection,
-		command("validate CONFIG", "Check a configuration", "mezzo job scheduler validate /etc/mezzo/jobs.hcl", validate),
-		command("members", "List the schedulers", "mezzo job scheduler members", a.members),
-		command("backup FILE", "Save all jobs and secrets", "mezzo job scheduler backup jobs.json", a.backup),
-		command("restore CONFIG FILE", "Fill an empty data_dir from a backup", "mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
+		command.New("validate CONFIG", "Check a configuration", "mezzo job scheduler validate /etc/mezzo/jobs.hcl", validate),
+		command.New("restore CONFIG FILE", "Fill an empty data_dir from a backup", "mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
 	for _, sub := range append(c.Commands(), c) {
 		if strings.Contains(sub.Use, "CONFIG") {
 			var in hclfile.Inputs
@@ -82,7 +80,7 @@ func (a *app) newScheduler() *cobra.Command {
 
 func newLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
 
-func (a *app) configuration(args []string, data, network string) (*daemon.Config, error) {
+func configuration(args []string, data, network string, login *leader.Login, address string) (*daemon.Config, error) {
 	if (len(args) == 0) == (data == "") {
 		return nil, errors.New("pass either a configuration file or --data FOLDER")
 	}
@@ -92,11 +90,11 @@ func (a *app) configuration(args []string, data, network string) (*daemon.Config
 	if data == "" {
 		return daemon.Load(args[0])
 	}
-	team := daemon.Team{Name: "default", DNS: true, Principal: a.login.Principal, SecretFile: a.login.SecretFile}
+	team := daemon.Team{Name: "default", DNS: true, Principal: login.Principal, SecretFile: login.SecretFile}
 	if u, err := nss.Current(); err == nil {
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
-	c := &daemon.Config{DataDir: data, Masters: a.login.Masters, CAFile: a.login.CAFile, Listen: a.schedulers, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
+	c := &daemon.Config{DataDir: data, Masters: login.Masters, CAFile: login.CAFile, Listen: address, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
 	c.DefaultNetwork, c.OwnerOnly = network, true
 	return c, c.Normalize()
 }
@@ -107,7 +105,7 @@ func validate(_ context.Context, args []string) error {
 		_, err = c.EncryptionKeys()
 	}
 	if err == nil {
-		say("%s is valid.", args[0])
+		fmt.Println(args[0], "is valid.")
 	}
 	return err
 }
@@ -128,7 +126,7 @@ func offline(path string, change func(store.Options) error) error {
 		err = change(o)
 	}
 	if err == nil {
-		say("Done. Start this scheduler, and any others with an empty data_dir.")
+		fmt.Println("Done. Start this scheduler, and any others with an empty data_dir.")
 	}
 	return err
 }
@@ -145,34 +143,5 @@ func restore(_ context.Context, args []string) error {
 	}
 	return offline(args[0], func(o store.Options) error {
 		return store.RestoreWith(o, backup, func() error { return addUploads(o, args[1]) })
-	})
-}
-
-// backup replaces the file only when the new one is complete.
-func (a *app) backup(ctx context.Context, args []string) error {
-	if old, err := os.Lstat(args[0]); err == nil && !old.Mode().IsRegular() {
-		return errors.New(args[0] + " isn't a regular file")
-	}
-	var backup json.RawMessage
-	if err := a.client.Get(ctx, "/v1/backup", &backup); err != nil {
-		return err
-	}
-	err := atomicfile.SaveBackup(args[0], backup)
-	if err == nil && store.IsEncrypted(backup) {
-		say("Saved %s. It's encrypted, so keep a copy of encryption_key_file in another place.", args[0])
-	} else if err == nil {
-		say("Saved %s. It contains the secrets of all teams, unencrypted.", args[0])
-	}
-	return err
-}
-
-func (a *app) members(ctx context.Context, _ []string) error {
-	return fetch(ctx, a, "/v1/members", func(all []schedulers.Member) {
-		table("ADDRESS ROLE PROBLEM", all, func(m schedulers.Member) []any {
-			if m.Leaving {
-				m.Role += ", leaving"
-			}
-			return []any{m.Address, m.Role, m.Problem}
-		})
 	})
 }

@@ -47,8 +47,8 @@ func startAndStopScheduler(t *testing.T) {
 	}
 	ended, stop := context.WithCancel(t.Context())
 	stop()
-	root := (&app{login: leader.FromEnvironment()}).newRoot()
-	root.SetArgs([]string{"job", "scheduler", config})
+	root := newScheduler(leader.FromEnvironment(), new(""))
+	root.SetArgs([]string{config})
 	if err := root.ExecuteContext(ended); err != nil {
 		t.Fatal(err)
 	}

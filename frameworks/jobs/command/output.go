@@ -1,0 +1,75 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+)
+
+// printable keeps the texts of tasks and catalogs from controlling the terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '\n' || unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}
+
+func say(format string, args ...any) { fmt.Println(printable(fmt.Sprintf(format, args...))) }
+
+// warn is like say, but leaves stdout to a command's result.
+func warn(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, printable(fmt.Sprintf(format, args...)))
+}
+
+// show prints a value as JSON, or calls a function that prints it for people.
+func (a *app) show(value any, plain func()) error {
+	if a.output != "json" {
+		plain()
+		return nil
+	}
+	return display.PrintJSON(os.Stdout, value)
+}
+
+// fetch gets a path from the scheduler, and shows the answer.
+func fetch[T any](ctx context.Context, a *app, path string, plain func(T)) error {
+	var answer T
+	if err := a.client.Get(ctx, path, &answer); err != nil {
+		return err
+	}
+	return a.show(answer, func() { plain(answer) })
+}
+
+// table prints a row for each item, or nothing.
+func table[T any](header string, items []T, row func(T) []any) {
+	if len(items) == 0 {
+		return
+	}
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, strings.ReplaceAll(header, " ", "\t"))
+	for _, item := range items {
+		for _, cell := range row(item) {
+			fmt.Fprint(w, strings.ReplaceAll(printable(fmt.Sprint(cell)), "\n", " "), "\t")
+		}
+		fmt.Fprintln(w)
+	}
+	w.Flush()
+	for line := range strings.Lines(text.String()) {
+		fmt.Println(strings.TrimRight(line, " \n"))
+	}
+}
+
+func clock(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.Local().Format(time.DateTime)
+}
