@@ -170,6 +170,7 @@ func TestOpenAPI(t *testing.T) {
 	c.call("dispatchJob", "report", "", `{"id": "a", "parameters": {"DAY": "Monday"}}`)
 	c.call("markIdle", "report", "", `{"idle": ["a"]}`)
 	c.call("renewLease", "report", "", "")
+	c.call("detach", "report", "", "")
 	c.call("listDispatches", "report", "", "")
 	c.call("submitJobs", "", "", web(1000))
 	deployment(job.Succeeded)

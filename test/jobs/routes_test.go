@@ -82,6 +82,7 @@ var samples = []sample{
 	{"GET /v1/dispatches/private/job", ""},
 	{"POST /v1/idle/private/job", `{"idle": []}`},
 	{"POST /v1/lease/private/job", ""},
+	{"POST /v1/detach/private/job", ""},
 	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
 	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
 	{"POST /v1/uploads/" + sampleDigest, `{"size": 2, "image": "private/new"}`},

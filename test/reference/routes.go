@@ -140,6 +140,7 @@ var jobRoutes = []route{
 		request: "job.IdleDispatches", response: "job.IdleDispatches",
 	},
 	{pattern: "POST /v1/lease/{name...}", id: "renewLease", summary: "Let a leased job go on for two more minutes", response: "bool"},
+	{pattern: "POST /v1/detach/{name...}", id: "detach", summary: "Let a leased job go on for a week", response: "bool"},
 	{
 		pattern: "GET /v1/endpoints/{name...}", id: "getEndpoints", summary: "List the instances that should get requests", response: "discovery.Service",
 		query: []parameter{

@@ -112,6 +112,7 @@ func (d *demands) addGPUPart(labels *mesos.Labels) {
 
 func (d *demands) addVolumes(c *mesos.ContainerInfo) {
 	for _, v := range c.GetVolumes() {
+		d.add("images", v.GetImage().GetDocker().GetName())
 		if p := cmp.Or(v.GetHostPath(), v.GetSource().GetHostPath().GetPath()); p != "" {
 			d.add("host_paths", path.Clean(strings.ReplaceAll(p, `\`, "/")))
 		}

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
@@ -41,10 +42,10 @@ func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 
 // RenewLease renews a job's lease. The lease decides when the job ends, so the caller needs the right to stop the job.
 // Only denials are audited.
-func RenewLease(ctx context.Context, t *Team, name string) error {
+func RenewLease(ctx context.Context, t *Team, name string, length time.Duration) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opStop, name, "")(state)); err != nil {
 		return err
 	}
-	return scheduler.RenewLease(ctx, t.team, name)
+	return scheduler.RenewLease(ctx, t.team, name, length)
 }

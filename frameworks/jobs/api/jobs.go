@@ -128,7 +128,8 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST /v1/dispatch/{name...}":        route(dispatch),
 		"GET /v1/dispatches/{name...}":       route(listDispatches),
 		"POST /v1/idle/{name...}":            route(markIdle),
-		"POST /v1/lease/{name...}":           route(renewLease),
+		"POST /v1/lease/{name...}":           renewLease(job.LeaseTime),
+		"POST /v1/detach/{name...}":          renewLease(job.DetachedTime),
 		"GET /v1/uploads":                    route(uploadLimits),
 		"POST " + uploadsPath + "{digest}":   route(offerUpload),
 		"PUT " + uploadsPath + "{digest}":    handler(receiveUpload),
@@ -353,8 +354,10 @@ func rollback(t *access.Team, r *http.Request) (any, error) {
 	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old}, expect)
 }
 
-func renewLease(t *access.Team, r *http.Request) (any, error) {
-	return true, access.RenewLease(r.Context(), t, r.PathValue("name"))
+func renewLease(length time.Duration) route {
+	return func(t *access.Team, r *http.Request) (any, error) {
+		return true, access.RenewLease(r.Context(), t, r.PathValue("name"), length)
+	}
 }
 
 func isPreview(t *access.Team, r *http.Request) (any, error) {

@@ -150,7 +150,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		c.prepareResident(&v.Spec)
 		v.ChecksAtAddress = job.ChecksAtAddress(stored, &v.Spec)
 		v.DockerArguments = job.DockerArguments(stored, &v.Spec)
-		if v.Secrets, err = cache.SecretsOf(&spec, secrets); err != nil {
+		if v.Secrets, err = cache.SecretsOf(&spec, s.SecretsFor(&spec, secrets)); err != nil {
 			return nil, err
 		}
 		if s.Restart {

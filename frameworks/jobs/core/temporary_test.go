@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -77,6 +78,64 @@ func TestOneOffNeverStartsTwice(t *testing.T) {
 	w.equal([]any{w.launches, w.state.Job("once").LastRun().Phase}, "[1 failed]")
 }
 
+func TestOneOffGangNeverStartsTwice(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a", "b", "c")
+	s := w.parse(`job "once" { type = "batch"; gang = true; count = 2; constraint "hostname" { max_per = 1 }; task { command = "x" } }`)
+	s.Jobs[0].OneOff = true
+	w.done(w.Submit(s))
+	w.pass(10)
+	w.lose(w.state.Instances("once")[0].Host)
+	w.pass(60)
+	if phase := w.state.Job("once").LastRun().Phase; w.launches != 2 || phase != job.Failed {
+		t.Errorf("after %d launches, the run is %s; want 2 and failed", w.launches, phase)
+	}
+}
+
+func TestDetachedJobOutlivesLateRenewal(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	s := w.parse(`job "once" { type = "batch"; task { command = "x" } }`)
+	s.Jobs[0].OneOff, s.Jobs[0].Leased = true, true
+	w.done(w.Submit(s))
+	w.must(w.Runs.RenewLease("once", job.DetachedTime))
+	w.must(w.Runs.RenewLease("once", job.LeaseTime))
+	for _, want := range []job.Phase{job.Running, job.Failed} {
+		w.pass(10)
+		w.time = w.time.Add(4 * 24 * time.Hour)
+		w.pass(10)
+		if got := w.state.Job("once").LastRun().Phase; got != want {
+			t.Fatalf("the run is %s, want %s", got, want)
+		}
+	}
+}
+
+func TestOwnSecretsStayWithTheirJob(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	submit := func(name, secret string, oneOff bool, own map[string][]byte) error {
+		s := w.parse(fmt.Sprintf(`job %q { type = "batch"; task { command = "x"; secret %q { env = "A" } } }`, name, secret))
+		s.Jobs[0].OneOff, s.OwnSecrets = oneOff, own
+		_, err := w.Submit(s)
+		w.pass(1)
+		return err
+	}
+	own := map[string][]byte{"once:A": []byte("mine"), "lasting:A": []byte("mine"), "db": []byte("mine")}
+	w.must(submit("once", "once:A", true, own))
+	if got := w.state.Job("once").Current().Secrets["once:A"]; string(got) != "mine" || len(w.state.Secrets) > 0 {
+		t.Errorf("the job has %q, and the team has %q", got, w.state.Secrets)
+	}
+	for why, err := range map[string]error{
+		"another job's secret":      submit("other", "once:A", true, nil),
+		"a team's secret's name":    submit("other", "db", true, own),
+		"a job that is not one-off": submit("lasting", "lasting:A", false, own),
+	} {
+		if !errors.Is(err, job.ErrInvalid) {
+			t.Errorf("%s: got %v", why, err)
+		}
+	}
+}
+
 func TestLeasedJobEndsOnlyWithoutItsClient(t *testing.T) {
 	t.Parallel()
 	for _, renewals := range []int{0, 3} {
@@ -92,7 +151,7 @@ func TestLeasedJobEndsOnlyWithoutItsClient(t *testing.T) {
 		}
 		for range renewals {
 			w.pass(100)
-			w.must(w.Runs.RenewLease("once"))
+			w.must(w.Runs.RenewLease("once", job.LeaseTime))
 		}
 		w.pass(100)
 		has("during the lease", job.Running, 1)

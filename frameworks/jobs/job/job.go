@@ -23,6 +23,9 @@ const WaitingForOffers = "there is room, but the master hasn't offered it yet"
 // LeaseTime is how long a job with Spec.Leased goes on without hearing from its client.
 const LeaseTime = 2 * time.Minute
 
+// DetachedTime replaces LeaseTime after the client has said that it leaves the job running.
+const DetachedTime = 7 * 24 * time.Hour
+
 // Job is a job's history and progress.
 type Job struct {
 	Name string `json:"name"`
@@ -339,6 +342,8 @@ type Submission struct {
 	Expect map[string]int `json:"expect,omitempty"`
 	// Secrets sets secrets of the team, and updates the jobs that use them. An empty value deletes one.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
+	// OwnSecrets has secrets of one-off jobs, named JOB:NAME. Only that job gets such a secret, and it's deleted with the job.
+	OwnSecrets map[string][]byte `json:"own_secrets,omitempty"`
 	// Setters names the Secrets that Author changes only by its rights as a deployer.
 	Setters map[string]Deployer `json:"-"`
 	// Release is set if the submission is to be a release.

@@ -99,8 +99,7 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeCount(p)
 	p.require(s.Type != System || *s.Count == 1, "a system job has one instance on each agent; remove count")
 	p.require(s.Type == Service || !s.Rebalance, "only services can rebalance")
-	p.require(!s.OneOff || s.Type == Batch && *s.Count == 1 && s.Cron == nil && len(s.Parameters) == 0, "one_off needs a plain batch job")
-	p.require(!s.Leased || s.OneOff, "leased needs one_off")
+	s.checkOneOff(p)
 	t := &s.Task
 	if max(len(s.After), len(s.AfterStart), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files)+len(t.FileBlocks), len(t.Networks)) > maxBlocks ||
 		len(t.Ports) > MaxPorts {

@@ -2,9 +2,48 @@ package job
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
+	"strings"
 )
+
+// TTYSize is the size of a terminal, in characters.
+type TTYSize struct {
+	Rows    uint16 `json:"rows"`
+	Columns uint16 `json:"columns"`
+}
+
+func (s *Spec) checkOneOff(p *problems) {
+	isPlain := s.Type == Batch && (*s.Count == 1 || s.Gang) && s.Cron == nil && len(s.Parameters) == 0
+	p.require(!s.OneOff || isPlain, "one_off needs a plain batch job")
+	p.require(!s.Leased || s.OneOff, "leased needs one_off")
+	for _, t := range s.Task.AllTasks() {
+		for _, v := range t.Volumes {
+			// A volume's image has no digest and no sender, so a job that starts again could get files that nobody has approved.
+			p.require(v.Image == "" || s.OneOff && v.ReadOnly, "volume %.40q: image needs one_off and read_only", v.Path)
+			p.require(!IsClusterImage(v.Image), "volume %.40q: its image must come from a registry, not from %s", v.Path, ImageHost)
+		}
+	}
+}
+
+// OwnSecret returns the name of one of a one-off job's own secrets; see Submission.OwnSecrets.
+func (s *Spec) OwnSecret(variable string) string { return s.Name + ":" + variable }
+
+// SecretsFor returns the secrets that a job of the submission can use: the team's, and for a one-off job also its own.
+func (s *Submission) SecretsFor(spec *Spec, team map[string][]byte) map[string][]byte {
+	if !spec.OneOff || len(s.OwnSecrets) == 0 {
+		return team
+	}
+	all := map[string][]byte{}
+	maps.Copy(all, team)
+	for name, value := range s.OwnSecrets {
+		if strings.HasPrefix(name, spec.OwnSecret("")) {
+			all[name] = append([]byte{}, value...) // not nil, since an empty value is a value
+		}
+	}
+	return all
+}
 
 // OneOffPrefix returns how the names of a job's one-off commands begin. They're in the job's group, so short host names still resolve.
 func OneOffPrefix(job string) string {

@@ -30,6 +30,9 @@ func (s *Spec) normalizeQueue(p *problems) {
 		return
 	}
 	p.between("the count of this gang", *s.Count, 0, maxVariable/(len(s.Name)+peerSize))
+	if s.OneOff { // it never starts twice, and its client introduces the instances to each other
+		return
+	}
 	s.Restart.Retries = cmp.Or(s.Restart.Retries, new(gangRetries))
 	if len(t.Networks) == 0 && t.PortIndex(GangPort) < 0 {
 		t.Ports = append(t.Ports, Port{Name: GangPort})

@@ -203,6 +203,8 @@ type Task struct {
 	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
 	// TTY gives the task a terminal.
 	TTY bool `json:"tty,omitempty" hcl:"tty,optional"`
+	// TTYSize is the size with which that terminal starts. `mezzo run -t` sets it.
+	TTYSize TTYSize `json:"tty_size,omitzero"`
 	// ShareIPC puts the task into its agent's IPC namespace.
 	ShareIPC bool `json:"share_ipc,omitempty" hcl:"share_ipc,optional"`
 	// ShmSize is the size of /dev/shm, in MB.

@@ -18,6 +18,8 @@ type Volume struct {
 	HostPath string `json:"host_path,omitempty" hcl:"host_path,optional"`
 	// Name is the name of a driver's volume.
 	Name string `json:"name,omitempty" hcl:"name,optional"`
+	// Image replaces `host_path` and `name` in a one-off job: the volume has that image's files. `mezzo run --image-volume` sets it.
+	Image string `json:"image,omitempty"`
 	// TeamPrefix adds the team's required volume prefix to `name`, so that the same job file works for every team.
 	TeamPrefix bool `json:"team_prefix,omitempty" hcl:"team_prefix,optional"`
 	// Driver is the volume's driver. By default, it's "local", whose volumes are on the agents' disks.
@@ -89,7 +91,8 @@ func (s *Spec) checkAnonymous(p *problems) {
 var localSize = regexp.MustCompile(`^(?i)[0-9]{1,12} ?[KMGT](i?B)?$`)
 
 func (v Volume) check(p *problems) {
-	p.require(v.Path != "" && (v.HostPath == "") != (v.Name == ""), "volume %.40q needs either host_path or name", v.Path)
+	p.require(v.Path != "" && countTrue(v.HostPath != "", v.Name != "", v.Image != "") == 1,
+		"volume %.40q needs either host_path or name", v.Path)
 	p.require(v.Name != "" || v.Size == "" && !v.Shared, "volume %.40q: size and shared need a name", v.Path)
 	p.require(!v.Anonymous || v.Local() && !v.Shared, "volume %.40q: an anonymous volume needs a name, and can't have a driver or be shared", v.Path)
 	_, index := SplitVolumeName(v.Name)

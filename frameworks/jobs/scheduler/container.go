@@ -17,6 +17,9 @@ func (t task) container() *mesos.ContainerInfo {
 	c.RlimitInfo, c.Hostname = t.rlimits(), optional(t.Hostname)
 	if t.TTY {
 		c.TtyInfo = &mesos.TTYInfo{}
+		if size := t.TTYSize; size != (job.TTYSize{}) {
+			c.TtyInfo.WindowSize = &mesos.TTYInfo_WindowSize{Rows: new(uint32(size.Rows)), Columns: new(uint32(size.Columns))}
+		}
 	}
 	switch {
 	case t.likeDocker():
@@ -133,7 +136,11 @@ func (t task) volumes() []*mesos.Volume {
 	all := t.uploadVolumes() // first, because an empty volume is filled with what it covers
 	for _, v := range t.Volumes {
 		v.Name = v.NameFor(t.instance.Index)
-		all = append(all, mount(v))
+		m := mount(v)
+		if v.Image != "" {
+			m.Image = &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &v.Image}, Cached: new(!t.ForcePull)}
+		}
+		all = append(all, m)
 	}
 	for _, s := range t.Secrets {
 		if s.File != "" {

@@ -16,7 +16,7 @@ const meetingPort = 29500
 
 // withRank adds the gang's environment variables to an instance's launch. Variables that the job sets take precedence.
 func (t *Team) withRank(l placement.Launch) placement.Launch {
-	if len(l.Peers) > 0 {
+	if len(l.Peers) > 0 && !l.Version.Spec.OneOff { // a node of `mezzo mpirun` has several ranks
 		v, env := *l.Version, gangVariables(l, t.Domain)
 		maps.Copy(env, v.Spec.Task.Env)
 		v.Spec.Task.Env, l.Version = env, &v

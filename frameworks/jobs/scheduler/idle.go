@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 )
@@ -12,8 +13,8 @@ func MarkIdle(ctx context.Context, t *Team, name string, ids []string) error {
 	return err
 }
 
-// RenewLease extends a job's lease to job.LeaseTime from now. It has no effect unless the job has Spec.Leased set.
-func RenewLease(ctx context.Context, t *Team, name string) error {
-	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name) })
+// RenewLease extends a job's lease to some time from now. It has no effect unless the job has Spec.Leased set.
+func RenewLease(ctx context.Context, t *Team, name string, length time.Duration) error {
+	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name, length) })
 	return err
 }

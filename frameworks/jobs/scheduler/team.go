@@ -155,6 +155,9 @@ func Normalize(ctx context.Context, s *job.Submission) error {
 	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Wipe), len(s.Scale), len(s.Secrets), countWorkers(s.Jobs)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
+	if s.Release != nil && len(s.OwnSecrets) > 0 { // a release that waits would store them, beyond every limit
+		return fmt.Errorf("%w: a release can't have own_secrets", job.ErrInvalid)
+	}
 	s.Jobs, s.Secrets = slices.Clone(s.Jobs), maps.Clone(s.Secrets)
 	for name, value := range s.Secrets {
 		if len(name) > maxSecretName && len(value) > 0 { // longer ones from earlier releases can still be deleted

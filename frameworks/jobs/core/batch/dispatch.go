@@ -68,11 +68,11 @@ func (rs *Runs) ExpireLease(e *cache.Entry, connected time.Time) {
 	}
 }
 
-// RenewLease extends the lease of a job with Spec.Leased to job.LeaseTime from now.
-func (rs *Runs) RenewLease(name string) error {
+// RenewLease extends the lease of a job with Spec.Leased to some time from now. It never shortens the lease.
+func (rs *Runs) RenewLease(name string, length time.Duration) error {
 	e, err := rs.cache.Get(name)
-	if err == nil && e.Spec().Leased {
-		e.LeaseEnd = rs.Now.Add(job.LeaseTime)
+	if end := rs.Now.Add(length); err == nil && e.Spec().Leased && end.After(e.LeaseEnd) {
+		e.LeaseEnd = end
 		rs.cache.Touch(e)
 	}
 	return err

@@ -206,6 +206,10 @@ func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 		run.Succeeded++
 		return
 	}
+	if e.Spec().OneOff && (i.Phase == job.Failed || !i.Started.IsZero()) {
+		rs.End(e, job.Failed, i.Message)
+		return
+	}
 	run.Failures += step.Rank(i.Phase == job.Failed)
 	excused := i.Killed == job.GPUFailed && slices.ContainsFunc(e.GPUFailures, i.Launched.Before)
 	if i.Phase == job.Stopped && excused && peerHasFailed(e, i) {
