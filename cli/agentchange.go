@@ -48,10 +48,6 @@ Keep the agent's work_dir, which has the volumes.`,
 // changingAgent makes a command send a call about an agent, and say what has become of it.
 func (o *Options) changingAgent(cmd *cobra.Command, result string, call func(*mesos.AgentID) *operator.Call) *cobra.Command {
 	return o.aboutAgent(cmd, func(c *client.Client, id string) error {
-		// What a killed drain has left in the schedule would make services leave the agent whenever it's deactivated.
-		if e, err := newEvacuation(cmd, c, id); err == nil {
-			e.removeWindow(cmd.Context())
-		}
 		if _, err := c.Operator(cmd.Context(), call(&mesos.AgentID{Value: &id})); err != nil {
 			return fmt.Errorf("change agent %s: %w", id, err)
 		}

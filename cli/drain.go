@@ -59,12 +59,13 @@ The agent stays drained, even after a reboot, until you run 'mezzo agent reactiv
 			return errors.New("--move-timeout must not be negative")
 		}
 		moves := !*now && (!*detach || cmd.Flags().Changed("move-timeout"))
-		e, err := newEvacuation(cmd, c, id)
-		if err == nil && moves && *grace >= 0 { // the master refuses a negative one
+		e := newEvacuation(cmd, c, id)
+		var err error
+		if moves && *grace >= 0 { // the master refuses a negative one
 			err = e.run(cmd.Context(), *timeout)
 		}
 		if err == nil {
-			err = e.drain(cmd.Context(), drain)
+			_, err = c.Operator(cmd.Context(), &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})
 		}
 		if err != nil {
 			e.withdrawNotice(cmd.Context())

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -29,9 +27,9 @@ var errReactivated = errors.New("the agent was reactivated")
 
 // evacuation is the part of a drain in which frameworks move their tasks; see package evacuate.
 type evacuation struct {
-	cmd          *cobra.Command
-	client       *client.Client
-	id, host, ip string
+	cmd    *cobra.Command
+	client *client.Client
+	id     string
 	// deadline is the time by which frameworks must have moved their tasks.
 	deadline time.Time
 	// deactivated is set once the drain has deactivated the agent. noticed is set if the master may have stored a drain notice.
@@ -43,14 +41,8 @@ type evacuation struct {
 	held string
 }
 
-func newEvacuation(cmd *cobra.Command, c *client.Client, id string) (*evacuation, error) {
-	e := &evacuation{cmd: cmd, client: c, id: id, movers: map[string]bool{}, said: map[string]bool{}}
-	a, err := e.agent(cmd.Context())
-	if a != nil {
-		e.host = a.GetAgentInfo().GetHostname()
-		e.ip, _, _ = net.SplitHostPort(agentOf(a).Address)
-	}
-	return e, err
+func newEvacuation(cmd *cobra.Command, c *client.Client, id string) *evacuation {
+	return &evacuation{cmd: cmd, client: c, id: id, movers: map[string]bool{}, said: map[string]bool{}}
 }
 
 func (e *evacuation) agent(ctx context.Context) (*operator.Response_GetAgents_Agent, error) {
@@ -72,14 +64,13 @@ func (e *evacuation) say(format string, args ...any) {
 type evacuationState struct {
 	drainStatus
 
-	// NoticeDeadline is in Unix nanoseconds, or 0 if there's no drain notice. It's nil if the master is too old to support notices.
-	NoticeDeadline *int64 `json:"notice_deadline"`
+	// NoticeDeadline is in Unix nanoseconds, or 0 if there's no drain notice.
+	NoticeDeadline int64 `json:"notice_deadline"`
+	// Scheduled is set if the agent's machine is in the maintenance schedule.
+	Scheduled bool `json:"scheduled"`
 
 	// frameworks are the frameworks that support evacuation and have a task on the agent, or a report about the agent.
 	frameworks []*operator.Response_GetFrameworks_Framework
-	// window is the maintenance window that a drain added, or nil. planned is set if the machine has other maintenance.
-	window  *mesos.Unavailability
-	planned bool
 }
 
 func (e *evacuation) state(ctx context.Context) (*evacuationState, error) {
@@ -98,8 +89,7 @@ func (e *evacuation) state(ctx context.Context) (*evacuationState, error) {
 			s.frameworks = append(s.frameworks, f)
 		}
 	}
-	s.window, s.planned, err = e.scheduled(ctx)
-	return s, err
+	return s, nil
 }
 
 // present returns the IDs of the frameworks that still run something on the agent.
@@ -111,22 +101,6 @@ func (s *evacuationState) present() map[string]bool {
 	return present
 }
 
-// needsWindow reports whether to announce the drain with a maintenance window instead of a drain notice. Old masters
-// and frameworks don't support notices, and frameworks can't see a notice while a window exists.
-func (s *evacuationState) needsWindow() bool {
-	return s.NoticeDeadline == nil || s.window != nil || slices.ContainsFunc(s.frameworks, func(f *operator.Response_GetFrameworks_Framework) bool {
-		return f.GetConnected() && !evacuate.UnderstandsNotices(f.GetFrameworkInfo())
-	})
-}
-
-// start returns the timestamp that identifies the drain's announcement, in Unix nanoseconds. It's 0 if the drain isn't announced yet.
-func (s *evacuationState) start() int64 {
-	if s.needsWindow() {
-		return s.window.GetStart().GetNanoseconds()
-	}
-	return *s.NoticeDeadline
-}
-
 // run waits until the frameworks that support evacuation have moved the tasks they can, or until time runs out. It
 // returns an error if the deadline has passed and moving a task would still break a quorum.
 func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
@@ -135,16 +109,12 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 		e.say("nothing moves first: %v", err)
 		return nil
 	}
-	if err != nil || s.planned || len(e.waitingFor(s, 0)) == 0 { // if s.planned, the master will reject the drain with its own error
+	if err != nil || s.Scheduled || len(e.waitingFor(s, 0)) == 0 { // if s.Scheduled, the master will reject the drain with its own error
 		return err
 	}
 	e.deadline = time.Now().Add(timeout)
-	defer e.removeWindow(ctx)
-	if err := e.announce(ctx, s); refused(err) {
-		if s.needsWindow() { // if no window is needed, say nothing: DRAIN_AGENT will fail with the same error
-			e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
-		}
-		return nil
+	if err := e.announce(ctx); refused(err) {
+		return nil // DRAIN_AGENT will fail with the same error
 	} else if err != nil {
 		return err
 	}
@@ -154,11 +124,8 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 }
 
 // announce deactivates the agent, and asks the frameworks to leave it.
-func (e *evacuation) announce(ctx context.Context, s *evacuationState) error {
+func (e *evacuation) announce(ctx context.Context) error {
 	left := max(0, time.Until(e.deadline))
-	if s.needsWindow() {
-		return e.addWindow(ctx, left)
-	}
 	e.noticed = true
 	err := e.client.Post(ctx, "/drain/announce?"+url.Values{"agent": {e.id}, "timeout": {left.String()}}.Encode(), nil)
 	if refused(err) {
@@ -210,7 +177,7 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 }
 
 // look returns what the drain is still waiting for. It also announces the drain again if needed, because another drain
-// may have removed the announcement, or an older master or scheduler may have taken over and need a maintenance window.
+// may have withdrawn the notice.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
 	if err != nil {
@@ -218,25 +185,25 @@ func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	}
 	s, err := e.state(ctx)
 	switch {
-	case err != nil || s.State != "NONE" || s.planned:
+	case err != nil || s.State != "NONE" || s.Scheduled:
 		return nil, err
 	case a == nil || !s.Connected:
 		return []string{"the agent to connect"}, nil
 	case !a.GetDeactivated():
 		return nil, errReactivated
-	case s.start() == 0:
-		err = e.announceAgain(ctx, s)
+	case s.NoticeDeadline == 0:
+		err = e.announceAgain(ctx)
 	}
-	return e.waitingFor(s, s.start()), err
+	return e.waitingFor(s, s.NoticeDeadline), err
 }
 
 // announceAgain announces the drain, unless somebody has reactivated the agent since the state was read.
-func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) error {
+func (e *evacuation) announceAgain(ctx context.Context) error {
 	a, err := e.agent(ctx)
 	if err != nil || !a.GetDeactivated() {
 		return err
 	}
-	return e.announce(ctx, s)
+	return e.announce(ctx)
 }
 
 // waitingFor describes the frameworks that still have tasks to move, and prints their notes. The start parameter
@@ -266,17 +233,4 @@ func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 		}
 	}
 	return slices.Sorted(maps.Keys(waiting))
-}
-
-// drain sends DRAIN_AGENT. If another drain's maintenance window makes the master refuse the call, drain removes the window and retries.
-func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent) error {
-	for tries := 1; ; tries++ {
-		_, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})
-		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
-			return err
-		}
-		if !e.removeWindow(ctx) && tries > 1 { // if no window was found, still retry once: another drain may have just removed it
-			return err
-		}
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/sdk"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -93,9 +91,7 @@ func localVolumesOf(ctx context.Context, c *client.Client, a *master.Response_Ge
 	defer cancel()
 	host, id := a.GetAgentInfo().GetHostname(), a.GetAgentInfo().GetId().GetValue()
 	volumes, err := c.LocalVolumes(ctx, &client.Agent{ID: id})
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return nil, fmt.Errorf("list the volumes of %s: %w; the agent may need an upgrade", host, err)
-	} else if err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("list the volumes of %s: %w", host, err)
 	}
 	for _, v := range volumes {

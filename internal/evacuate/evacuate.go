@@ -4,14 +4,10 @@
 // The command announces the drain. The master then deactivates the agent, and sends the agent's frameworks a notice: an inverse offer
 // whose cause is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has
 // tasks left, the command sends DRAIN_AGENT. The web UI takes the same steps, and gets the reports from the master's /drain/status.
-//
-// Release 0.1.0 has no notices. If the master or a framework is that old, the command schedules a maintenance Window for
-// the agent's machine, and deactivates the agent. The Window alone isn't enough, because a machine can have several agents.
 package evacuate
 
 import (
 	"encoding/json"
-	"slices"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -20,7 +16,7 @@ import (
 // Label marks a framework that supports evacuation. Its value is empty, or a JSON object that maps agent IDs to Reports.
 const Label = "mezzo.drain"
 
-// NoticeLabel marks a framework that also understands drain notices. Its value is "true".
+// NoticeLabel is "true" on a framework that has the Label. Without it, the masters and commands of 0.3.0 don't use a notice.
 const NoticeLabel = "mezzo.drain_notice"
 
 // Report is a framework's progress in moving its tasks off an agent.
@@ -33,26 +29,6 @@ type Report struct {
 	Notes []string `json:"notes,omitempty"`
 	// Held names a task that can't move because its job would lose quorum. The drain fails if a task is still held at the deadline.
 	Held string `json:"held,omitempty"`
-}
-
-// Window returns a maintenance window that gives frameworks time to move their tasks. Frameworks count the timeout from
-// when they learn of the window, so clocks don't have to agree. The window starts one nanosecond after a full second,
-// which distinguishes it from planned maintenance.
-func Window(now time.Time, timeout time.Duration) *mesos.Unavailability {
-	return &mesos.Unavailability{
-		Start:    &mesos.TimeInfo{Nanoseconds: new(now.Truncate(time.Second).UnixNano() + 1)},
-		Duration: &mesos.DurationInfo{Nanoseconds: new(timeout.Nanoseconds())},
-	}
-}
-
-// IsWindow reports whether u, which may be nil, comes from Window.
-func IsWindow(u *mesos.Unavailability) bool {
-	return u.GetDuration() != nil && u.GetStart().GetNanoseconds()%int64(time.Second) == 1
-}
-
-// UnderstandsNotices reports whether a framework has the NoticeLabel.
-func UnderstandsNotices(info *mesos.FrameworkInfo) bool {
-	return slices.ContainsFunc(info.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == NoticeLabel && l.GetValue() == "true" })
 }
 
 // Reports returns a framework's reports by agent ID, and whether the framework supports evacuation.

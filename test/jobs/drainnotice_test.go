@@ -28,10 +28,10 @@ type mover struct {
 	seen map[string]bool
 }
 
-func startMover(t *testing.T, c *cluster.Cluster, labels ...*mesos.Label) *mover {
+func startMover(t *testing.T, c *cluster.Cluster) *mover {
 	f := cluster.Subscribe(t, c, cluster.With(func(info *mesos.FrameworkInfo) {
 		info.FailoverTimeout, info.Checkpoint = new(600.0), new(true)
-		info.Labels = &mesos.Labels{Labels: append([]*mesos.Label{{Key: new(evacuate.Label), Value: new("")}}, labels...)}
+		info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(evacuate.Label), Value: new("")}}}
 	}))
 	f.Run(cluster.Sleeper("task"))
 	return &mover{f, t, f.Latest("task").GetAgentId().GetValue(), map[string]bool{}}
@@ -57,14 +57,10 @@ func (m *mover) reportDone(o *mesos.InverseOffer) {
 	}
 }
 
-func understandsNotices() *mesos.Label {
-	return &mesos.Label{Key: new(evacuate.NoticeLabel), Value: new("true")}
-}
-
 func TestDrainNoticeSurvivesAFailover(t *testing.T) {
 	t.Parallel()
 	c, masters := cluster.StartThreeMasters(t, cluster.Site{NoIsolator: true})
-	m := startMover(t, c, understandsNotices())
+	m := startMover(t, c)
 	term := cluster.InTerminal(t, c.Cmd(t, "agent", "drain", m.agent, "--move-timeout", "1h", "--master", strings.Join(masters, ",")))
 	first := m.asked()
 	left := time.Duration(first.GetUnavailability().GetDuration().GetNanoseconds())
@@ -96,28 +92,11 @@ func TestDrainNoticeSurvivesAFailover(t *testing.T) {
 	term.Exits(0)
 }
 
-// A scheduler of release 0.1.0 takes part in drains, but doesn't understand notices.
-func TestDrainUsesAWindowForOlderSchedulers(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, cluster.Site{})
-	c.Start()
-	m := startMover(t, c)
-	term := cluster.InTerminal(t, c.Cmd(t, "agent", "drain", "agent0"))
-	o := m.asked()
-	if lending.CauseOf(o) != lending.Maintenance || !evacuate.IsWindow(o.GetUnavailability()) {
-		t.Fatalf("the inverse offer is %v", o)
-	}
-	m.reportDone(o)
-	term.Expect("is drained")
-	term.Exits(0)
-	says(t, c.Mezzo("maintenance"), 0, "No maintenance is planned")
-}
-
 func TestDrainNoticeEnds(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{})
 	c.Start()
-	m := startMover(t, c, understandsNotices())
+	m := startMover(t, c)
 	post := func(path string, want int) {
 		t.Helper()
 		if r := cluster.Ask(t, http.MethodPost, c.Address, path, "", nil); r.Status != want {

@@ -2,9 +2,7 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -12,15 +10,11 @@ import (
 	inmemory "github.com/google/go-containerregistry/pkg/v1/static"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // Images returns the team's tags, and its image quota and usage.
 func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
 	err := c.Get(ctx, imagesPath, &list)
-	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
-		return list, errors.New("the scheduler doesn't keep images; upgrade it")
-	}
 	return list, err
 }
 

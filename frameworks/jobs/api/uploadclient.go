@@ -19,9 +19,6 @@ const maxSends = 3
 // UploadLimits returns the team's upload limits and usage.
 func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ error) {
 	err := c.Get(ctx, "/v1/uploads", &limits)
-	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
-		return limits, errors.New("the scheduler doesn't take uploads; upgrade it")
-	}
 	return limits, err
 }
 

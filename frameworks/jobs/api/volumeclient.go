@@ -26,9 +26,6 @@ const (
 // Volumes lists the team's local volumes.
 func (c *Client) Volumes(ctx context.Context) (all []job.VolumeStatus, _ error) {
 	err := c.Get(ctx, volumesPath, &all)
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return nil, errors.New("the scheduler doesn't manage volumes; upgrade it")
-	}
 	return all, err
 }
 

@@ -3,7 +3,6 @@ package core
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -64,9 +63,6 @@ func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) 
 	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
 		return
-	}
-	if strings.HasSuffix(message, "Executor uses no disk") {
-		message = "the masters are too old for init steps and sidecars: upgrade them"
 	}
 	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
 }

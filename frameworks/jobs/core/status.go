@@ -265,7 +265,7 @@ func messageOf(t *job.Task, s *mesos.TaskStatus) string {
 }
 
 // explainChecks makes a running instance's message say why its checks are failing, and clears that text once they pass. The agent's
-// own message isn't enough: the agent doesn't know which status codes pass the ready check, and older agents give no reason.
+// own message isn't enough: the agent doesn't know which status codes pass the ready check.
 func explainChecks(i *job.Instance, result *mesos.CheckStatusInfo) {
 	why, aboutCheck := strings.CutPrefix(i.Message, checkFailed)
 	switch {

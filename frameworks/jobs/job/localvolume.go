@@ -16,7 +16,7 @@ type LocalVolume struct {
 	// Key is the record's key in State.Volumes. It stays the same when the volume is moved or restored.
 	Key  string `json:"key"`
 	Name string `json:"name"`
-	// ID is the volume's ID, which is also stored with the data. It's empty until the agent reports it, which version 0.2.0 never does.
+	// ID is the volume's ID, which is also stored with the data. It's empty until the agent reports it.
 	ID    string      `json:"id,omitempty"`
 	At    Home        `json:"at"`
 	State VolumeState `json:"state"`
@@ -167,7 +167,7 @@ type Hold struct {
 // VolumeStatus is the status of a local volume, as shown to users.
 type VolumeStatus struct {
 	Name string `json:"name"`
-	// ID is the volume's ID, which is stored with the data. Agents of version 0.2.0 don't report it.
+	// ID is the volume's ID, which is stored with the data. A volume plugin may report none.
 	ID string `json:"id,omitempty"`
 	// Host is the machine where the data is, or was last seen.
 	Host string `json:"host"`

@@ -37,7 +37,7 @@ func (t *Task) WithImages() (tasks []*Task) {
 const PullDisk = 1
 
 // PullerOf returns a version with no resources that only pulls the image of t, one of v's tasks. It keeps t's user, labels and networks,
-// so that the policies allow it. Its command is a no-op, because agents of release 0.2.0 ignore pullonly.Label and run the command.
+// so that the policies allow it. The agent never runs its command; see pullonly.Label.
 func PullerOf(v *Version, t *Task) *Version {
 	whole := &v.Spec.Task
 	task := Task{

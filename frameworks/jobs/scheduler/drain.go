@@ -33,7 +33,7 @@ func (s *session) announce(o *mesos.InverseOffer) {
 		s.core.Queue.GiveBack(id, agent, fleet.NewRoom(usable(o.GetResources())).Amounts, lending.Deadline(o))
 		return
 	}
-	if cause == lending.Drain || evacuate.IsWindow(u) {
+	if cause == lending.Drain {
 		s.core.Rollouts.AnnounceDrain(id, agent, time.Unix(0, u.GetStart().GetNanoseconds()).UTC(), time.Duration(u.GetDuration().GetNanoseconds()))
 		return
 	}

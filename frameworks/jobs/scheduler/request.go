@@ -72,7 +72,7 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 }
 
 // watchRequest polls the role's guarantee and the request's status while the team waits for resources. It ignores errors,
-// because jobs can start without either answer. Older masters and other allocators don't report a request's status at all.
+// because jobs can start without either answer. Some allocators don't report a request's status at all.
 func (s *session) watchRequest(ctx context.Context) error {
 	for {
 		if err := backoff.Sleep(ctx, time.Second); err != nil {

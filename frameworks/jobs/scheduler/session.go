@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
@@ -383,9 +382,6 @@ func (s *session) handle(e *calls.Event) {
 
 // period returns the times of planned maintenance.
 func period(u *mesos.Unavailability) (start, end time.Time) {
-	if evacuate.IsWindow(u) {
-		return start, end
-	}
 	if u != nil {
 		start = time.Unix(0, u.GetStart().GetNanoseconds())
 	}

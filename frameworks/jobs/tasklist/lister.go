@@ -123,8 +123,6 @@ func (l *lister) load(ctx context.Context) (jobs []*api.Status, err error) {
 		case l.group() != "" && leader.IsStatus(err, http.StatusNotFound): // the job was just purged
 		case err != nil:
 			return nil, err
-		case s.Framework == "" && len(s.Instances)+len(s.Ended) > 0:
-			return nil, errors.New("the job scheduler is too old to say where a job's output is; upgrade it, or pass a task's ID")
 		default:
 			jobs = append(jobs, s)
 		}

@@ -64,7 +64,7 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 }
 
 // refusalTime is how long the scheduler avoids an agent that has refused a launch. The master also stops offering that
-// agent's resources, if both the master and the agent run version 0.2.0 or later.
+// agent's resources.
 const refusalTime = 30 * time.Second
 
 type refusal struct {

@@ -46,7 +46,7 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	return rules
 }
 
-// addressRules keeps a task on the agents that have the addresses of its ports. An older agent would ignore them, and lists none.
+// addressRules keeps a task on the agents that have the addresses of its ports.
 func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 	seen := map[string]bool{}
 	for _, p := range ports {
@@ -81,7 +81,7 @@ func (fl *Fleet) CheckAddresses(s *job.Spec) error {
 
 const withoutAddress = "without the address %s (an agent lists its addresses when it starts)"
 
-const withoutParts = "that can't share a GPU (it has no GPUs, has MIG devices, or runs an older release)"
+const withoutParts = "that can't share a GPU (it has no GPUs, or has MIG devices)"
 
 const withoutPrivate = "that can't keep private networks and previews apart (it runs an older release; upgrade it)"
 

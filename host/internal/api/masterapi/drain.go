@@ -130,7 +130,7 @@ func writeDrain(ctx context.Context, doc *document.Writer, v *view.Viewer, q url
 // writeMover writes how far a framework is with leaving an agent, if it's one that moves its tasks when it gets a drain's notice.
 func writeMover(doc *document.Writer, f *master.Framework, agent string, deadline int64) {
 	info := f.Info()
-	if !evacuate.UnderstandsNotices(info) {
+	if _, takesPart := evacuate.Reports(info); !takesPart {
 		return
 	}
 	report, found := evacuate.Progress(info, agent, deadline)
