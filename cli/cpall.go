@@ -28,8 +28,9 @@ func (c *copyCommand) downloadAll(ctx context.Context, job, from, to string) err
 	var copied atomic.Int64
 	var away sync.Map
 	copies.SetLimit(parallelCopies)
-	flags := append(c.jobs.choices(), "--all=false", "--results") // don't pass on cp's --all: in mezzo-jobs, it also lists sidecars
-	listErr := c.jobs.each(ctx, job, flags, func(t jobtask.Task) error {
+	q := c.jobs.query(job)
+	q.All, q.Results = false, true // the query's All would also list sidecars
+	listErr := c.jobs.each(ctx, q, func(t jobtask.Task) error {
 		copies.Go(func() error {
 			err := c.downloadIndex(ctx, t, from, filepath.Join(to, t.Label), &away)
 			if err == nil {

@@ -31,7 +31,6 @@ instance. You need the same rights as for mezzo exec.`
 
 type forwarding struct {
 	jobLookup
-	options        *Options
 	owner          string
 	untilInputEnds bool
 
@@ -42,7 +41,7 @@ type forwarding struct {
 }
 
 func newForward(o *Options) *cobra.Command {
-	f := forwarding{options: o}
+	var f forwarding
 	cmd := &cobra.Command{
 		Use: "forward [flags] JOB|TASK [LOCAL:]PORT...", Short: "Open a task's ports on this machine", GroupID: "work", Long: forwardHelp,
 		Example: "  mezzo forward shop/db 5432\n  mezzo forward web 8080:80 9090\n  mezzo forward ray/head dashboard",
@@ -134,7 +133,7 @@ func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 	if f.last != nil {
 		owner = f.last.GetFrameworkId().GetValue()
 	}
-	if f.team != "" || len(f.choices()) > 0 {
+	if f.needsScheduler() {
 		found, err := f.ask(ctx, f.client, ref)
 		if err != nil {
 			return nil, err

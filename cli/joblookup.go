@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -17,22 +14,33 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
+// JobScheduler is what this package's commands need from the job scheduler. The daemons link this package, so it can't import the client.
+type JobScheduler interface {
+	// Tasks calls report for each task that matches the query.
+	Tasks(ctx context.Context, q jobtask.Query, report func(jobtask.Task) error) error
+	// Usage decodes the usage of the user's teams into report.
+	Usage(ctx context.Context, q allocator.UsageRequest, report any) error
+	// CheckTeam returns nil if the user has a team, and otherwise says why not.
+	CheckTeam(ctx context.Context) error
+}
+
 // jobLookup asks the job scheduler for a job's tasks. Unlike the master, the scheduler remembers old tasks and knows their indexes.
 type jobLookup struct {
-	cmd   *cobra.Command
-	login *leader.Login
-	team  string
+	cmd           *cobra.Command
+	options       *Options
+	address, team string
 	// framework is the framework ID of the last task that the scheduler returned.
 	framework string
 }
 
 func (l *jobLookup) addSchedulerFlag(cmd *cobra.Command, o *Options) {
-	l.cmd, l.login = cmd, o.Login
-	cmd.Flags().String("scheduler", "", "`ADDRESS` of the job scheduler, as for 'mezzo job' (env MEZZO_SCHEDULER)")
+	l.cmd, l.options = cmd, o
+	cmd.Flags().StringVar(&l.address, "scheduler", "", "`ADDRESS` of the job scheduler, as for 'mezzo job' (env MEZZO_SCHEDULER)")
 }
 
 func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
@@ -44,14 +52,27 @@ func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
 	f.StringVar(&l.team, "team", "", "`NAME` of the job's team, if you have several (env MEZZO_TEAM)")
 }
 
-// choices returns the flags that the user set to choose among a job's tasks. Only the job scheduler can handle these flags.
-func (l *jobLookup) choices() (args []string) {
-	for _, name := range []string{"all", "index", "previous", "task"} {
-		if f := l.cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() != "false" {
-			args = append(args, "--"+name+"="+f.Value.String())
-		}
+// query returns the query for the tasks of ref that the flags choose. ref names a job, a group, an instance, or a task of an instance.
+func (l *jobLookup) query(ref string) jobtask.Query {
+	f := l.cmd.Flags()
+	q := jobtask.Query{Name: ref, Index: jobtask.AnyIndex}
+	q.All, _ = f.GetBool("all") // not every command has all of these flags
+	q.Previous, _ = f.GetBool("previous")
+	q.Task, _ = f.GetString("task")
+	if index, _ := f.GetUint("index"); f.Changed("index") {
+		q.Index = int(min(index, math.MaxInt))
 	}
-	return args
+	return q
+}
+
+// needsScheduler reports whether the flags choose a task in a way that only the job scheduler understands.
+func (l *jobLookup) needsScheduler() bool {
+	return l.team != "" || l.query("") != jobtask.Query{Index: jobtask.AnyIndex}
+}
+
+// scheduler returns the job scheduler that the flags select.
+func (l *jobLookup) scheduler() (JobScheduler, error) {
+	return l.options.Jobs(l.address, l.team)
 }
 
 // connection returns the connection and login flags that were set, to pass on to mezzo-jobs.
@@ -62,7 +83,7 @@ func (l *jobLookup) connection() (args []string) {
 		}
 		value := f.Value.String()
 		if f.Name == "master" { // this flag's Value doesn't store the addresses
-			value = strings.Join(l.login.Masters, ",")
+			value = strings.Join(l.options.Login.Masters, ",")
 		}
 		args = append(args, "--"+f.Name+"="+value)
 	})
@@ -72,44 +93,16 @@ func (l *jobLookup) connection() (args []string) {
 	return args
 }
 
-// each runs mezzo-jobs to list the tasks that match ref and flags, and passes each task to the handle callback. The ref
-// argument can name a job, a group, an instance, or a task of an instance.
-func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle func(jobtask.Task) error) error {
-	path, err := programPath("mezzo-jobs")
+// each passes the tasks that match a query to handle.
+func (l *jobLookup) each(ctx context.Context, q jobtask.Query, handle func(jobtask.Task) error) error {
+	scheduler, err := l.scheduler()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	args := slices.Concat([]string{"job", jobtask.Command}, l.connection(), flags, []string{"--", ref})
-	var complaint bytes.Buffer
-	child := exec.CommandContext(ctx, path, args...) //nolint:gosec // our own program
-	child.Stderr = &complaint
-	if _, err := child.StdinPipe(); err != nil { // the child exits when its stdin closes, even if we're killed
-		return err
-	}
-	out, err := child.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := child.Start(); err != nil {
-		return fmt.Errorf("%w; all of Mezzo's programs must be in one folder", err)
-	}
-	for lines := json.NewDecoder(out); err == nil && lines.More(); {
-		var task jobtask.Task
-		if err = lines.Decode(&task); err == nil {
-			l.framework = task.Framework
-			err = handle(task)
-		}
-	}
-	if err != nil {
-		cancel()
-	}
-	if failure := child.Wait(); failure != nil && err == nil {
-		message := strings.TrimPrefix(strings.TrimSpace(complaint.String()), "mezzo: ")
-		return cmp.Or(ctx.Err(), errors.New(cmp.Or(message, failure.Error())))
-	}
-	return err
+	return scheduler.Tasks(ctx, q, func(t jobtask.Task) error {
+		l.framework = t.Framework
+		return handle(t)
+	})
 }
 
 // errOnlyJob is the error for users who may see a job but not its tasks, such as a team's deployers.
@@ -159,7 +152,7 @@ func fromScheduler(c *client.Client, t jobtask.Task) foundTask {
 
 // find returns the task that ref names. It asks the master first, unless the flags need the scheduler.
 func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework string) (foundTask, error) {
-	if l.team != "" || len(l.choices()) > 0 {
+	if l.needsScheduler() {
 		return l.ask(ctx, c, ref)
 	}
 	task, among, err := c.FindNewestTask(ctx, ref, framework)
@@ -177,7 +170,7 @@ func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework s
 var errGroup = errors.New("is a group; name one of its jobs")
 
 func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (found foundTask, err error) {
-	err = l.each(ctx, ref, l.choices(), func(t jobtask.Task) error {
+	err = l.each(ctx, l.query(ref), func(t jobtask.Task) error {
 		if t.Label != "" {
 			return UsageError{fmt.Errorf("%s %w", ref, errGroup)}
 		}
@@ -219,7 +212,7 @@ func jobOf(task *mesos.Task) (job, team string) {
 }
 
 func (l *jobLookup) checkFlags(framework string) error {
-	if framework != "" && (l.team != "" || len(l.choices()) > 0) {
+	if framework != "" && l.needsScheduler() {
 		return UsageError{errors.New("--framework doesn't go with the flags for jobs; choose a job's team with --team")}
 	}
 	return nil

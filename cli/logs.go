@@ -89,9 +89,9 @@ func (l *logs) checkFlags() error {
 }
 
 func (l *logs) run(ctx context.Context, ref string) error {
-	if l.jobs.team != "" || len(l.jobs.choices()) > 0 || strings.HasSuffix(ref, "/") {
+	if l.jobs.needsScheduler() || strings.HasSuffix(ref, "/") {
 		if l.follow {
-			return l.followJob(ctx, ref, l.jobs.choices())
+			return l.followJob(ctx, l.jobs.query(ref))
 		}
 		return l.printJob(ctx, ref)
 	}
@@ -107,12 +107,14 @@ func (l *logs) run(ctx context.Context, ref string) error {
 		return err
 	}
 	if found.among == 0 {
-		return l.followJob(ctx, ref, nil)
+		return l.followJob(ctx, l.jobs.query(ref))
 	}
 	sayWhich(l.cmd, found.task, found.among)
 	if job, team := jobOf(found.task); namesJob(ref, job) && !l.client.ByID {
 		l.jobs.team = team
-		err := l.followJob(ctx, job, []string{"--from=" + found.task.GetTaskId().GetValue(), "--from-framework=" + refOf(found.task).framework})
+		q := l.jobs.query(job)
+		q.From, q.FromFramework = found.task.GetTaskId().GetValue(), refOf(found.task).framework
+		err := l.followJob(ctx, q)
 		if !errors.As(err, new(notFollowedError)) { // if the scheduler returned no task, follow only the task found above
 			return err
 		}
@@ -157,7 +159,7 @@ func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string)
 // printJob prints the output of each of a job's tasks in turn. If a task's sandbox is gone, it continues with the next task.
 func (l *logs) printJob(ctx context.Context, ref string) error {
 	var failures []error
-	err := l.jobs.each(ctx, ref, l.jobs.choices(), func(t jobtask.Task) error {
+	err := l.jobs.each(ctx, l.jobs.query(ref), func(t jobtask.Task) error {
 		l.labels.width = t.Width
 		err := l.print(ctx, fromScheduler(l.client, t).sandbox, t.Label)
 		if errors.Is(err, syscall.EPIPE) {

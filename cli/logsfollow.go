@@ -26,11 +26,12 @@ type openTask struct {
 	printed []<-chan struct{}
 }
 
-func (l *logs) followJob(ctx context.Context, ref string, flags []string) error {
+func (l *logs) followJob(ctx context.Context, q jobtask.Query) error {
+	q.Follow = true
 	endProgress(l.cmd)
 	f := &jobFollower{logs: l, open: map[string]openTask{}}
 	ctx = f.copying.begin(ctx, l.cmd)
-	err := l.jobs.each(ctx, ref, append(flags, "--follow"), func(t jobtask.Task) error {
+	err := l.jobs.each(ctx, q, func(t jobtask.Task) error {
 		if !f.began && l.isHidden(ctx, t) { // fail now, or we'd wait for an unreadable file until the task ends
 			return errOnlyJob
 		}

@@ -52,19 +52,21 @@ type Options struct {
 	// Logins combines Login with the saved logins.
 	Logins *savedlogin.Flags
 	Output string
-	byID   bool
+	// Jobs connects to the job scheduler. An empty address or team selects the default.
+	Jobs func(address, team string) (JobScheduler, error)
+	byID bool
 }
 
 // NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
 // up: a request for help calls help instead. With onlyExec, it also leaves out all commands except `exec`.
-func NewEveryday(help func(), onlyExec bool) *cobra.Command {
+func NewEveryday(help func(), onlyExec bool) (*cobra.Command, *Options) {
 	commands := everyday()
 	if onlyExec {
 		commands = []func(*Options) *cobra.Command{newExec}
 	}
-	root, _ := newRoot(commands)
+	root, o := newRoot(commands)
 	root.SetHelpFunc(func(*cobra.Command, []string) { help() })
-	return root
+	return root, o
 }
 
 func everyday() []func(*Options) *cobra.Command {
@@ -72,22 +74,6 @@ func everyday() []func(*Options) *cobra.Command {
 		newRun, newMpirun, newKill, newExec, newAttach, newCp, newForward, newMaintenance, newMetrics, newPs, newLogs, newTail, newTop,
 		newEvents, newInspect, newAgents, newReserve, newUnreserve, newReservations, newVolumes, newProviders, newQuota, newWeights,
 		newUsage, newFrameworks, newExplain, newTeardown, newWhoami, newVersion,
-		func(*Options) *cobra.Command {
-			return jobCommand("job", "Run services, batch jobs and cron jobs", "  mezzo job run web.hcl")
-		},
-		func(*Options) *cobra.Command {
-			return jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello")
-		},
-		func(*Options) *cobra.Command {
-			return jobCommand("image", "Manage the team's container images", "  mezzo image push web:v2")
-		},
-		func(*Options) *cobra.Command {
-			return jobCommand("queue", "List who waits for resources, and why", "  mezzo queue")
-		},
-		func(*Options) *cobra.Command {
-			return jobCommand("workspace", "Work in a container of your own, with a home folder that stays",
-				"  mezzo workspace start --image debian")
-		},
 	}
 }
 

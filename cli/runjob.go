@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -31,12 +30,14 @@ func (f *runFlags) runsAsJob(ctx context.Context, r *taskRun) bool {
 	if f.needsJob() || f.jobs.cmd == nil || !r.noRole || f.role != "" {
 		return f.needsJob()
 	}
-	err := f.jobs.each(ctx, "run", nil, func(jobtask.Task) error { return nil })
-	hasTeam := err == nil || strings.HasPrefix(err.Error(), "job ") // `job "run": not found` means that the user has a team
-	if !hasTeam {
+	scheduler, err := f.jobs.scheduler()
+	if err == nil {
+		err = scheduler.CheckTeam(ctx)
+	}
+	if err != nil {
 		r.complain("can't run the task as a job: %v", err)
 	}
-	return hasTeam
+	return err == nil
 }
 
 // runJob replaces this program with mezzo-jobs, which runs the task as a job.
@@ -52,5 +53,5 @@ func (f *runFlags) runJob(job client.Job) error {
 	}
 	endProgress(f.jobs.cmd)
 	args := []string{"job", jobtask.RunCommand, fmt.Sprint("--quiet=", f.quiet), string(spec)}
-	return Become("mezzo-jobs", slices.Concat(args, f.jobs.connection()))
+	return Become("mezzo", slices.Concat(args, f.jobs.connection()))
 }

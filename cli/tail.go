@@ -141,7 +141,7 @@ func (t *tail) findEnded(ctx context.Context, ref string) ([]*mesos.Task, error)
 func (t *tail) instancesOf(ctx context.Context, job, team string) (tasks []*mesos.Task) {
 	lookup := t.jobs
 	lookup.team = team
-	_ = lookup.each(ctx, job, []string{"--all"}, func(instance jobtask.Task) error {
+	_ = lookup.each(ctx, jobtask.Query{Name: job, Index: jobtask.AnyIndex, All: true}, func(instance jobtask.Task) error {
 		found := fromScheduler(t.client, instance)
 		found.task.Name = new(cmp.Or(instance.Label, instance.ID))
 		tasks, t.sandboxes[refOf(found.task)] = append(tasks, found.task), found.sandbox

@@ -92,7 +92,8 @@ func (f *follower) awaitJobs(ctx context.Context, ended []taskRef) {
 		}
 		lookup := f.jobs
 		lookup.team = team
-		_ = lookup.each(ctx, job, []string{"--all", "--follow"}, func(jobtask.Task) error { return nil }) // the same without the scheduler
+		q := jobtask.Query{Name: job, Index: jobtask.AnyIndex, All: true, Follow: true}
+		_ = lookup.each(ctx, q, func(jobtask.Task) error { return nil }) // the same without the scheduler
 	}
 	if ctx.Err() == nil {
 		f.finish(errAllEnded)

@@ -1,17 +1,11 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"os/exec"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -137,26 +131,14 @@ func readClusterUsage(ctx context.Context, c *client.Client, q allocator.UsageRe
 	return report, err
 }
 
-// readJobUsage gets the usage by running the job scheduler's program, and gets the prices from the master.
+// readJobUsage gets the usage from the job scheduler, and the prices from the master.
 func (u *usageCommand) readJobUsage(ctx context.Context, c *client.Client, q allocator.UsageRequest) (report usageReport, _ error) {
-	path, err := programPath("mezzo-jobs")
+	scheduler, err := u.jobs.scheduler()
 	if err != nil {
 		return report, err
 	}
-	query := url.Values{"since": {q.Since.Format(time.RFC3339)}, "step": {q.Step.String()}}
-	if !q.Until.IsZero() {
-		query.Set("until", q.Until.Format(time.RFC3339))
-	}
-	flags := slices.DeleteFunc(u.jobs.connection(), func(flag string) bool { return strings.HasPrefix(flag, "--output=") })
-	var complaint bytes.Buffer
-	child := exec.CommandContext(ctx, path, slices.Concat([]string{"job", "usage-records", "--output=json"}, flags, []string{query.Encode()})...) //nolint:gosec // ours
-	child.Stderr = &complaint
-	out, err := child.Output()
-	if err != nil {
-		return report, errors.New(cmp.Or(strings.TrimPrefix(strings.TrimSpace(complaint.String()), "mezzo: "), err.Error()))
-	}
-	if err := json.Unmarshal(out, &report); err != nil {
-		return report, fmt.Errorf("read the job scheduler's usage: %w", err)
+	if err := scheduler.Usage(ctx, q, &report); err != nil {
+		return report, err
 	}
 	priced, err := c.RecordedUsage(ctx, allocator.UsageRequest{Since: time.Now().Add(-time.Hour)})
 	if err != nil && !leader.IsStatus(err, http.StatusNotImplemented) && !leader.IsStatus(err, http.StatusNotFound) {

@@ -23,6 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
+const jobSummary = "Run services, batch jobs and cron jobs"
+
 const jobHelp = `Run services, batch jobs and cron jobs. A job is a block in a file:
 
   job "web" {
@@ -41,7 +43,7 @@ type app struct {
 	logins                   *savedlogin.Flags
 	schedulers, team, output string
 	detach                   bool
-	daemon                   Daemon
+	newCluster               func(masters *leader.Client) Cluster
 
 	// client is nil if the command line is invalid.
 	client *api.Client
@@ -55,12 +57,33 @@ func (e interruptedError) Error() string { return string(e) }
 // Daemon returns the command that runs the job scheduler. Its arguments point to the values of the common flags.
 type Daemon func(login *leader.Login, address *string) *cobra.Command
 
-// Main runs the command line, and exits if the command fails.
-func Main(daemon Daemon) {
+// Main runs the command that the program's arguments name. It exits if that fails.
+func Main(daemon Daemon, newCluster func(masters *leader.Client) Cluster) {
+	a := newApp(leader.FromEnvironment())
+	a.newCluster = newCluster
+	root := a.newRoot()
+	jobs := a.newJob()
+	jobs.AddCommand(a.newScheduler(daemon))
+	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue(), newWorkspace(a))
+	a.execute(root)
+}
+
+// SchedulerMain is like Main, for a program that has only `mezzo job scheduler`.
+func SchedulerMain(daemon Daemon) {
+	a := newApp(leader.FromEnvironment())
+	root := a.newRoot()
+	root.AddCommand(group("job", jobSummary, a.newScheduler(daemon)))
+	a.execute(root)
+}
+
+func newApp(login *leader.Login) *app {
+	login.TokenFile, login.CAFile = inSandbox(login.TokenFile), inSandbox(login.CAFile)
+	return &app{login: login}
+}
+
+func (a *app) execute(root *cobra.Command) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	a := &app{login: leader.FromEnvironment(), daemon: daemon}
-	a.login.TokenFile, a.login.CAFile = inSandbox(a.login.TokenFile), inSandbox(a.login.CAFile)
-	cmd, err := a.newRoot().ExecuteContextC(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	interrupted := ctx.Err() != nil
 	exit, hasCode := errors.AsType[exitError](err)
 	switch stop(); {
@@ -109,14 +132,17 @@ func (a *app) newRoot() *cobra.Command {
 		"`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
-	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
-		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
-		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
-		a.newTasks(), newRunOnce(a), a.newUsageRecords(), newPreviewName(a))
-	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
-	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue(), newWorkspace(a))
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
 	return root
+}
+
+func (a *app) newJob() *cobra.Command {
+	jobs := group("job", jobSummary, a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
+		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
+		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(),
+		newRunOnce(a), newPreviewName(a))
+	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
+	return jobs
 }
 
 func (a *app) connect(cmd *cobra.Command, _ []string) error {
@@ -126,6 +152,10 @@ func (a *app) connect(cmd *cobra.Command, _ []string) error {
 	if cmd.Name() == "scheduler" { // a daemon doesn't depend on its operator's logins
 		a.logins.IgnoreSaved()
 	}
+	return a.newClient()
+}
+
+func (a *app) newClient() error {
 	masters, err := a.logins.Client()
 	if err != nil {
 		return err

@@ -18,8 +18,7 @@ import (
 
 func (a *app) newProxy() *cobra.Command {
 	var address, port string
-	var c *cobra.Command
-	c = command("proxy JOB", "Balance HTTP requests over a job's instances", "mezzo job proxy web &\ncurl localhost:8080",
+	c := command("proxy JOB", "Balance HTTP requests over a job's instances", "mezzo job proxy web &\ncurl localhost:8080",
 		func(ctx context.Context, args []string) error {
 			l, err := net.Listen("tcp", address)
 			if err != nil {
@@ -32,8 +31,7 @@ func (a *app) newProxy() *cobra.Command {
 				context.AfterFunc(ctx, func() { kept.Close() })
 				return nil
 			})
-			tunnels := forwarder{client: a.client, login: loginFlags(c, a.login)}
-			handler, err := balancer.New(ctx, a.client, args[0], port, balancer.Through(tunnels.open))
+			handler, err := balancer.New(ctx, a.client, args[0], port, balancer.Through(a.tunnel))
 			if err != nil {
 				return err
 			}

@@ -8,8 +8,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -35,7 +33,9 @@ func TestOthersCantListenOnTheProxysOtherLocalhost(t *testing.T) {
 		_, _ = io.WriteString(w, `{"tag": "1"}`)
 	}))
 	defer scheduler.Close()
-	root := (&app{login: leader.FromEnvironment(), daemon: func(*leader.Login, *string) *cobra.Command { return &cobra.Command{} }}).newRoot()
+	a := newApp(leader.FromEnvironment())
+	root := a.newRoot()
+	root.AddCommand(a.newJob())
 	root.SetArgs([]string{"job", "proxy", "web", "--listen", "127.0.57.2:" + port, "--scheduler", scheduler.URL}) // no other test uses this address
 	if err := root.ExecuteContext(ctx); err != nil {
 		t.Error(err)

@@ -14,8 +14,8 @@ import (
 )
 
 // newScheduler adds the commands that talk to running schedulers to the daemon's command.
-func (a *app) newScheduler() *cobra.Command {
-	c := a.daemon(a.login, &a.schedulers)
+func (a *app) newScheduler(daemon Daemon) *cobra.Command {
+	c := daemon(a.login, &a.schedulers)
 	c.AddCommand(command("members", "List the schedulers", "mezzo job scheduler members", a.members),
 		command("backup FILE", "Save all jobs and secrets", "mezzo job scheduler backup jobs.json", a.backup))
 	return c

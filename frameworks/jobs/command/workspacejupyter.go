@@ -52,7 +52,7 @@ func (w workspace) serveJupyter(ctx context.Context, s api.Status) error {
 	if err != nil {
 		return fmt.Errorf("JupyterLab didn't start (%w); your workspace keeps running until `mezzo workspace stop`", err)
 	}
-	address, err := forwarder{w.app.client, w.login}.open(ctx, runningIn(s).ID, jupyterPort)
+	address, err := w.app.tunnel(ctx, runningIn(s).ID, jupyterPort)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 )
 
 // update reports the tasks that have ended or started since the last poll.
@@ -94,7 +95,7 @@ func (l *lister) indexIsDone(s *api.Status) bool {
 		index = l.last.Index
 	}
 	run := s.LastRun()
-	if s.Type != job.Batch || index == AnyIndex || job.IndexesOf(s.Instances)[index] {
+	if s.Type != job.Batch || index == jobtask.AnyIndex || job.IndexesOf(s.Instances)[index] {
 		return false
 	}
 	if a := run.Array; a.Count > 0 {

@@ -20,7 +20,7 @@ import (
 const pause = 300 * time.Millisecond
 
 type lister struct {
-	Query
+	query
 
 	client *api.Client
 	report func(jobtask.Task) error
@@ -37,10 +37,11 @@ type lister struct {
 }
 
 // List calls report for each task that matches a query. With Follow, it continues until all tasks have ended and no more will start.
-func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.Task) error) error {
+func List(ctx context.Context, client *api.Client, wanted jobtask.Query, report func(jobtask.Task) error) error {
+	q := query(wanted)
 	q.Name = strings.TrimPrefix(q.Name, "/")
 	q.All, q.Follow = q.All || q.group() != "", q.Follow && !q.Previous
-	l := &lister{Query: q, client: client, report: report, seen: map[string]bool{}}
+	l := &lister{query: q, client: client, report: report, seen: map[string]bool{}}
 	jobs, err := l.resolve(ctx)
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 }
 
 func (l *lister) checkInstance() error {
-	if l.Previous || l.Index != AnyIndex {
+	if l.Previous || l.Index != jobtask.AnyIndex {
 		return fmt.Errorf("%s is an instance; --index and --previous need the name of its job, %s", l.instance, l.Name)
 	}
 	return nil

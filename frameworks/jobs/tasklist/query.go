@@ -15,35 +15,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 )
 
-// AnyIndex is the Query.Index that matches every index.
-const AnyIndex = -1
-
-// Query selects tasks. Without All, it selects one task at a time.
-type Query struct {
-	// Name is a job's name, a group's name with a trailing slash, an instance's ID, or a task's ID.
-	Name  string
-	Index int
-	// Task is the name of a task in an instance that has several.
-	Task string
-	// Previous selects the instance before the current instance.
-	All, Previous, Follow bool
-	// Results selects the successful instance of each index of a batch job. The list ends with an error if any index has none.
-	Results bool
-	// From is the ID of the first instance to report. That instance must belong to the framework FromFramework.
-	From, FromFramework string
-}
+// query is a jobtask.Query with the methods that choose its tasks.
+type query jobtask.Query
 
 // known returns the job's active and ended instances that match the query's index, in launch order.
-func (q Query) known(s *api.Status) []*job.Instance {
+func (q query) known(s *api.Status) []*job.Instance {
 	all := slices.DeleteFunc(slices.Concat(s.Ended, s.Instances), func(i *job.Instance) bool { return !q.hasIndex(i) })
 	slices.SortStableFunc(all, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
 	return all
 }
 
-func (q Query) hasIndex(i *job.Instance) bool { return q.Index == AnyIndex || i.Index == q.Index }
+func (q query) hasIndex(i *job.Instance) bool {
+	return q.Index == jobtask.AnyIndex || i.Index == q.Index
+}
 
 // choose returns the instances that match the query now. They're reported before any that start later.
-func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
+func (q query) choose(s *api.Status) (chosen []*job.Instance) {
 	if !q.All {
 		return q.chooseOne(s, q.known(s))
 	}
@@ -74,7 +61,7 @@ func stillCounts(s *api.Status, i *job.Instance) bool {
 	return i.Index < s.Wanted+len(s.Outcomes) || len(s.Instances) == 0
 }
 
-func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
+func (q query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	now := current(known)
 	if !q.Previous {
 		return slices.DeleteFunc([]*job.Instance{now}, func(i *job.Instance) bool { return i == nil })
@@ -107,22 +94,22 @@ func current(known []*job.Instance) (best *job.Instance) {
 }
 
 // whyNone returns an error that explains why choose found no instance of the job.
-func (q Query) whyNone(s *api.Status) error {
+func (q query) whyNone(s *api.Status) error {
 	what := "instance"
 	if q.Previous {
 		what = "previous instance"
 	}
-	if q.Index != AnyIndex {
+	if q.Index != jobtask.AnyIndex {
 		what += fmt.Sprint(" with the index ", q.Index)
 	}
-	if run := s.LastRun(); q.Index != AnyIndex && !q.Previous && q.Index < run.Array.Next && run.Array.Count > job.MaxKeptIndexes {
+	if run := s.LastRun(); q.Index != jobtask.AnyIndex && !q.Previous && q.Index < run.Array.Next && run.Array.Count > job.MaxKeptIndexes {
 		return fmt.Errorf("job %s no longer has an %s: above %d indexes, the scheduler remembers only the failed ones and the latest",
 			s.Name, what, job.MaxKeptIndexes)
 	}
 	return fmt.Errorf("job %s has no %s; see `mezzo job status -o wide %[1]s`", s.Name, what)
 }
 
-func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err error) {
+func (q query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err error) {
 	base := jobtask.Task{ID: i.ID, Framework: s.Framework, Agent: i.Agent, Ended: !i.Phase.Active()}
 	if q.All {
 		base.Label = fmt.Sprint(strings.TrimPrefix(s.Name, q.group()), ".", i.Index)
@@ -154,7 +141,7 @@ func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err 
 	return nil, fmt.Errorf("choose one of the tasks of instance %s with --task: %s", i.ID, strings.Join(names, ", "))
 }
 
-func (q Query) group() string {
+func (q query) group() string {
 	if strings.HasSuffix(q.Name, "/") {
 		return q.Name
 	}

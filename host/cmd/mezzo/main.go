@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
@@ -15,7 +17,11 @@ func main() {
 	if !exec { // exec doesn't need the protobuf codecs
 		go client.Prepare()
 	}
-	root := cli.NewEveryday(passOn, exec)
+	root, options := cli.NewEveryday(passOn, exec)
+	connectJobs(options)
+	for _, name := range []string{"job", "install", "image", "queue", "workspace"} {
+		root.AddCommand(delegate(&cobra.Command{Use: name}, runJobCommand))
+	}
 	if cmd, _, err := root.Find(os.Args[1:]); err != nil || cmd == root {
 		passOn()
 	}
@@ -23,7 +29,9 @@ func main() {
 }
 
 // passOn runs mezzod with the same arguments. It doesn't return.
-func passOn() {
-	fmt.Fprintln(os.Stderr, "mezzo:", cli.Become("mezzod", os.Args[1:]))
+func passOn() { passTo("mezzod") }
+
+func passTo(program string) {
+	fmt.Fprintln(os.Stderr, "mezzo:", cli.Become(program, os.Args[1:]))
 	os.Exit(cli.ExitFailed)
 }

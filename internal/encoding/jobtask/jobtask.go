@@ -1,28 +1,53 @@
-// Package jobtask defines how the mezzo-jobs program tells the mezzo program which tasks a job has. mezzo needs that list to read the
-// tasks' sandboxes, but has no scheduler client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
-//
-// The package also parses tasks' exit codes for both programs. It imports no other package of Mezzo.
+// Package jobtask has the types that the command line's two halves share: package cli, which reaches tasks through the master, and
+// the commands for jobs, which know the job scheduler. Neither imports the other. This package imports no other package of Mezzo.
 package jobtask
 
-// Command is the name of the hidden subcommand of `mezzo job` that prints the tasks.
-const Command = "tasks"
+import "io"
 
-// Task is a task of a job. With --follow, a running task is printed again when it ends.
+// AnyIndex is the Query.Index that matches every index.
+const AnyIndex = -1
+
+// Query selects tasks. Without All, it selects one task at a time.
+type Query struct {
+	// Name is a job's name, a group's name with a trailing slash, an instance's ID, or a task's ID.
+	Name  string
+	Index int
+	// Task is the name of a task in an instance that has several.
+	Task string
+	// Previous selects the instance before the current instance.
+	All, Previous, Follow bool
+	// Results selects the successful instance of each index of a batch job. The list ends with an error if any index has none.
+	Results bool
+	// From is the ID of the first instance to report. That instance must belong to the framework FromFramework.
+	From, FromFramework string
+}
+
+// Task is a task of a job. With Query.Follow, a running task is reported again when it ends.
 type Task struct {
-	ID        string `json:"id"`
-	Framework string `json:"framework"`
-	Agent     string `json:"agent"`
+	ID        string
+	Framework string
+	Agent     string
 	// Executor is set if the task belongs to an instance with several tasks.
-	Executor string `json:"executor,omitempty"`
+	Executor string
 	// Label is the prefix of the task's output lines, such as web.0. It's empty when only one task is shown at a time.
-	Label string `json:"label,omitempty"`
+	Label string
 	// Width is the length of the longest Label so far.
-	Width int  `json:"width,omitempty"`
-	Ended bool `json:"ended,omitempty"`
+	Width int
+	Ended bool
 	// New is set if the task was launched after the command began.
-	New bool `json:"new,omitempty"`
-	// Teammate is the person who started the job, unless that's the caller. It's set only with --results.
-	Teammate string `json:"teammate,omitempty"`
+	New bool
+	// Teammate is the person who started the job, unless that's the caller. It's set only with Query.Results.
+	Teammate string
+}
+
+// Command is a command to run inside a task.
+type Command struct {
+	Arguments []string
+	// Terminal gives the command this process's terminal. The streams below are then ignored.
+	Terminal bool
+	// In is nil for a command without input.
+	In       io.Reader
+	Out, Err io.Writer
 }
 
 // RunCommand is a hidden subcommand of `mezzo job`. `mezzo run` calls it to run a task as a job, and passes the job as a JSON argument.

@@ -3,4 +3,4 @@ package main
 
 import "github.com/mezzo-cluster/mezzo/frameworks/jobs/command"
 
-func main() { command.Main(newScheduler) }
+func main() { command.SchedulerMain(newScheduler) }

@@ -56,7 +56,7 @@ func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(contex
 	})
 	all.Go(func() {
 		if c.await(ctx, "mezzod", "wait", master) {
-			jobs := c.await(scheduling, "mezzo-jobs", "job", "status", master)
+			jobs := c.await(scheduling, "mezzo", "job", "status", master)
 			if ctx.Err() == nil {
 				c.welcome(masters, jobs)
 			}

@@ -1,0 +1,57 @@
+package command
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/tasklist"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Cluster reaches tasks through the master. The program provides it, because a framework can't import the host's packages.
+type Cluster interface {
+	// Forward opens a task's port on this machine until ctx ends, and returns its address.
+	Forward(ctx context.Context, t jobtask.Task, port string) (address string, err error)
+	// Exec runs a command in a task, and returns the exit code that `mezzo exec` would. It writes errors to the command's Err.
+	Exec(ctx context.Context, t jobtask.Task, c jobtask.Command) (code int)
+}
+
+func (a *app) cluster() Cluster { return a.newCluster(a.client.Masters()) }
+
+// tunnel implements balancer.Tunnel.
+func (a *app) tunnel(ctx context.Context, instance, port string) (address string, err error) {
+	var task jobtask.Task
+	err = tasklist.List(ctx, a.client, jobtask.Query{Name: instance, Index: jobtask.AnyIndex}, func(t jobtask.Task) error {
+		task = t
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return a.cluster().Forward(ctx, task, port)
+}
+
+// loginFlags returns the command's flags for the masters' addresses and the user's credentials, to pass on to a child process.
+func loginFlags(cmd *cobra.Command, login *leader.Login) (args []string) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		switch {
+		case f.Name == "master": // this flag's Value doesn't store the addresses
+			args = append(args, "--master="+strings.Join(login.Masters, ","))
+		case cmd.InheritedFlags().Lookup(f.Name) != nil && !slices.Contains([]string{"scheduler", "team", "output"}, f.Name):
+			args = append(args, "--"+f.Name+"="+f.Value.String())
+		}
+	})
+	return args
+}
+
+// mezzoPath returns the path of this program.
+func mezzoPath() string {
+	self, _ := os.Executable() // it works on all supported systems
+	return self
+}
