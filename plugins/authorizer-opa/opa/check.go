@@ -55,7 +55,7 @@ func isError(f authorizer.Finding) bool { return f.Severity == authorizer.Severi
 
 // compile returns the compiler's errors or, if there are none, its errors in strict mode as warnings.
 func compile(modules map[string]*ast.Module) []authorizer.Finding {
-	c := ast.NewCompiler().SetErrorLimit(0)
+	c := newCompiler().SetErrorLimit(0)
 	if c.Compile(modules); c.Failed() {
 		return findings(c.Errors)
 	}

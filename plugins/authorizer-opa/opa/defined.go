@@ -29,7 +29,7 @@ func definedFunction() func(*rego.Rego) {
 func filterCompiler() *ast.Compiler {
 	capabilities := ast.CapabilitiesForThisVersion()
 	capabilities.Builtins = append(capabilities.Builtins, &ast.Builtin{Name: defined, Decl: definedType})
-	return ast.NewCompiler().WithCapabilities(capabilities).WithStageAfterID(ast.StageRewriteDynamicTerms,
+	return newCompiler().WithCapabilities(capabilities).WithStageAfterID(ast.StageRewriteDynamicTerms,
 		ast.CompilerStageDefinition{Name: "Defined", MetricName: "compile_stage_defined", Stage: keepDefined})
 }
 

@@ -13,7 +13,7 @@ import (
 
 // unusedDenyRules finds `deny` rules that are in the wrong package and that no other rule uses. They pass their tests, but never deny anything.
 func unusedDenyRules(policies map[string]*ast.Module, entry string) []authorizer.Finding {
-	c := ast.NewCompiler()
+	c := newCompiler()
 	if c.Compile(policies); c.Failed() {
 		return findings(c.Errors)
 	}

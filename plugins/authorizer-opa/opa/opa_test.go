@@ -299,12 +299,16 @@ var filterCases = map[string]struct {
 	"deny unless known": {rego: "allow if true\ndeny contains \"no\" if not input.object.name in {\"a\"}"},
 	"unused argument":   {rego: "any_of(x, y) if x == \"a\"\nallow if any_of(\"a\", input.object.name)"},
 	"element's prefix":  {rego: `allow if { some r in input.object.roles; startswith(r, "y") }`},
+	"repeated field":    {rego: "allow if {\n not startswith(input.object.name, \"a\")\n not endswith(input.object.name, \"c\") }"},
 	// A predicate's paths are strings, so these would be ambiguous.
 	"index":         {rego: `allow if input.object.roles[0] == "x"`, batch: true},
 	"numeric name":  {rego: `allow if input.object.roles["0"] == "x"`, batch: true},
 	"diagonal":      {rego: `allow if input.object.items[i][i] == "a"`, batch: true},
 	"set in a list": {rego: `allow if input.object.roles in [{"x"}]`, batch: true},
 	"numeric key":   {rego: `allow if input.object.framework == {1: "x"}`, batch: true},
+	// Partial evaluation takes these apart. A predicate without the check that the field exists would show too much.
+	"and": {rego: "import future.keywords.and\nallow if input.object.flag and not startswith(input.object.name, \"a\")", batch: true},
+	"or":  {rego: "import future.keywords.or\nallow if input.kind == \"b\" or not startswith(input.object.name, \"a\")", batch: true},
 	// If both conditions are true, evaluation fails and access is denied.
 	"contradiction": {rego: "allow := false if input.object.name == \"a\"\nallow if input.object.size > 1", batch: true},
 	"panic in part": {rego: "in_list(p, q) if q[p]\nallow if in_list([input.object.name, 1], [[\"a\", 1]])", batch: true},

@@ -87,7 +87,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	if p.deterministic && p.inexact == nil && len(rules(modules, p.entry, "reason")) == 0 {
 		p.shortcuts, _ = lru.New[[sha256.Size]byte, *authorizer.Predicate](maxShortcuts) // the size is valid
 	}
-	compiler, filtering := ast.NewCompiler(), filterCompiler()
+	compiler, filtering := newCompiler(), filterCompiler()
 	if modules[verdictFile], err = p.verdict(); err != nil {
 		return err
 	}

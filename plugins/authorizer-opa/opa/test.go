@@ -142,7 +142,8 @@ func (s *suite) policies() map[string]*ast.Module {
 // policies, or ctx's.
 func (s *suite) run(ctx context.Context, each func(*tester.Result)) error {
 	for _, modules := range testRuns(s.modules) {
-		results, err := s.runner.SetCompiler(nil).SetModules(modules).RunTests(ctx, nil) // a compiler keeps its modules
+		compiler := newCompiler().WithEnablePrintStatements(true) // a new one, because a compiler keeps its modules
+		results, err := s.runner.SetCompiler(compiler).SetModules(modules).RunTests(ctx, nil)
 		if err != nil {
 			return failedPrecondition(fmt.Errorf("compile policies: %w", err))
 		}
