@@ -126,16 +126,36 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// Newer versions of compose-go, and of its YAML and shell parsers, refuse these files or read them differently than release 0.2.0.
-func TestFilesThatNewerLibrariesReject(t *testing.T) {
+func TestValuesMeanWhatTheyDoInDockerCompose(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string]string{
-		"command: [cat, -]":              `['cat','-']`,
-		"command: [uvicorn, --host, ::]": `['uvicorn','--host','::']`,
-		`command: printf "a\nb"`:         `['printf','anb']`,
-		"mem_limit: -1":                  `'mem':256`,
+		`command: [cat, "-"]`:                                         `['cat','-']`,
+		`command: [uvicorn, --host, "::"]`:                            `['uvicorn','--host','::']`,
+		`command: printf "a\nb"`:                                      `['printf','a\nb']`,
+		"mem_limit: 1.073741824e+9":                                   `'mem':1024`,
+		"volumes: [{type: tmpfs, target: /t, tmpfs: {mode: '1770'}}]": `['tmpfs=/t:mode=1770']`,
+
+		"restart: on-failure:3\ndeploy: {restart_policy: {delay: 5s}}":       `'restart':{'when':'failure','delay':'5s','retries':3}`,
+		"restart: on-failure:3\ndeploy: {restart_policy: {condition: none}}": `'restart':{'when':'failure','retries':0}`,
 	} {
-		wantJob(t, mustLoad(t, files{"compose.yaml": web(keys)}, compose.Options{}), "shop/web", want)
+		t.Run(keys, func(t *testing.T) {
+			wantJob(t, mustLoad(t, files{"compose.yaml": web(keys)}, compose.Options{}), "shop/web", want)
+		})
+	}
+}
+
+func TestValuesThatDockerComposeRefuses(t *testing.T) {
+	t.Parallel()
+	for keys, want := range map[string]string{
+		"mem_limit: -1":                  "compose.yaml:4: services.web.mem_limit: invalid value -1: must not be negative",
+		"command: [cat, -]":              "isn't valid YAML: yaml: line 4",
+		"command: [uvicorn, --host, ::]": "services.web.command.2 must be a string",
+		"shm_size: -1":                   "compose.yaml:4: services.web.shm_size",
+		"mem_swappiness: 101":            "compose.yaml:4: services.web.mem_swappiness",
+	} {
+		if _, err := load(t, files{"compose.yaml": web(keys)}, compose.Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", keys, err, want)
+		}
 	}
 }
 

@@ -96,17 +96,17 @@ func (s *service) count() int {
 
 const maxRetries = 100
 
-// restartPolicy reads deploy.restart_policy, or `restart` if there is no such policy. The last result is the key that it read.
+// restartPolicy reads deploy.restart_policy, and `restart` for what that leaves open. The last result is the key for messages.
 func (s *service) restartPolicy() (condition, attempts string, from key) {
+	condition, attempts, _ = strings.Cut(take(&s.config.Restart), ":")
 	p := s.config.Deploy.RestartPolicy
 	if p == nil {
-		condition, attempts, _ = strings.Cut(take(&s.config.Restart), ":")
 		return condition, attempts, s.key("restart")
 	}
 	if n := take(&p.MaxAttempts); n != nil {
 		attempts = strconv.FormatUint(*n, 10)
 	}
-	return cmp.Or(take(&p.Condition), "any"), attempts, s.key("deploy", "restart_policy")
+	return cmp.Or(take(&p.Condition), condition, "any"), attempts, s.key("deploy", "restart_policy")
 }
 
 func (s *service) restart() {
