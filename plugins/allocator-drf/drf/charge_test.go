@@ -122,10 +122,10 @@ func TestOrdinaryFiltersFitLargeClusters(t *testing.T) {
 	}
 	w.a.cluster.Expire(start.Add(time.Minute))
 	for _, ag := range w.a.cluster.AgentList {
-		if w.a.cluster.Visits++; len(ag.Filters) != frameworks {
+		if len(ag.Filters) != frameworks {
 			t.Fatalf("agent %s has %d filters, want %d", ag.ID, len(ag.Filters), frameworks)
 		}
-		w.a.offers.SkipDecliners(start, ag)
+		w.a.offers.BeginVisit(start, ag)
 	}
 	if spent := w.a.cluster.Efforts["team"].Spent; spent != 0 {
 		t.Errorf("the filters cost an effort of %d, want none", spent)
@@ -142,8 +142,7 @@ func TestComparingManyFiltersTakesEffort(t *testing.T) {
 	}
 	w.framework("bystander", "b")
 	for range 1000 {
-		w.a.cluster.Visits++
-		w.a.offers.SkipDecliners(start, w.a.cluster.Agents["x"])
+		w.a.offers.BeginVisit(start, w.a.cluster.Agents["x"])
 	}
 	if spent := w.a.cluster.Efforts["team"].Spent; spent < cluster.MaxEffort || spent > cluster.MaxEffort+1000 {
 		t.Errorf("got an effort of %d, want it to stop at %d", spent, cluster.MaxEffort)

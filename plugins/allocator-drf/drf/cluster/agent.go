@@ -205,12 +205,12 @@ func (st *State) RemoveAgent(id string) {
 
 // countTotal adds the agent's total resources to the cluster's, or subtracts them if sign is -1.
 func (st *State) countTotal(ag *Agent, sign int64) {
-	st.Scratch.Reset()
-	st.Scratch.Scalars(st.Names, ag.Total)
+	st.scratch.Reset()
+	st.scratch.Scalars(st.Names, ag.Total)
 	for x := range ag.Total.Shared().All() {
-		st.Scratch.Add(st.Names.Of(x.Name), int64(x.Scalar))
+		st.scratch.Add(st.Names.Of(x.Name), int64(x.Scalar))
 	}
-	st.Tree.Total.AddAll(st.Scratch, sign)
+	st.Tree.Total.AddAll(st.scratch, sign)
 	st.Tree.Stale = true
 	if !st.Quotas.IsEmpty() {
 		st.countForQuotas(ag, sign)
@@ -240,9 +240,9 @@ func (st *State) SetInUse(now time.Time, u allocator.InUse) {
 	}
 	for role, part := range u.Resources.ByAllocationRole {
 		if c := f.Find(role); c != nil {
-			st.Scratch.Reset()
-			st.Scratch.Scalars(st.Names, part)
-			ag.occupy(now, c, st.Scratch)
+			st.scratch.Reset()
+			st.scratch.Scalars(st.Names, part)
+			ag.occupy(now, c, st.scratch)
 		}
 	}
 	for _, o := range slices.Backward(ag.occupants) {

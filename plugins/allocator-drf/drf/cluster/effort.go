@@ -109,7 +109,7 @@ func (st *State) Spend(now time.Time, e *Effort, work int) bool {
 		return true
 	}
 	if !e.throttled && !st.hasEffortLeft(now, e) {
-		e.throttled, st.Throttled, st.Reorder = true, append(st.Throttled, e), true
+		e.throttled, st.Throttled, st.reorder = true, append(st.Throttled, e), true
 		if st.alone(e) {
 			st.Asked = MaxAsked
 		}
@@ -132,6 +132,14 @@ func (st *State) hasEffortLeft(now time.Time, e *Effort) bool {
 	return e.Spent < MaxEffort
 }
 
+// SortTree sorts the tree again if a principal has been throttled or resumed since the last call.
+func (st *State) SortTree() {
+	if st.reorder {
+		st.reorder = false
+		st.Tree.Recompute(st.Tree.Root)
+	}
+}
+
 // Resume stops throttling the principals whose work budget has refilled enough to continue.
 func (st *State) Resume(now time.Time) {
 	st.Throttled = slices.DeleteFunc(st.Throttled, func(e *Effort) bool {
@@ -139,7 +147,7 @@ func (st *State) Resume(now time.Time) {
 			e.Spent = 0
 		}
 		e.throttled = !st.hasEffortLeft(now, e)
-		st.Reorder = st.Reorder || !e.throttled
+		st.reorder = st.reorder || !e.throttled
 		return !e.throttled
 	})
 }

@@ -38,7 +38,7 @@ type Client struct {
 	Effort       int    // the cost of checking whether the client can be offered an agent
 	Slot         int    // the client's bit in Agent.Passed, or 0 if it has none
 	Generation   uint64 // filters of earlier generations are no longer in effect
-	Visit        uint64 // the last visit (see State.Visits) that considered the client
+	Visit        uint64 // the number of the last visit to an agent that considered the client
 
 	Occupied    vector.Vector // what the client's tasks and executors occupy
 	Launched    vector.Vector // the sum of all increases of Occupied

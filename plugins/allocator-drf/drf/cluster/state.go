@@ -45,8 +45,7 @@ type State struct {
 	// These limit the work for each principal; see effort.go.
 	Efforts   map[string]*Effort // by principal
 	Throttled []*Effort          // the principals that have used up their budget
-	Reorder   bool               // Throttled has changed since the tree was last sorted
-	Visits    uint64             // number of times that a cycle has looked at an agent
+	reorder   bool               // Throttled has changed since the tree was last sorted
 	Asked     int                // number of clients that the current Allocate call has considered for an offer
 
 	// These track when filters expire; see filter.go.
@@ -65,7 +64,7 @@ type State struct {
 	DiskOnly       map[*Client]bool // the clients whose own minimum offer size can be met by disk alone
 	Slots          slots
 	numbers        uint64
-	Scratch        vector.Vector
+	scratch        vector.Vector
 }
 
 // Reset forgets all agents and frameworks. It keeps the operator's lending settings (Terms), and doesn't reuse proposal IDs.
@@ -108,9 +107,9 @@ func (st *State) free(ag *Agent, c *Client, r resource.Resources) error {
 }
 
 func (st *State) charge(ag *Agent, c *Client, r resource.Resources, shared []share.SharedUse, sign int64) {
-	st.Scratch.Reset()
-	st.Scratch.Scalars(st.Names, r)
-	st.Tree.Charge(c.Node, st.Scratch, shared, sign)
+	st.scratch.Reset()
+	st.scratch.Scalars(st.Names, r)
+	st.Tree.Charge(c.Node, st.scratch, shared, sign)
 	if st.Quotas.IsEmpty() {
 		return
 	}

@@ -26,7 +26,7 @@ func (o *Offerer) MayBorrow(c *cluster.Client) bool {
 // askToBorrow is like ask, for a borrowed offer.
 func (s *search) askToBorrow(c *cluster.Client) bool {
 	switch {
-	case c.BorrowVisit == s.cluster.Visits || !s.MayBorrow(c):
+	case c.BorrowVisit == s.visits || !s.MayBorrow(c):
 		return s.skip(c)
 	case s.isLast(c):
 		s.skippedLast = true
@@ -35,7 +35,7 @@ func (s *search) askToBorrow(c *cluster.Client) bool {
 		s.skipped = true
 		return s.skip(c)
 	}
-	c.BorrowVisit = s.cluster.Visits
+	c.BorrowVisit = s.visits
 	s.cluster.Asked++
 	if !s.cluster.Spend(s.now, c.Framework.Effort, (c.Effort+cluster.CutEffort)*s.agent.Weight) {
 		return true

@@ -90,7 +90,7 @@ func (s *search) hasRoom(n *share.Node[cluster.Client]) bool {
 // ask finds out what a client can be offered, unless it was already asked during this visit. It reports whether the
 // search has to continue.
 func (s *search) ask(c *cluster.Client) bool {
-	if c.Visit == s.cluster.Visits {
+	if c.Visit == s.visits {
 		return s.skip(c)
 	}
 	if s.isLast(c) {
@@ -101,7 +101,7 @@ func (s *search) ask(c *cluster.Client) bool {
 		s.skipped = true
 		return s.skip(c)
 	}
-	c.Visit = s.cluster.Visits
+	c.Visit = s.visits
 	s.cluster.Asked++
 	if !s.cluster.Spend(s.now, c.Framework.Effort, c.Effort*s.agent.Weight) {
 		return true
@@ -119,9 +119,10 @@ func (s *search) ask(c *cluster.Client) bool {
 	return s.client == nil
 }
 
-// SkipDecliners makes the current search for offers on an agent skip the clients that have declined all of its free resources. In an
+// BeginVisit starts a visit to an agent, whose searches for offers skip the clients that have declined all of its free resources. In an
 // idle cluster, that's nearly every client, and one pass over the agent's decline filters is much cheaper than asking each client.
-func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
+func (o *Offerer) BeginVisit(now time.Time, ag *cluster.Agent) {
+	o.visits++
 	var checked *cluster.Refusal
 	var covers, coversLimited bool
 	var forLimited resource.Resources
@@ -146,7 +147,7 @@ func (o *Offerer) SkipDecliners(now time.Time, ag *cluster.Agent) {
 			}
 		}
 		if f.Holds(now) && (covers || coversLimited && f.Client.Limited()) {
-			f.Client.Visit = o.cluster.Visits
+			f.Client.Visit = o.visits
 		}
 	}
 }
@@ -172,7 +173,7 @@ func (s *search) isLast(c *cluster.Client) bool {
 // skip charges the client's principal for the work of skipping the client. It always returns true, so the search continues.
 func (s *search) skip(c *cluster.Client) bool {
 	if e := c.Framework.Effort; e != nil {
-		e.Enter(s.cluster.Visits)
+		e.Enter(s.visits)
 		if e.Skips++; e.Skips > cluster.FreeSkips {
 			s.cluster.Spend(s.now, e, cluster.SkipEffort)
 		}
@@ -187,7 +188,7 @@ func (o *Offerer) mayCompare(now time.Time, f *cluster.Filter, ag *cluster.Agent
 	if e == nil {
 		return true
 	}
-	e.Enter(o.cluster.Visits)
+	e.Enter(o.visits)
 	e.Compares++
 	return e.Compares <= cluster.FreeCompares || o.cluster.Spend(now, e, max(f.Refused.Bytes, ag.AvailableBytes())/cluster.CompareBytes)
 }

@@ -23,6 +23,7 @@ type Offerer struct {
 	cycle      *cycle    // in progress, or nil
 	lastCycle  time.Time // when the last full cycle began
 	lastPrompt time.Time // when the last cycle of any kind began
+	visits     uint64    // number of times that a cycle has looked at an agent
 	guarantees bool      // a client that wants offers may have less than its guarantee
 }
 
@@ -137,12 +138,8 @@ func (o *Offerer) work(now time.Time, out []allocator.Allocation, most int) ([]a
 
 // visit offers the agent's free resources to clients, in order. It returns false if it stopped early because out is full.
 func (o *Offerer) visit(now time.Time, ag *cluster.Agent, out []allocator.Allocation, most int) ([]allocator.Allocation, bool, error) {
-	if o.cluster.Reorder {
-		o.cluster.Reorder = false
-		o.cluster.Tree.Recompute(o.cluster.Tree.Root)
-	}
-	o.cluster.Visits++
-	o.SkipDecliners(now, ag)
+	o.cluster.SortTree()
+	o.BeginVisit(now, ag)
 	for first := true; ; first = false {
 		if len(out) >= most {
 			return out, false, nil

@@ -169,10 +169,10 @@ func (q *Queue) ReleaseAll() {
 }
 
 func (q *Queue) countKept(c *cluster.Client, cl *Assignment, sign int64) {
-	q.cluster.Scratch.Reset()
-	q.cluster.Scratch.Scalars(q.cluster.Names, cl.kept)
+	q.scratch.Reset()
+	q.scratch.Scalars(q.cluster.Names, cl.kept)
 	for n := c.Node; n != nil; n = n.Parent {
-		n.Kept.AddAll(q.cluster.Scratch, sign)
+		n.Kept.AddAll(q.scratch, sign)
 	}
 	if !q.cluster.Quotas.IsEmpty() {
 		q.cluster.Quotas.CountUse(q.cluster.Names, &cl.Agent.Agent, &cl.Agent.Spare, c.Node.Quota, cl.kept, sign)

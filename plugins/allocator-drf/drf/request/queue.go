@@ -44,6 +44,8 @@ type Queue struct {
 
 	preemptionPauses map[cluster.Tenant]preemptionPause
 	backlogs         map[string]*backlog // by principal
+
+	scratch vector.Vector // reused by countKept, so that it allocates nothing
 }
 
 // NewQueue returns an empty queue. It uses the Offerer to find other resources to offer along with the requested ones.
