@@ -34,7 +34,7 @@ func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) e
 			}
 		}
 	}
-	holders, err := deniedHolders(ctx, t, state, claims)
+	holders, err := t.deniedHolders(ctx, state, claims)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (d deniedJob) forAlias(alias string) verdict {
 
 // deniedHolders maps each claimed alias to the stored jobs that already use it (as a name or an alias) and that the caller may not run.
 // It checks each stored job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
-func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
+func (t *Team) deniedHolders(ctx context.Context, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
 	var objects []object
 	var holders []*job.Job
 	held, seen := map[*job.Job][]groupAlias{}, map[groupAlias]bool{}

@@ -40,7 +40,7 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 		if err != nil {
 			return none, err
 		}
-		grants, err := grantsOf(ctx, t, state, steps, verdicts)
+		grants, err := t.grantsOf(ctx, state, steps, verdicts)
 		if errors.Is(err, scheduler.ErrStale) {
 			continue
 		} else if err != nil {
@@ -65,11 +65,11 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 	return none, fmt.Errorf("%w: other requests keep changing the same jobs; try again", job.ErrConflict)
 }
 
-func grantsOf(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (g job.Grants, err error) {
-	if g.Claims, err = claimGrants(ctx, t, state, steps, verdicts); err != nil {
+func (t *Team) grantsOf(ctx context.Context, state *job.State, steps []step, verdicts []verdict) (g job.Grants, err error) {
+	if g.Claims, err = t.claimGrants(ctx, state, steps, verdicts); err != nil {
 		return g, err
 	}
-	g.Heads, err = headGrants(ctx, t, steps)
+	g.Heads, err = t.headGrants(ctx, steps)
 	return g, err
 }
 
@@ -110,17 +110,17 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 			}
 		}
 	}
-	decidePriorities(t, steps, all)
+	t.decidePriorities(steps, all)
 	if err := t.decideSharedRights(ctx, steps, all); err != nil {
 		return nil, err
 	}
 	if err := t.decideAliases(ctx, steps, all); err != nil {
 		return nil, err
 	}
-	if err := decidePrivateNetworks(ctx, t, steps, all); err != nil {
+	if err := t.decidePrivateNetworks(ctx, steps, all); err != nil {
 		return nil, err
 	}
-	if err := decidePersonal(ctx, t, steps, all); err != nil {
+	if err := t.decidePersonal(ctx, steps, all); err != nil {
 		return nil, err
 	}
 	return all, nil
@@ -154,7 +154,7 @@ func (t *Team) isVisible(ctx context.Context, j *job.Job) (bool, error) {
 // Check returns the authorization error that Submit would return. The jobs must be normalized.
 func (t *Team) Check(ctx context.Context, ch Change) error {
 	state := t.state()
-	ch.Jobs = markPersonal(t, ch.Jobs)
+	ch.Jobs = t.markPersonal(ch.Jobs)
 	steps := t.stepsOf(state, ch)
 	if len(steps) == 0 && len(ch.Unchanged) > 0 {
 		return t.checkUnchanged(ctx, state, ch.Unchanged)
@@ -183,7 +183,7 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	if err := t.prepare(ctx, &ch); err != nil {
 		return job.Receipt{}, err
 	}
-	onImages, err := pin(ctx, t, &ch)
+	onImages, err := t.pin(ctx, &ch)
 	if err != nil {
 		return job.Receipt{}, err
 	}
@@ -206,7 +206,7 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 
 // prepare normalizes a change. If a job appears only in ch.Expect and the caller may not view it, prepare treats it as nonexistent.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
-	if err := expandScale(ctx, t, &ch.Submission); err != nil {
+	if err := t.expandScale(ctx, &ch.Submission); err != nil {
 		return err
 	}
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
@@ -215,17 +215,17 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if t.policies == nil { // the request has no team to complete it from, and will be denied
 		return nil
 	}
-	if err := markSetters(ctx, t, ch); err != nil {
+	if err := t.markSetters(ctx, ch); err != nil {
 		return err
 	}
 	scheduler.PinImages(t.state(), ch.Jobs)
-	if err := preparePreviews(ctx, t, ch); err != nil {
+	if err := t.preparePreviews(ctx, ch); err != nil {
 		return err
 	}
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
 		return err
 	}
-	ch.Jobs = markPersonal(t, ch.Jobs)
+	ch.Jobs = t.markPersonal(ch.Jobs)
 	if err := t.team.ChooseNetworks(&ch.Submission); err != nil || len(ch.Expect) == 0 {
 		return err
 	}

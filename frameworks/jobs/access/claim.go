@@ -129,7 +129,7 @@ func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Versio
 }
 
 // claimGrants returns the hosts, ports and front doors that each job in an allowed request claims. It's empty if there are no policies.
-func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (map[string]job.ClaimGrant, error) {
+func (t *Team) claimGrants(ctx context.Context, state *job.State, steps []step, verdicts []verdict) (map[string]job.ClaimGrant, error) {
 	var versions []*job.Version
 	var revision string
 	for n, s := range steps {

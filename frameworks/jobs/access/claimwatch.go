@@ -100,7 +100,7 @@ func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	case slices.ContainsFunc(next.Lost, isNews):
 		check = claimCheck{doubted: next.Lost}
 	default:
-		if err := scheduler.SetClaims(ctx, w.team.team, j, next); err != nil {
+		if err := w.team.team.SetClaims(ctx, j, next); err != nil {
 			return err
 		}
 		if len(next.Lost) > 0 {

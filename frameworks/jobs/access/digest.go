@@ -15,7 +15,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/pull"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
@@ -155,7 +154,7 @@ func (p *pinning) ask(ctx context.Context, t *Team) error {
 	for _, l := range p.lookups {
 		v := &job.Version{Spec: *l.spec, ImageDefaults: job.ImageDefaults(p.state.Job(l.spec.Name)), Secrets: secrets}
 		group.Go(func() (err error) {
-			l.answer, err = scheduler.LookUp(ctx, t.team, v, l.task, !l.asked)
+			l.answer, err = t.team.LookUp(ctx, v, l.task, !l.asked)
 			return err
 		})
 	}
@@ -219,7 +218,7 @@ func (p *pinning) finish(ctx context.Context, t *Team) (notes map[string]string,
 }
 
 // pin gives the jobs of a prepared change their digests, and returns what to tell the user about them.
-func pin(ctx context.Context, t *Team, ch *Change) (note string, _ error) {
+func (t *Team) pin(ctx context.Context, ch *Change) (note string, _ error) {
 	p := newPinning(t.state(), ch)
 	if len(p.lookups) > 0 {
 		if err := t.Check(ctx, *ch); err != nil {

@@ -39,7 +39,7 @@ func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, err
 }
 
 // headGrants lets each head job that the steps run (see Spec.IsHead) act with the caller's rights. The result is keyed by job name.
-func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Grantor, error) {
+func (t *Team) headGrants(ctx context.Context, steps []step) (map[string]*job.Grantor, error) {
 	var g *job.Grantor
 	if c := t.caller; c.Principal != "" {
 		g = &job.Grantor{Principal: c.Principal, Groups: c.Groups, Claims: c.Claims, IsMember: t.standing.IsMember()}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -21,7 +20,7 @@ var (
 )
 
 // ListImages returns the tags that the caller may view, and the team's image quota and usage.
-func ListImages(ctx context.Context, t *Team) (job.Images, error) {
+func (t *Team) ListImages(ctx context.Context) (job.Images, error) {
 	if _, err := t.List(ctx); err != nil {
 		return job.Images{}, err
 	}
@@ -47,24 +46,24 @@ func ListImages(ctx context.Context, t *Team) (job.Images, error) {
 }
 
 // SetTag sets a tag for an image that has been uploaded. Without a digest, it removes the tag.
-func SetTag(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
+func (t *Team) SetTag(ctx context.Context, tag job.ImageTag) (job.ImageTag, error) {
 	if tag.Digest != "" && !job.ValidDigest(tag.Digest) {
 		return tag, fmt.Errorf(`%w: a digest is "sha256:" and 64 hexadecimal digits`, job.ErrInvalid)
 	}
-	image, err := parseTag(t, tag.Name)
+	image, err := t.parseTag(tag.Name)
 	if err != nil {
 		return tag, err
 	}
 	image.Digest, tag.Name = tag.Digest, image.Name+":"+image.Tag
-	s := onImage(t, choose(tag.Digest != "", opTagImage, opRemoveImage), image)
+	s := t.onImage(choose(tag.Digest != "", opTagImage, opRemoveImage), image)
 	s.detail = strings.TrimSpace(", tag " + image.Tag + " " + image.Digest)
 	return commit(ctx, t, func(*job.State) []step { return []step{s} }, func(ctx context.Context) (job.ImageTag, error) {
-		return tag, scheduler.SetTag(ctx, t.team, image)
+		return tag, t.team.SetTag(ctx, image)
 	})
 }
 
 // parseTag reads NAME or NAME:TAG.
-func parseTag(t *Team, name string) (job.ClusterImage, error) {
+func (t *Team) parseTag(name string) (job.ClusterImage, error) {
 	image, err := job.ParseClusterImage(job.ClusterImage{Team: t.Name(), Name: name}.String())
 	if err != nil || image.Digest != "" {
 		return image, fmt.Errorf("%w: image %.200q isn't like NAME or NAME:TAG, with a NAME in lower case", job.ErrInvalid, name)
@@ -72,7 +71,7 @@ func parseTag(t *Team, name string) (job.ClusterImage, error) {
 	return image, nil
 }
 
-func onImage(t *Team, op operation, image job.ClusterImage) step {
+func (t *Team) onImage(op operation, image job.ClusterImage) step {
 	fields := map[string]any{"name": image.Name, "operation": op.name}
 	if op.name == opUpload.name {
 		fields["upload"] = imageUpload

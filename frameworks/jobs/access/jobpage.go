@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // Refusals returns the reason for each action (stop, restart, scale, promote, rollback) that the caller may not perform
@@ -40,12 +39,12 @@ func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Meas
 }
 
 // PullProgress describes the pull of one of a job's images. Pass it the job and the state that Team.Job returned.
-func PullProgress(ctx context.Context, t *Team, state *job.State, j *job.Job) string {
-	return scheduler.PullProgress(ctx, t.team, state, j)
+func (t *Team) PullProgress(ctx context.Context, state *job.State, j *job.Job) string {
+	return t.team.PullProgress(ctx, state, j)
 }
 
 // LastDay returns a job's Prometheus metrics for the past day, if the caller may view the job.
-func LastDay(ctx context.Context, t *Team, name string) (job.Day, error) {
+func (t *Team) LastDay(ctx context.Context, name string) (job.Day, error) {
 	j, _, err := t.Job(ctx, name)
 	if err != nil {
 		return job.Day{}, err

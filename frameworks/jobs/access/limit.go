@@ -4,13 +4,12 @@ import (
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // decidePriorities denies steps that run a job above the team's max_priority, unless the caller is an owner or an
 // admin. Restarts are exempt, and so are service updates that don't raise the priority.
-func decidePriorities(t *Team, steps []step, verdicts []verdict) {
-	limit := scheduler.SettingsOf(t.team).MaxPriority
+func (t *Team) decidePriorities(steps []step, verdicts []verdict) {
+	limit := t.team.Settings().MaxPriority
 	if limit == nil || t.standing.Owner {
 		return
 	}
@@ -28,9 +27,9 @@ func decidePriorities(t *Team, steps []step, verdicts []verdict) {
 }
 
 // Budgets returns what is left of a team's monthly budgets. It returns nil if the caller isn't in the team.
-func Budgets(t *Team) []job.Budget {
+func (t *Team) Budgets() []job.Budget {
 	if t.IsOutsider() || t.team.CheckOwner() != nil {
 		return nil
 	}
-	return scheduler.Budgets(t.team)
+	return t.team.Budgets()
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // The scheduler works out these fields of the policies' input from the stored jobs, so a client can't claim them.
@@ -25,7 +24,7 @@ func (o *jobObject) derived(field string) any {
 	case field == "image_senders" && o.upload == "": // an image that is about to be sent has no sender yet
 		return sendersOf(state, s)
 	case field == "workspace_idle" && s.IsWorkspace():
-		return scheduler.IdleLimit(o.team.team, s).Seconds()
+		return o.team.team.IdleLimit(s).Seconds()
 	}
 	return nil
 }

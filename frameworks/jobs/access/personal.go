@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -34,14 +33,14 @@ func (c Caller) person() string {
 }
 
 // Owns reports whether the caller of t is the owner of a job.
-func Owns(t *Team, j *job.Job) bool { return j.Owner() == t.caller.author() }
+func (t *Team) Owns(j *job.Job) bool { return j.Owner() == t.caller.author() }
 
 // markPersonal returns copies of the jobs, with Spec.Person set to the caller in each personal job. The exception is a spec
 // that names the same person as the existing job. It keeps that person, so a team owner can restart someone else's job
 // without taking it over. If the team has personal_users, tasks that don't name a user run as Spec.Person.
-func markPersonal(t *Team, jobs []job.Spec) []job.Spec {
+func (t *Team) markPersonal(jobs []job.Spec) []job.Spec {
 	state, marked := t.state(), slices.Clone(jobs)
-	personalUsers := scheduler.SettingsOf(t.team).PersonalUsers
+	personalUsers := t.team.Settings().PersonalUsers
 	for n := range marked {
 		s := &marked[n]
 		switch current := personOf(state.Job(s.Name)); {
@@ -75,14 +74,14 @@ func personOf(j *job.Job) string {
 }
 
 // decidePersonal denies any step that touches another person's job or volume. It updates the steps' verdicts in place.
-func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) error {
+func (t *Team) decidePersonal(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	var launches []int
 	for n, s := range steps {
 		if !all[n].allowed {
 			continue
 		}
-		if why := personalRefusal(t, state, s); why != "" {
+		if why := t.personalRefusal(state, s); why != "" {
 			all[n].allowed, all[n].reason = false, why
 		} else if spec := s.launching(); spec != nil && spec.Person != "" {
 			launches = append(launches, n)
@@ -91,7 +90,7 @@ func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) e
 	if len(launches) == 0 || t.caller.HeadOf != nil { // if the caller is a job, the jobs it dispatches were checked when they were submitted
 		return nil
 	}
-	protected, err := protectsPersonalTasks(ctx, t)
+	protected, err := t.protectsPersonalTasks(ctx)
 	if err != nil || protected {
 		return err
 	}
@@ -103,7 +102,7 @@ func decidePersonal(ctx context.Context, t *Team, steps []step, all []verdict) e
 	return nil
 }
 
-func protectsPersonalTasks(ctx context.Context, t *Team) (bool, error) {
+func (t *Team) protectsPersonalTasks(ctx context.Context) (bool, error) {
 	probe := fieldsOf(t.unstored(personalProbe, ""))
 	answer, err := t.policies.ask(ctx, t.caller, remoteauth.Question{Action: authorizer.RunJob, Objects: []map[string]any{probe}})
 	return err == nil && strings.Contains(answer.Decisions[0].Reason, personalProof), err
@@ -119,9 +118,9 @@ func (s step) launching() *job.Spec {
 }
 
 // personalRefusal returns why the caller may not take a step, or "".
-func personalRefusal(t *Team, state *job.State, s step) string {
+func (t *Team) personalRefusal(state *job.State, s step) string {
 	stored, spec := state.Job(s.job), s.launching()
-	if why := ownershipRefusal(t, keysOf(state, s)); why != "" || spec == nil {
+	if why := t.ownershipRefusal(keysOf(state, s)); why != "" || spec == nil {
 		return why
 	}
 	if person := personOf(stored); person != "" && person != spec.Person {
@@ -133,14 +132,14 @@ func personalRefusal(t *Team, state *job.State, s step) string {
 	if setsPersonLabel(spec) {
 		return "only the scheduler sets the label " + team.PersonLabel
 	}
-	if settings := scheduler.SettingsOf(t.team); settings.PersonalUsers {
+	if settings := t.team.Settings(); settings.PersonalUsers {
 		return userRefusal(spec, settings.Users)
 	}
 	return ""
 }
 
 // ownershipRefusal returns a reason to deny the request if a workspace key belongs to someone else. Team owners are exempt.
-func ownershipRefusal(t *Team, keys []string) string {
+func (t *Team) ownershipRefusal(keys []string) string {
 	key := foreignKey(t.caller.person(), keys)
 	if key == "" || t.standing.Owner {
 		return ""

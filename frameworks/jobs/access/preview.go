@@ -15,7 +15,7 @@ import (
 //
 // A copy that isn't recognized as a preview would share the original's data. So if the caller may view the named job,
 // IsPreview also looks at the jobs that are hidden from the caller.
-func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
+func (t *Team) IsPreview(ctx context.Context, name, original string) (bool, error) {
 	view, err := t.List(ctx)
 	if err != nil {
 		return false, err
@@ -54,14 +54,14 @@ func previewMakers(state *job.State) map[string]string {
 }
 
 // preparePreviews completes and checks what a change does to previews.
-func preparePreviews(ctx context.Context, t *Team, ch *Change) error {
-	markPreviews(t, ch.Jobs)
+func (t *Team) preparePreviews(ctx context.Context, ch *Change) error {
+	t.markPreviews(ch.Jobs)
 	state := t.state()
 	inheritProjects(state, ch)
 	if err := checkPreviewSecrets(state, t.standing, ch.Jobs); err != nil {
 		return err
 	}
-	return addFreedSecrets(ctx, t, ch)
+	return t.addFreedSecrets(ctx, ch)
 }
 
 // inheritProjects sets Spec.PreviewOf in the copies that clients make of a preview's jobs, as for a restart or a one-off command.
@@ -81,7 +81,7 @@ func inheritProjects(state *job.State, ch *Change) {
 
 // markPreviews sets Spec.PreviewBy. A job that joins an existing preview is credited to the preview's creator, so that
 // the creator can still remove all of the preview's jobs.
-func markPreviews(t *Team, jobs []job.Spec) {
+func (t *Team) markPreviews(jobs []job.Spec) {
 	state := t.state()
 	var makers map[string]string
 	if slices.ContainsFunc(jobs, func(s job.Spec) bool { return s.Preview }) {

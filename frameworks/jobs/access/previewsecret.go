@@ -59,7 +59,7 @@ func readsSecret(j *job.Job, secret string) bool {
 
 // addFreedSecrets makes a change that purges a preview also delete the preview's secrets. Those that the policies don't let the
 // caller delete stay, and the purge goes ahead. A deployer needn't have set them, since it could overwrite them first.
-func addFreedSecrets(ctx context.Context, t *Team, ch *Change) error {
+func (t *Team) addFreedSecrets(ctx context.Context, ch *Change) error {
 	if !ch.Purge || len(ch.Secrets) > 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func addFreedSecrets(ctx context.Context, t *Team, ch *Change) error {
 		if t.standing.onlyDeploys() {
 			ch.Setters[name] = job.Deployer{Principal: t.caller.Principal, Jobs: t.standing.Deploys}
 		}
-		for _, s := range secretSteps(t, state, *ch, name) {
+		for _, s := range t.secretSteps(state, *ch, name) {
 			steps, secretOf = append(steps, s), append(secretOf, name)
 		}
 	}

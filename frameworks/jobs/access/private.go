@@ -11,7 +11,7 @@ import (
 
 // decidePrivateNetworks denies each step that joins another group's own network as GROUP_NAME, unless the caller may run the jobs
 // on that network. Otherwise, whoever may deploy one project could enter the internal networks of all others.
-func decidePrivateNetworks(ctx context.Context, t *Team, steps []step, all []verdict) error {
+func (t *Team) decidePrivateNetworks(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	joiners := joinedNetworks(state, steps, all)
 	if len(joiners) == 0 {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // forecastTime is how long WaitingJobs waits for a team's estimates.
@@ -34,10 +33,10 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
 	defer cancel()
-	missing, _ := scheduler.Missing(ctx, t.team)
+	missing, _ := t.team.Missing(ctx)
 	var starts map[string]time.Time
 	if slices.ContainsFunc(jobs, func(j *job.Job) bool { return j.Queued }) {
-		starts, _ = scheduler.Forecast(ctx, t.team) // ignore errors: the list is still useful without estimates
+		starts, _ = t.team.Forecast(ctx) // ignore errors: the list is still useful without estimates
 	}
 	positions := state.Positions()
 	all := make([]WaitingJob, len(jobs))

@@ -8,15 +8,14 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // Releases returns a group's releases, and the current one, which can be nil. The caller must be allowed to view a job of the group.
 // What a release says about other jobs is left out.
-func Releases(ctx context.Context, t *Team, group string) (all job.Releases, current *job.Release, _ error) {
+func (t *Team) Releases(ctx context.Context, group string) (all job.Releases, current *job.Release, _ error) {
 	state := t.state()
 	stored := state.ReleasesOf(group)
-	hidden, err := hiddenOfGroup(ctx, t, state, group, stored)
+	hidden, err := t.hiddenOfGroup(ctx, state, group, stored)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -30,7 +29,7 @@ func Releases(ctx context.Context, t *Team, group string) (all job.Releases, cur
 }
 
 // hiddenOfGroup returns the jobs of some releases that the caller may not view. If those are all of them, the group isn't found.
-func hiddenOfGroup(ctx context.Context, t *Team, state *job.State, group string, releases job.Releases) (map[string]bool, error) {
+func (t *Team) hiddenOfGroup(ctx context.Context, state *job.State, group string, releases job.Releases) (map[string]bool, error) {
 	var names []string
 	for _, r := range releases {
 		names = append(slices.AppendSeq(names, maps.Keys(r.Versions)), r.Jobs...)
@@ -71,9 +70,9 @@ func censorRelease(r job.Release, hidden map[string]bool) *job.Release {
 // RollBackGroup brings a group back to a release, or by default to the good one before. The caller must be allowed to roll back each job
 // that changes. The jobs that were added since are stopped if the caller may stop them. Unless expect is 0, it must be the number of
 // the group's newest release.
-func RollBackGroup(ctx context.Context, t *Team, group string, number, expect int) (job.Receipt, error) {
+func (t *Team) RollBackGroup(ctx context.Context, group string, number, expect int) (job.Receipt, error) {
 	state := t.state()
-	hidden, err := hiddenOfGroup(ctx, t, state, group, state.ReleasesOf(group))
+	hidden, err := t.hiddenOfGroup(ctx, state, group, state.ReleasesOf(group))
 	if err != nil {
 		return job.Receipt{}, err
 	}
@@ -84,14 +83,14 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number, expect in
 	if newest := back.Releases.NextNumber() - 1; expect != 0 && expect != newest {
 		return job.Receipt{}, fmt.Errorf("%w: %s is at release %d, not %d", job.ErrConflict, group, newest, expect)
 	}
-	kept, err := dropDeniedStops(ctx, t, state, &back)
+	kept, err := t.dropDeniedStops(ctx, state, &back)
 	if err != nil {
 		return job.Receipt{}, err
 	}
 	back.Author = t.caller.Principal
 	back.Stopped = slices.DeleteFunc(back.Stopped, func(name string) bool { return hidden[name] })
-	describe := func(state *job.State) []step { return groupRollbackSteps(t, state, back) }
-	r, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) { return scheduler.RollBackGroup(ctx, t.team, back) })
+	describe := func(state *job.State) []step { return t.groupRollbackSteps(state, back) }
+	r, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) { return t.team.RollBackGroup(ctx, back) })
 	if len(kept) > 0 {
 		note := job.Shorten("you may not stop what later releases have added, so it keeps running: " + strings.Join(kept, ", "))
 		r.Note = job.JoinNotes(r.Note, note)
@@ -100,7 +99,7 @@ func RollBackGroup(ctx context.Context, t *Team, group string, number, expect in
 }
 
 // dropDeniedStops removes the jobs that the caller may not stop from a rollback, and returns those of them that the caller may view.
-func dropDeniedStops(ctx context.Context, t *Team, state *job.State, back *job.GroupRollback) (kept []string, _ error) {
+func (t *Team) dropDeniedStops(ctx context.Context, state *job.State, back *job.GroupRollback) (kept []string, _ error) {
 	names := back.Stop
 	verdicts, err := t.decideSteps(ctx, t.stepsOf(state, Change{Submission: job.Submission{Stop: names}}))
 	back.Stop = nil
@@ -116,7 +115,7 @@ func dropDeniedStops(ctx context.Context, t *Team, state *job.State, back *job.G
 
 // groupRollbackSteps returns the steps of a rollback. One that changes no job still ends other releases, so it needs the right to
 // roll back those that they have.
-func groupRollbackSteps(t *Team, state *job.State, back job.GroupRollback) (steps []step) {
+func (t *Team) groupRollbackSteps(state *job.State, back job.GroupRollback) (steps []step) {
 	for _, v := range back.Versions {
 		s := t.onVersion(state, opRollBack, v)
 		s.detail, s.missing = fmt.Sprintf(" to version %d, of release %d", v.Number, back.Target.Number), notFound(v.Spec.Name)

@@ -14,7 +14,7 @@ import (
 
 // expandScale moves the jobs that don't autoscale from s.Scale to s.Jobs, with their new counts, so that they pass the same checks
 // as any new version. It leaves the jobs that the caller may not view, because an error could reveal their settings.
-func expandScale(ctx context.Context, t *Team, s *job.Submission) error {
+func (t *Team) expandScale(ctx context.Context, s *job.Submission) error {
 	if len(s.Scale) == 0 || len(s.Scale) > scheduler.MaxSubmission || len(s.Jobs)+len(s.Stop)+len(s.Secrets) > 0 || s.Restart {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 var opFeed = operation{authorizer.RunJob, "restart", "SET_SECRET", "run every job that uses the"}
 
 // markSetters sets ch.Setters for the secrets that the caller may change only as a deployer, if at all.
-func markSetters(ctx context.Context, t *Team, ch *Change) error {
+func (t *Team) markSetters(ctx context.Context, ch *Change) error {
 	if ch.Setters = nil; len(ch.Secrets) == 0 || !t.standing.onlyDeploys() {
 		return nil
 	}
@@ -45,7 +45,7 @@ func isDeployersSecret(state *job.State, ch *Change, name, deployer string) bool
 
 // secretSteps returns the steps that set or delete a secret. A deployer needs the right to run each job that uses the secret. The
 // policies then see the operation "deploy". Under an authorizer that doesn't know jobs, that right is enough.
-func secretSteps(t *Team, state *job.State, ch Change, name string) []step {
+func (t *Team) secretSteps(state *job.State, ch Change, name string) []step {
 	change := t.onSecret(choose(len(ch.Secrets[name]) > 0, opSetSecret, opDeleteSecret), name)
 	if _, asDeployer := ch.Setters[name]; !asDeployer {
 		return []step{change}

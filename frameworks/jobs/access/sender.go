@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // The values of the "upload" field in the policies' input.
@@ -33,14 +32,14 @@ func sendersOf(state *job.State, s *job.Spec) map[string]string {
 }
 
 // changesSender reports whether an image's blob is a stored manifest whose sender isn't the caller yet.
-func changesSender(t *Team, digest string) bool {
+func (t *Team) changesSender(digest string) bool {
 	sender := t.caller.Principal
 	return sender != "" && t.team.Uploads.IsManifest(t.Name(), digest) && job.SendersIn(t.state().Notes).Of(digest) != sender
 }
 
 // noteSender makes the caller the sender of an image. Call it only if the caller has sent the manifest: knowing a digest isn't enough.
-func noteSender(ctx context.Context, t *Team, digest string) error {
-	return scheduler.NoteSender(ctx, t.team, job.ImageSender{Digest: digest, Principal: t.caller.Principal})
+func (t *Team) noteSender(ctx context.Context, digest string) error {
+	return t.team.NoteSender(ctx, job.ImageSender{Digest: digest, Principal: t.caller.Principal})
 }
 
 // checkDigest returns an error unless the content has the digest.

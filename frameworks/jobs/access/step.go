@@ -124,7 +124,7 @@ func (t *Team) stepsOf(state *job.State, ch Change) (steps []step) {
 	}
 	steps = slices.Concat(steps, t.onInstances(state, opKill, ch.Kill), t.onInstances(state, opWipe, ch.Wipe))
 	for _, name := range slices.Sorted(maps.Keys(ch.Secrets)) {
-		steps = append(steps, secretSteps(t, state, ch, name)...)
+		steps = append(steps, t.secretSteps(state, ch, name)...)
 	}
 	for _, note := range slices.Sorted(maps.Keys(ch.Notes)) {
 		steps = append(steps, t.onNote(choose(ch.Notes[note] != "", opSetNote, opDeleteNote), note))

@@ -58,7 +58,7 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 // also the case for a stored manifest that somebody else has sent, so that the caller becomes the sender of the image.
 func (t *Team) receive(ctx context.Context, folder, digest string, offer job.UploadOffer, content io.Reader) (complete bool, err error) {
 	uploads := t.team.Uploads
-	newSender := func() bool { return offer.Image != "" && changesSender(t, digest) }
+	newSender := func() bool { return offer.Image != "" && t.changesSender(digest) }
 	switch {
 	case !uploads.Has(folder, digest):
 		if err := uploads.Check(folder, digest, offer.Size); err != nil || content == nil {
@@ -73,7 +73,7 @@ func (t *Team) receive(ctx context.Context, folder, digest string, offer job.Upl
 		err = checkDigest(io.LimitReader(content, upload.MaxManifest), digest)
 	}
 	if err == nil && newSender() {
-		err = noteSender(ctx, t, digest)
+		err = t.noteSender(ctx, digest)
 	}
 	return true, err
 }
@@ -84,7 +84,7 @@ func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadO
 		return errBadOffer
 	}
 	state := t.state()
-	s, err := onOffer(ctx, t, state, digest, offer)
+	s, err := t.onOffer(ctx, state, digest, offer)
 	if err != nil {
 		return err
 	}
@@ -99,10 +99,10 @@ func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadO
 var errBadOffer = fmt.Errorf("%w: an upload needs its size, and a job that has its digest or its image", job.ErrInvalid)
 
 // onOffer returns the authorization check that an announced upload must pass.
-func onOffer(ctx context.Context, t *Team, state *job.State, digest string, offer job.UploadOffer) (step, error) {
+func (t *Team) onOffer(ctx context.Context, state *job.State, digest string, offer job.UploadOffer) (step, error) {
 	if offer.Image != "" && offer.Job.Name == "" {
-		image, err := parseTag(t, offer.Image)
-		return onImage(t, opUpload, image), err
+		image, err := t.parseTag(offer.Image)
+		return t.onImage(opUpload, image), err
 	}
 	ch := Change{Submission: job.Submission{Jobs: []job.Spec{offer.Job}}}
 	if err := t.prepare(ctx, &ch); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -23,23 +22,16 @@ var (
 		job.ExportVolume:  {authorizer.ExportVolume, "export_volume", "EXPORT_VOLUME", "export a volume of"},
 		job.AdoptVolume:   {authorizer.StopJob, "adopt_volume", "ADOPT_VOLUME", "adopt a volume for"},
 		job.ImportVolume:  {authorizer.StopJob, "import_volume", "IMPORT_VOLUME", "import into a volume of"},
+		// Growing a volume may restart its jobs.
+		job.GrowVolume: {authorizer.StopJob, "resize_volume", "RESIZE_VOLUME", "grow a volume of"},
 	}
 	opCancelOperation = operation{authorizer.StopJob, "cancel_volume_operation", "CANCEL_VOLUME_OPERATION", "cancel what happens to a volume of"}
 	opDeleteVolume    = operation{authorizer.StopJob, "delete_volume", "DELETE_VOLUME", "delete a volume of"}
 )
 
-// Volumes gives one caller access to a team's local volumes, subject to that caller's permissions.
-type Volumes struct {
-	team    *Team
-	volumes scheduler.Volumes
-}
-
-// VolumesOf returns a team's local volumes.
-func VolumesOf(t *Team) Volumes { return Volumes{t, scheduler.VolumesOf(t.team)} }
-
-// List returns the local volumes of the jobs that the caller may view. Unused volumes are listed only if the caller may view all jobs.
-func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
-	t := vs.team
+// ListVolumes returns the local volumes of the jobs that the caller may view.
+// Unused volumes are listed only if the caller may view all jobs.
+func (t *Team) ListVolumes(ctx context.Context) ([]job.VolumeStatus, error) {
 	view, err := t.List(ctx)
 	if err != nil {
 		return nil, err
@@ -48,7 +40,7 @@ func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := vs.volumes.List(ctx)
+	all, err := t.team.ListVolumes(ctx)
 	visible := []job.VolumeStatus{}
 	for _, v := range all {
 		unused := len(v.Jobs) == 0
@@ -64,8 +56,9 @@ func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 }
 
 // onVolume authorizes an operation on a volume, writes the audit record, and calls apply.
-func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.VolumeRequest, apply func(context.Context, job.VolumeRequest) (T, error)) (none T, _ error) {
-	t := vs.team
+func onVolume[T any](ctx context.Context, t *Team, op operation, r job.VolumeRequest,
+	apply func(context.Context, job.VolumeRequest) (T, error),
+) (none T, _ error) {
 	if _, err := t.List(ctx); err != nil {
 		return none, err
 	}
@@ -73,12 +66,12 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 		return none, err
 	}
 	r.Author = t.caller.Principal
-	describe, err := vs.describe(ctx, op, r)
+	describe, err := t.volumeSteps(ctx, op, r)
 	if err != nil {
 		return none, err
 	}
 	if r.From != "" { // reading another volume's backups takes the same rights as exporting that volume
-		onSource, err := vs.describe(ctx, volumeOperations[job.ExportVolume], r.Source())
+		onSource, err := t.volumeSteps(ctx, volumeOperations[job.ExportVolume], r.Source())
 		if err != nil {
 			return none, err
 		}
@@ -88,13 +81,13 @@ func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.Volume
 	return commit(ctx, t, describe, func(ctx context.Context) (T, error) { return apply(ctx, r) })
 }
 
-// describe returns a function that lists the steps of an operation on one volume.
-func (vs Volumes) describe(ctx context.Context, op operation, r job.VolumeRequest) (func(*job.State) []step, error) {
-	t, volume := vs.team, "volume "+audit.ID(r.Volume)
-	if why := ownershipRefusal(t, job.WorkspaceKeys(r.Volume)); why != "" {
+// volumeSteps returns a function that lists the steps of an operation on one volume.
+func (t *Team) volumeSteps(ctx context.Context, op operation, r job.VolumeRequest) (func(*job.State) []step, error) {
+	volume := "volume " + audit.ID(r.Volume)
+	if why := t.ownershipRefusal(job.WorkspaceKeys(r.Volume)); why != "" {
 		return nil, t.refuse(ctx, op.record, volume, "use "+volume, verdict{reason: why})
 	}
-	names, err := vs.volumes.Jobs(ctx, r)
+	names, err := t.team.JobsOfVolume(ctx, r)
 	return func(state *job.State) (steps []step) {
 		for _, name := range names {
 			s := t.onStored(state, op, name)
@@ -108,42 +101,42 @@ func (vs Volumes) describe(ctx context.Context, op operation, r job.VolumeReques
 	}, err
 }
 
-func (vs Volumes) begin(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
-	return onVolume(ctx, vs, volumeOperations[r.Kind], r, vs.volumes.Begin)
+func (t *Team) beginVolumeOperation(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
+	return onVolume(ctx, t, volumeOperations[r.Kind], r, t.team.BeginVolumeOperation)
 }
 
-// Start starts a backup, a restore or a move.
-func (vs Volumes) Start(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
-	run, err := vs.begin(ctx, r)
+// StartVolumeOperation starts a backup, a restore, a move, an adoption or a resize.
+func (t *Team) StartVolumeOperation(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
+	run, err := t.beginVolumeOperation(ctx, r)
 	return run.Operation, err
 }
 
-// Export writes a volume's files as a tar archive.
-func (vs Volumes) Export(ctx context.Context, r job.VolumeRequest, archive io.Writer) error {
+// ExportVolume writes a volume's files as a tar archive.
+func (t *Team) ExportVolume(ctx context.Context, r job.VolumeRequest, archive io.Writer) error {
 	r.Kind = job.ExportVolume
-	run, err := vs.begin(ctx, r)
+	run, err := t.beginVolumeOperation(ctx, r)
 	if err != nil {
 		return err
 	}
-	return vs.volumes.Export(ctx, run, archive)
+	return t.team.ExportVolume(ctx, run, archive)
 }
 
-// Import replaces a volume's data with the files in a tar archive.
-func (vs Volumes) Import(ctx context.Context, r job.VolumeRequest, archive io.Reader) (job.Operation, error) {
+// ImportVolume replaces a volume's data with the files in a tar archive.
+func (t *Team) ImportVolume(ctx context.Context, r job.VolumeRequest, archive io.Reader) (job.Operation, error) {
 	r.Kind = job.ImportVolume
-	run, err := vs.begin(ctx, r)
+	run, err := t.beginVolumeOperation(ctx, r)
 	if err != nil {
 		return job.Operation{}, err
 	}
-	return vs.volumes.Import(ctx, run, archive)
+	return t.team.ImportVolume(ctx, run, archive)
 }
 
-// Cancel ends a volume's operation.
-func (vs Volumes) Cancel(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
-	return onVolume(ctx, vs, opCancelOperation, r, vs.volumes.Cancel)
+// CancelVolumeOperation ends a volume's operation.
+func (t *Team) CancelVolumeOperation(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
+	return onVolume(ctx, t, opCancelOperation, r, t.team.CancelVolumeOperation)
 }
 
-// Delete schedules the deletion of a volume that no job uses.
-func (vs Volumes) Delete(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
-	return onVolume(ctx, vs, opDeleteVolume, r, vs.volumes.Delete)
+// DeleteVolume schedules the deletion of a volume that no job uses.
+func (t *Team) DeleteVolume(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
+	return onVolume(ctx, t, opDeleteVolume, r, t.team.DeleteVolume)
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -37,15 +36,15 @@ func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	if _, err := t.allow(ctx, state, t.only(opMarkIdle, name, "")(state)); err != nil {
 		return err
 	}
-	return scheduler.MarkIdle(ctx, t.team, name, ids)
+	return t.team.MarkIdle(ctx, name, ids)
 }
 
 // RenewLease renews a job's lease. The lease decides when the job ends, so the caller needs the right to stop the job.
 // Only denials are audited.
-func RenewLease(ctx context.Context, t *Team, name string, length time.Duration) error {
+func (t *Team) RenewLease(ctx context.Context, name string, length time.Duration) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opStop, name, "")(state)); err != nil {
 		return err
 	}
-	return scheduler.RenewLease(ctx, t.team, name, length)
+	return t.team.RenewLease(ctx, name, length)
 }

@@ -54,7 +54,7 @@ func usageOfJob(t *access.Team, r *http.Request) (any, error) {
 }
 
 func dayOfJob(t *access.Team, r *http.Request) (any, error) {
-	return access.LastDay(r.Context(), t, r.PathValue("name"))
+	return t.LastDay(r.Context(), r.PathValue("name"))
 }
 
 func refusalsOfJob(t *access.Team, r *http.Request) (any, error) {

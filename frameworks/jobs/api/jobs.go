@@ -136,13 +136,13 @@ func (t *Team) routes() map[string]http.Handler {
 		"GET " + imagesPath:                  route(listImages),
 		"POST " + imagesPath:                 route(setTag),
 		"GET " + volumesPath:                 route(listVolumes),
-		"POST " + volumesPath + "/backup":    onVolume(job.BackUpVolume, access.Volumes.Start),
-		"POST " + volumesPath + "/restore":   onVolume(job.RestoreVolume, access.Volumes.Start),
-		"POST " + volumesPath + "/move":      onVolume(job.MoveVolume, access.Volumes.Start),
-		"POST " + volumesPath + "/adoption":  onVolume(job.AdoptVolume, access.Volumes.Start),
-		"POST " + volumesPath + "/resize":    onVolume(job.GrowVolume, access.Volumes.Grow),
-		"POST " + volumesPath + "/cancel":    onVolume("", access.Volumes.Cancel),
-		"POST " + volumesPath + "/delete":    onVolume("", access.Volumes.Delete),
+		"POST " + volumesPath + "/backup":    onVolume(job.BackUpVolume, (*access.Team).StartVolumeOperation),
+		"POST " + volumesPath + "/restore":   onVolume(job.RestoreVolume, (*access.Team).StartVolumeOperation),
+		"POST " + volumesPath + "/move":      onVolume(job.MoveVolume, (*access.Team).StartVolumeOperation),
+		"POST " + volumesPath + "/adoption":  onVolume(job.AdoptVolume, (*access.Team).StartVolumeOperation),
+		"POST " + volumesPath + "/resize":    onVolume(job.GrowVolume, (*access.Team).StartVolumeOperation),
+		"POST " + volumesPath + "/cancel":    onVolume("", (*access.Team).CancelVolumeOperation),
+		"POST " + volumesPath + "/delete":    onVolume("", (*access.Team).DeleteVolume),
 		"GET " + exportPath:                  handler(exportVolume),
 		"PUT " + importPath:                  handler(importVolume),
 		"GET /v1/secrets":                    route(listSecrets),
@@ -247,7 +247,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	s.Released = cmp.Or(state.Releases.Released(j), v).Number
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
-	s.Owner, s.Mine, s.Person = j.Owner(), access.Owns(t, j), v.Spec.Person
+	s.Owner, s.Mine, s.Person = j.Owner(), t.Owns(j), v.Spec.Person
 	s.Volumes = state.VolumeNotes(j, time.Now())
 	s.Framework, s.MainTask, s.OneOff = state.Framework, v.Spec.Task.Name, v.Spec.OneOff
 	if s.FrontDoor = v.Spec.Task.FrontDoor != nil; s.FrontDoor {
@@ -303,7 +303,7 @@ func status(t *access.Team, r *http.Request) (any, error) {
 	}
 	if r.URL.Query().Has("pull") {
 		admit.From(r.Context()).Pause() // a slow agent must not keep other reads waiting
-		s.PullProgress = access.PullProgress(r.Context(), t, state, j)
+		s.PullProgress = t.PullProgress(r.Context(), state, j)
 	}
 	return s.pieces(), nil
 }
@@ -356,12 +356,12 @@ func rollback(t *access.Team, r *http.Request) (any, error) {
 
 func renewLease(length time.Duration) route {
 	return func(t *access.Team, r *http.Request) (any, error) {
-		return true, access.RenewLease(r.Context(), t, r.PathValue("name"), length)
+		return true, t.RenewLease(r.Context(), r.PathValue("name"), length)
 	}
 }
 
 func isPreview(t *access.Team, r *http.Request) (any, error) {
-	return access.IsPreview(r.Context(), t, r.PathValue("name"), r.URL.Query().Get("of"))
+	return t.IsPreview(r.Context(), r.PathValue("name"), r.URL.Query().Get("of"))
 }
 
 func abandon(t *access.Team, r *http.Request) (any, error) {

@@ -8,7 +8,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
@@ -44,7 +43,7 @@ func (s *Server) scrapeAll(roster *Roster) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		scrape := metrics.Scrape{Shared: s.Metrics}
 		for _, t := range roster.Teams {
-			scrape.Teams = append(scrape.Teams, scheduler.Metrics(t.Team, t.State()))
+			scrape.Teams = append(scrape.Teams, t.Team.Metrics(t.State()))
 		}
 		return s.scrape(w, r, scrape)
 	}
@@ -65,7 +64,7 @@ func (s *Server) measurable(ctx context.Context, who access.Caller, roster *Rost
 		if err != nil {
 			return nil, err
 		}
-		teams = append(teams, scheduler.Metrics(t.Team, view.Visible))
+		teams = append(teams, t.Team.Metrics(view.Visible))
 	}
 	return teams, nil
 }

@@ -60,6 +60,6 @@ func describeQueued(t *access.Team, j access.WaitingJob) QueuedJob {
 	present, _ := job.Split(j.Instances, func(i *job.Instance) bool { return job.Live(i) && i.Revision == revision })
 	return QueuedJob{
 		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(j.Launching, j.Wanted-len(present)), Demand: *needsOf(j.Job),
-		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start, Owner: j.Owner(), Mine: access.Owns(t, j.Job),
+		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start, Owner: j.Owner(), Mine: t.Owns(j.Job),
 	}
 }

@@ -40,7 +40,7 @@ func releaseRequest(r *http.Request) (request *job.ReleaseRequest, _ error) {
 func groupIn(r *http.Request) string { return strings.TrimSuffix(r.PathValue("name"), "/") + "/" }
 
 func listReleases(t *access.Team, r *http.Request) (any, error) {
-	all, current, err := access.Releases(r.Context(), t, groupIn(r))
+	all, current, err := t.Releases(r.Context(), groupIn(r))
 	return History{Current: cmp.Or(current, &job.Release{}).Number, Previous: all.RollbackTarget(), Releases: all}, err
 }
 
@@ -53,5 +53,5 @@ func rollBackGroup(t *access.Team, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, rest.NewError(http.StatusBadRequest, "expect must be the number of a release")
 	}
-	return access.RollBackGroup(r.Context(), t, groupIn(r), number, expect)
+	return t.RollBackGroup(r.Context(), groupIn(r), number, expect)
 }

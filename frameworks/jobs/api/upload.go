@@ -88,7 +88,7 @@ func receiveUpload(w http.ResponseWriter, r *http.Request) error {
 }
 
 func listImages(t *access.Team, r *http.Request) (any, error) {
-	return access.ListImages(r.Context(), t)
+	return t.ListImages(r.Context())
 }
 
 func setTag(t *access.Team, r *http.Request) (any, error) {
@@ -96,7 +96,7 @@ func setTag(t *access.Team, r *http.Request) (any, error) {
 	if err := strictDecoder(r.Body).Decode(&tag); err != nil {
 		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 	}
-	return access.SetTag(r.Context(), t, tag)
+	return t.SetTag(r.Context(), tag)
 }
 
 // servePull serves images to agents over the registry protocol. Agents authenticate with a token for one image, not with a login.

@@ -47,7 +47,7 @@ func (s *Server) recordedUsage(ctx context.Context, who access.Caller, chosen st
 		}
 		admitted = admitted || len(visible) > 0 || !t.IsOutsider()
 		addReport(&usage, t.Name(), visible.Sum(q))
-		usage.Budgets = append(usage.Budgets, access.Budgets(t)...)
+		usage.Budgets = append(usage.Budgets, t.Budgets()...)
 	}
 	if !admitted {
 		return job.UsageReport{}, rest.NewError(http.StatusForbidden, s.notAMember(who, chosen))

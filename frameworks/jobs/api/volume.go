@@ -16,17 +16,17 @@ import (
 func isExport(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == exportPath }
 
 func listVolumes(t *access.Team, r *http.Request) (any, error) {
-	return access.VolumesOf(t).List(r.Context())
+	return t.ListVolumes(r.Context())
 }
 
 // onVolume returns a handler that decodes a job.VolumeRequest from the JSON body, and passes it to call.
-func onVolume[T any](kind job.OperationKind, call func(access.Volumes, context.Context, job.VolumeRequest) (T, error)) route {
+func onVolume[T any](kind job.OperationKind, call func(*access.Team, context.Context, job.VolumeRequest) (T, error)) route {
 	return func(t *access.Team, r *http.Request) (any, error) {
 		request := job.VolumeRequest{Kind: kind}
 		if err := strictDecoder(r.Body).Decode(&request); err != nil {
 			return nil, rest.NewError(http.StatusBadRequest, fmt.Sprintf("read the request: %v", err))
 		}
-		return call(access.VolumesOf(t), r.Context(), request)
+		return call(t, r.Context(), request)
 	}
 }
 
@@ -48,7 +48,7 @@ func exportVolume(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	archive := &server.DigestWriter{Response: w, ContentType: "application/x-tar"}
-	err = access.VolumesOf(access.From(r.Context())).Export(r.Context(), request, archive)
+	err = access.From(r.Context()).ExportVolume(r.Context(), request, archive)
 	if err != nil && archive.Begun() {
 		panic(http.ErrAbortHandler) // the client must not mistake a partial archive for a complete one
 	}
@@ -61,6 +61,6 @@ func importVolume(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	o, err := access.VolumesOf(access.From(r.Context())).Import(r.Context(), request, r.Body)
+	o, err := access.From(r.Context()).ImportVolume(r.Context(), request, r.Body)
 	return rest.Reply(w, o, err)
 }

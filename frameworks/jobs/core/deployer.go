@@ -11,12 +11,12 @@ import (
 )
 
 // withSetters returns a submission's notes, plus those that say which deployer, if any, has set each of its secrets.
-func withSetters(stored *cache.Cache, s job.Submission) map[string]string {
+func (c *Core) withSetters(s job.Submission) map[string]string {
 	notes := map[string]string{}
 	for name, value := range s.Secrets {
 		if d, found := s.Setters[name]; found && len(value) > 0 {
 			notes[job.SetterNote(name)] = d.Note()
-		} else if stored.Notes[job.SetterNote(name)] != "" {
+		} else if c.cache.Notes[job.SetterNote(name)] != "" {
 			notes[job.SetterNote(name)] = ""
 		}
 	}
@@ -25,16 +25,16 @@ func withSetters(stored *cache.Cache, s job.Submission) map[string]string {
 }
 
 // checkSetters returns an error if a job would get a secret from a deployer who may not run the job.
-func checkSetters(stored *cache.Cache, s job.Submission) error {
+func (c *Core) checkSetters(s job.Submission) error {
 	for _, name := range slices.Sorted(maps.Keys(s.Setters)) { // a job may have come to use the secret since the policies were asked
-		if len(stored.Find(func(e *cache.Entry) bool { return !mayFeed(s.Setters[name], e.Spec()) && e.UsesSecret(name) })) > 0 {
+		if len(c.cache.Find(func(e *cache.Entry) bool { return !mayFeed(s.Setters[name], e.Spec()) && e.UsesSecret(name) })) > 0 {
 			return fmt.Errorf("%w: a job that you may not run uses the secret %.100q", job.ErrConflict, name)
 		}
 	}
 	for n := range s.Jobs {
 		spec := &s.Jobs[n]
 		for _, name := range spec.SecretNames() {
-			d, found := job.SetterOf(stored.Notes, name)
+			d, found := job.SetterOf(c.cache.Notes, name)
 			if _, replaced := s.Secrets[name]; replaced {
 				d, found = s.Setters[name]
 			}

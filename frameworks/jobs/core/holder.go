@@ -62,7 +62,7 @@ func (c *Core) updateHolder(h *fleet.Holder, s *mesos.TaskStatus) {
 	}
 	if !phase.Active() || phase == job.Unreachable && len(h.Parts) == 0 {
 		c.Fleet.Holders.Remove(h)
-		queue.NoteHolderFreed(c.Queue, h)
+		c.Queue.NoteHolderFreed(h)
 	}
 	for _, failure := range c.failedParts[h.ID] {
 		c.Update(failure)

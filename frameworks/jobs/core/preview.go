@@ -6,18 +6,17 @@ import (
 	"path"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // checkPreviews returns an error if a preview would share its group with another project. The command chooses a free name,
 // but two commands can choose the same one at once.
-func checkPreviews(stored *cache.Cache, specs []job.Spec) error {
+func (c *Core) checkPreviews(specs []job.Spec) error {
 	if !slices.ContainsFunc(specs, func(s job.Spec) bool { return s.Preview }) {
 		return nil
 	}
 	projects, hasJobs := map[string]string{}, map[string]bool{} // projects has an entry for each group that is a preview
-	for name, e := range stored.Jobs {
+	for name, e := range c.cache.Jobs {
 		group := path.Dir(name)
 		hasJobs[group] = true
 		if e.Spec().Preview {

@@ -15,7 +15,7 @@ import (
 // Submit applies a submission whose jobs are normalized. If it's a release that has to wait, Submit stores it for later.
 // After an error, nothing has changed.
 func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
-	s.Notes = withSetters(c.cache, s)
+	s.Notes = c.withSetters(s)
 	versions, err := c.prepare(s)
 	if err != nil {
 		return job.Receipt{}, err
@@ -142,7 +142,7 @@ func (c *Core) reviewReleases() {
 func (c *Core) beginQueued(r *job.Release) {
 	s := r.Queued.Submission
 	s.Author, s.Setters = r.Author, r.Queued.Setters
-	s.Notes = withSetters(c.cache, s)
+	s.Notes = c.withSetters(s)
 	s.Jobs = c.withCurrentDigests(s)
 	s.Stop = slices.DeleteFunc(slices.Clone(s.Stop), func(name string) bool { return c.cache.Jobs[name] == nil })
 	versions, err := c.prepare(s)

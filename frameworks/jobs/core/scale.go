@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // scaledCopy returns the job's current version with the count of spec, or nil unless the submission only scales that job. The copy
 // keeps all that the version has resolved, such as its secrets' values. A stopped job isn't copied: it has missed changes of secrets.
-func scaledCopy(stored *cache.Cache, s job.Submission, spec job.Spec) *job.Version {
-	e := stored.Jobs[spec.Name]
+func (c *Core) scaledCopy(s job.Submission, spec job.Spec) *job.Version {
+	e := c.cache.Jobs[spec.Name]
 	if e == nil || e.Stopped || s.Restart || !slices.Contains(s.Scaled, spec.Name) {
 		return nil
 	}
@@ -20,7 +19,7 @@ func scaledCopy(stored *cache.Cache, s job.Submission, spec job.Spec) *job.Versi
 	v.Spec.Count, v.Spec.MaxParallel = spec.Count, spec.MaxParallel // a large count limits how many run at once
 	// Marathon's API derives these from the request.
 	v.Spec.Update, v.Spec.Meta, v.Spec.After = spec.Update, spec.Meta, spec.After
-	v.Spec = stored.WithoutPurged(v.Spec)
+	v.Spec = c.cache.WithoutPurged(v.Spec)
 	if v.Spec.ListedPeers() != e.Spec().ListedPeers() { // each instance has the list in a variable
 		v.Revision = e.RevisionOf(&v)
 	}

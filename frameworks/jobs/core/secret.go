@@ -11,10 +11,11 @@ import (
 // checkLooseSecrets returns an error if a submission would remove a secret that a route or a backup's repository
 // needs. These secrets are "loose": they aren't part of a version, because changing them doesn't restart the
 // service. The secrets argument holds the team's secrets as they would be after the submission.
-func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
+func (c *Core) checkLooseSecrets(s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
 	if len(s.Secrets) > 0 {
-		for _, e := range stored.Find(func(e *cache.Entry) bool { return !e.Stopped && len(e.Spec().Routes)+len(e.Spec().Task.Backups()) > 0 }) {
+		mayUseLoose := func(e *cache.Entry) bool { return !e.Stopped && len(e.Spec().Routes)+len(e.Spec().Task.Backups()) > 0 }
+		for _, e := range c.cache.Find(mayUseLoose) {
 			if !slices.Contains(s.Stop, e.Name) && !slices.ContainsFunc(s.Jobs, func(o job.Spec) bool { return o.Name == e.Name }) {
 				specs = append(specs, *e.Spec())
 			}

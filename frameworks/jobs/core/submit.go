@@ -62,7 +62,7 @@ func (c *Core) apply(s job.Submission, versions []*job.Version) job.Receipt {
 	}
 	if s.Purge {
 		c.purgeDispatches(s.Stop, r)
-		r.Note = cmp.Or(r.Note, purgeNote(c.cache, c.volumes, s.Stop))
+		r.Note = cmp.Or(r.Note, c.purgeNote(s.Stop))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
 		for _, worker := range c.releaseWorkers(c.cache.Jobs[name]) {
@@ -97,11 +97,11 @@ func (c *Core) stop(e *cache.Entry, purge bool, deployment string) {
 }
 
 // purgeNote says what becomes of the volumes of some jobs, after a request to purge those jobs.
-func purgeNote(stored *cache.Cache, volumes *volume.Volumes, names []string) string {
+func (c *Core) purgeNote(names []string) string {
 	var deleted, kept, notes []string
 	for _, name := range names {
-		if e := stored.Jobs[name]; e.Purge {
-			deleted = append(deleted, volumes.DeletedWith(&e.Job)...)
+		if e := c.cache.Jobs[name]; e.Purge {
+			deleted = append(deleted, c.volumes.DeletedWith(&e.Job)...)
 		} else {
 			kept = append(kept, name)
 		}
@@ -118,7 +118,7 @@ func purgeNote(stored *cache.Cache, volumes *volume.Volumes, names []string) str
 
 // prepare checks a submission, and returns the versions that it results in.
 func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
-	if err := checkPreviews(c.cache, s.Jobs); err != nil {
+	if err := c.checkPreviews(s.Jobs); err != nil {
 		return nil, err
 	}
 	secrets, specs := job.Merge(c.cache.Secrets, s.Secrets), slices.Clone(s.Jobs)
@@ -131,7 +131,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		if len(spec.Task.WithBuild()) > 0 {
 			return nil, fmt.Errorf("%w: job %q has a build, and only `mezzo job run` builds images", job.ErrInvalid, spec.Name)
 		}
-		if v := scaledCopy(c.cache, s, spec); v != nil {
+		if v := c.scaledCopy(s, spec); v != nil {
 			versions = append(versions, v)
 			continue
 		}
@@ -167,12 +167,12 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 		versions = append(versions, v)
 	}
-	if err := checkSetters(c.cache, s); err != nil {
+	if err := c.checkSetters(s); err != nil {
 		return nil, err
 	}
 	versions = c.restartDependents(s, versions)
 	return versions, cmp.Or(c.checkTargets(s), c.Scalers.CheckScale(s), c.checkVersions(versions, s), c.volumes.CheckHomes(versions),
-		c.checkAnonymous(versions), checkProtections(c.cache, s), checkLooseSecrets(c.cache, s, secrets),
+		c.checkAnonymous(versions), c.checkProtections(s), c.checkLooseSecrets(s, secrets),
 		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
 }
 

@@ -36,11 +36,11 @@ func (s *session) watchAgents(ctx context.Context) error {
 				s.framework.Send(reconcile())
 			}
 			reopened := returned.reopened(agents)
-			applyLimits := readLimits(s.team, s.core)
+			applyLimits := s.team.readLimits(s.core)
 			s.post(func() {
 				applyLimits()
 				s.askAbout(s.core.TasksOn(reopened))
-				s.core.Fleet.SetRights(portRights(s.team))
+				s.core.Fleet.SetRights(s.team.portRights())
 				s.core.SetAgents(agents)
 				s.core.FollowAddresses()
 				s.search(&search)

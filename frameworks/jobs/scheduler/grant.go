@@ -28,7 +28,7 @@ func granting(ctx context.Context, call func(*core.Core) (job.Receipt, error)) f
 
 // SetClaims replaces a job's Claims. Pass the job as the caller last saw it. If its claims have changed since then, SetClaims returns
 // ErrStale. Other changes to the job don't cause ErrStale. If they did, a team could keep a revoked host name by scaling its job nonstop.
-func SetClaims(ctx context.Context, t *Team, read *job.Job, claims *job.Claims) error {
+func (t *Team) SetClaims(ctx context.Context, read *job.Job, claims *job.Claims) error {
 	_, err := ask(ctx, t, func(c *core.Core) (none struct{}, _ error) {
 		if now := c.Job(read.Name); now == nil || !now.Claims.Equal(read.Claims) {
 			return none, ErrStale

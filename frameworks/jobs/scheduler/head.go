@@ -14,7 +14,7 @@ import (
 )
 
 // withHeadToken gives a job that starts workers (a head) the token, CA and variables for calling the API. The job's own variables win.
-func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+func (t *Team) withHeadToken(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := &l.Version.Spec
 	if !spec.IsHead() {
 		return info

@@ -42,8 +42,8 @@ func (c *holdCache) current(s *store.Store) []fleet.Hold {
 	return c.all
 }
 
-func portRights(t *Team) fleet.PortRights {
-	lowPorts := SettingsOf(t).LowPorts
+func (t *Team) portRights() fleet.PortRights {
+	lowPorts := t.Settings().LowPorts
 	r := fleet.PortRights{Team: t.Name, Unprivileged: lowPorts != nil && !*lowPorts}
 	if t.Doors != nil {
 		r.Holds = t.Doors.holds.current(t.Doors.Store)

@@ -48,7 +48,7 @@ func checkImageNames(team string, jobs []job.Spec) error {
 }
 
 // checkImages makes sure that a majority of the schedulers has the jobs' images. Images that are already in use aren't checked again.
-func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
+func (t *Team) checkImages(ctx context.Context, jobs []job.Spec) error {
 	names := clusterImages(jobs)
 	if err := checkImageNames(t.Name, jobs); err != nil || len(names) == 0 {
 		return err
@@ -67,21 +67,21 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 }
 
 // checkRollbackImages refuses a rollback to a version whose image or upload has been dropped, before it can stop any instances.
-func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
+func (t *Team) checkRollbackImages(ctx context.Context, name string, r job.Rollback) error {
 	j := t.State().Job(name)
 	if j == nil || r.Target(j) == nil {
 		return nil // the core reports the missing version
 	}
 	earlier := r.Target(j)
 	jobs := []job.Spec{earlier.Spec}
-	if err := cmp.Or(checkImages(ctx, t, jobs), t.checkUploads(ctx, jobs)); err != nil {
+	if err := cmp.Or(t.checkImages(ctx, jobs), t.checkUploads(ctx, jobs)); err != nil {
 		return fmt.Errorf("roll back to version %d: %w", earlier.Number, err)
 	}
 	return nil
 }
 
 // SetTag points an image's tag at the image's digest. If the digest is empty, it removes the tag.
-func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
+func (t *Team) SetTag(ctx context.Context, image job.ClusterImage) error {
 	if image.Digest != "" {
 		admit.From(ctx).Pause() // let other requests run during the slow copy to other schedulers
 		if err := t.Uploads.SpreadImage(ctx, image); err != nil {
@@ -105,7 +105,7 @@ func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 }
 
 // NoteSender stores who has sent an image.
-func NoteSender(ctx context.Context, t *Team, sender job.ImageSender) error {
+func (t *Team) NoteSender(ctx context.Context, sender job.ImageSender) error {
 	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.NoteSender(sender, t.State()) })
 	return err
 }

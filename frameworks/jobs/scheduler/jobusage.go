@@ -42,7 +42,7 @@ func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Meas
 
 // PullProgress describes the progress of a job's image pull, or returns "". It checks only one task. It reads the
 // progress from the task's stderr, because an agent sends no status updates during a pull.
-func PullProgress(ctx context.Context, t *Team, state *job.State, j *job.Job) string {
+func (t *Team) PullProgress(ctx context.Context, state *job.State, j *job.Job) string {
 	task, agent := j.Pulling.ID, j.Pulling.Agent
 	for i := range state.InstancesFrom(j.Name, 0) {
 		if task == "" && i.Phase == job.Starting {

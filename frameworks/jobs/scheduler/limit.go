@@ -8,13 +8,13 @@ import (
 )
 
 // Budgets returns what is left of a team's monthly budgets.
-func Budgets(t *Team) []job.Budget {
-	return t.State().Budgets(t.Name, SettingsOf(t).Budget, time.Now().UTC())
+func (t *Team) Budgets() []job.Budget {
+	return t.State().Budgets(t.Name, t.Settings().Budget, time.Now().UTC())
 }
 
 // readLimits computes the team's limits outside the session's loop, because adding up the month's usage is slow. The
 // loop then calls the returned function to pass the limits to the core.
-func readLimits(t *Team, c *core.Core) (apply func()) {
-	personLimit, budgets := SettingsOf(t).PersonLimit, Budgets(t)
+func (t *Team) readLimits(c *core.Core) (apply func()) {
+	personLimit, budgets := t.Settings().PersonLimit, t.Budgets()
 	return func() { c.Queue.Limiter.Set(personLimit, budgets) }
 }

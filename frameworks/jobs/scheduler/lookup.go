@@ -16,9 +16,9 @@ const (
 	optionalOfferTime = 3 * time.Second
 )
 
-// LookUp asks an agent which image a tag means now. t is one of v's tasks, and v needs only its Spec, ImageDefaults and Secrets.
-func LookUp(ctx context.Context, team *Team, v *job.Version, t *job.Task, optional bool) (pull.Answer, error) {
-	s := team.session.Load()
+// LookUp asks an agent which image a tag means now. task is one of v's tasks, and v needs only its Spec, ImageDefaults and Secrets.
+func (t *Team) LookUp(ctx context.Context, v *job.Version, task *job.Task, optional bool) (pull.Answer, error) {
+	s := t.session.Load()
 	if s == nil {
 		return pull.Answer{}, nil // the submission fails for the same reason
 	}
@@ -39,7 +39,7 @@ func LookUp(ctx context.Context, team *Team, v *job.Version, t *job.Task, option
 			})
 		}
 	}
-	s.post(func() { l = s.core.Queue.Pulls.LookUp(v, t, finish) })
+	s.post(func() { l = s.core.Queue.Pulls.LookUp(v, task, finish) })
 	end := endIf(func() bool { return true })
 	defer time.AfterFunc(optionalOfferTime, endIf(func() bool { return optional && !l.Asking() })).Stop()
 	defer time.AfterFunc(lookupTime, end).Stop()

@@ -50,7 +50,7 @@ type Monitoring struct {
 }
 
 // withMetricsLogin mounts the secret and the CA that the monitoring team's tasks need to read the daemons' metrics.
-func withMetricsLogin(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+func (t *Team) withMetricsLogin(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	if t.Name != team.Monitoring || t.ID == "" || t.Monitoring == nil || l.Version.Spec.Task.Image == "" {
 		return info
 	}

@@ -14,7 +14,7 @@ import (
 
 // Site returns the settings that determine the default network of the team's jobs.
 func (t *Team) Site() job.Site {
-	return job.Site{Default: t.DefaultNetwork, TeamDefault: SettingsOf(t).DefaultNetwork, HasCluster: t.hasCluster.Load()}
+	return job.Site{Default: t.DefaultNetwork, TeamDefault: t.Settings().DefaultNetwork, HasCluster: t.hasCluster.Load()}
 }
 
 // ChooseNetworks applies the default network to the jobs of a submission, and seals its previews. Call it after Normalize.
@@ -69,7 +69,7 @@ func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
 		if skipped := s.DefaultNetwork(t.Site()); skipped != "" {
 			notes[s.Name] = append(notes[s.Name], fmt.Sprintf("the job stays on its agents' network; to move it, set networks = [%q] in the task", skipped))
 		}
-		if hint := outsideHint(s, inside, t.Domain); hint != "" {
+		if hint := t.outsideHint(s, inside); hint != "" {
 			notes[s.Name] = append(notes[s.Name], hint)
 		}
 	}
@@ -82,7 +82,7 @@ func (t *Team) firstOutsideHint(specs []job.Spec) string {
 	}
 	inside := namesOnCluster(t.State(), specs)
 	for n := range specs {
-		if hint := outsideHint(&specs[n], inside, t.Domain); hint != "" {
+		if hint := t.outsideHint(&specs[n], inside); hint != "" {
 			return hint
 		}
 	}
@@ -104,7 +104,7 @@ func namesOnCluster(state *job.State, specs []job.Spec) map[string]bool {
 }
 
 // outsideHint warns if a job outside the "cluster" network seems to connect to a job on that network. The connection would be refused.
-func outsideHint(s *job.Spec, inside map[string]bool, domain string) string {
+func (t *Team) outsideHint(s *job.Spec, inside map[string]bool) string {
 	task := &s.Task
 	if task.OnCluster() {
 		return ""
@@ -114,7 +114,7 @@ func outsideHint(s *job.Spec, inside map[string]bool, domain string) string {
 	}
 	for _, text := range slices.Concat([]string{task.Command}, task.Args, slices.Sorted(maps.Values(task.Env))) {
 		for word := range strings.FieldsFuncSeq(text, endsName) {
-			if name := strings.TrimSuffix(word, "."+domain); inside[name] {
+			if name := strings.TrimSuffix(word, "."+t.Domain); inside[name] {
 				return fmt.Sprintf("%s mentions %s, which is on the network %q; to connect to it, %[1]s needs networks = [%[3]q] in its task",
 					s.Name, name, clusternet.Name)
 			}

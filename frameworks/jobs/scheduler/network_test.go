@@ -22,7 +22,7 @@ func TestHintForJobsOutsideTheNetwork(t *testing.T) {
 		{job.Task{Command: "redis-cli ping"}, ""},
 		{job.Task{Command: "redis-cli -h redis ping", Networks: []string{"cluster"}, ClusterNetwork: true}, ""},
 	} {
-		if got := outsideHint(&job.Spec{Name: "a", Task: c.task}, inside, team.Domain); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := team.outsideHint(&job.Spec{Name: "a", Task: c.task}, inside); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c.task, got)
 		}
 	}

@@ -52,7 +52,7 @@ func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placem
 func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
 	l := containerLaunch(pod, c, false)
 	l.Version.Spec.Task.Args = nil // with Args, the container's type would be DOCKER, which a task group can't have
-	info := t.withClaims(l, t.withUploads(l, withPullCredentials(t, l, describe(l, used, t.User, t.DefaultUser()))))
+	info := t.withClaims(l, t.withUploads(l, t.withPullCredentials(l, describe(l, used, t.User, t.DefaultUser()))))
 	if info.Name = &c.Name; info.Discovery != nil {
 		ports := info.Discovery.Ports
 		ports.Ports = slices.DeleteFunc(ports.Ports, func(p *mesos.Port) bool { return !slices.Contains(c.Ports, p.GetName()) })

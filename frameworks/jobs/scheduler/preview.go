@@ -36,7 +36,7 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 	used := pick(t.ample(task), l, task.PersistentSize())
 	if len(task.Containers) == 0 {
 		info := t.withExposures(l, describe(l, used, t.User, t.DefaultUser()))
-		return []*mesos.TaskInfo{t.withClaims(l, withHeadToken(t, l, info))}, nil
+		return []*mesos.TaskInfo{t.withClaims(l, t.withHeadToken(l, info))}, nil
 	}
 	for _, op := range t.launchGroups(l, used) {
 		tasks, executor = append(tasks, op.GetLaunchGroup().GetTaskGroup().GetTasks()...), op.GetLaunchGroup().GetExecutor()

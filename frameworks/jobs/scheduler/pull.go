@@ -15,13 +15,13 @@ import (
 
 // withPullCredentials gives a task the credentials to pull its image: a token for a cluster image, or the team's registry
 // login for any other image. The credentials aren't part of the job's version, so changing a login restarts nothing.
-func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+func (t *Team) withPullCredentials(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := task{Task: &l.Version.Spec.Task}
 	var config []byte
 	switch {
 	case spec.Image == "" || l.Instance.Agent == "": // a preview has no agent, and no secrets
 	case job.IsClusterImage(spec.Image):
-		config = clusterAccess(t, spec.Image, l.Instance.Address)
+		config = t.clusterAccess(spec.Image, l.Instance.Address)
 	case !spec.PullsWithSecret():
 		config = storedLogin(t.State().Secrets, spec.Image)
 	}
@@ -32,7 +32,7 @@ func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mes
 }
 
 // clusterAccess returns an encoded clusterimage.Access for an agent. The token is always for team t, even for another team's image.
-func clusterAccess(t *Team, imageName, agent string) []byte {
+func (t *Team) clusterAccess(imageName, agent string) []byte {
 	image, err := job.ParseClusterImage(imageName)
 	if err != nil || t.Uploads == nil {
 		return nil

@@ -10,12 +10,12 @@ import (
 )
 
 // RollBackGroup brings a group back to an earlier release. It refuses if that release's images or uploads have been dropped.
-func RollBackGroup(ctx context.Context, t *Team, back job.GroupRollback) (job.Receipt, error) {
+func (t *Team) RollBackGroup(ctx context.Context, back job.GroupRollback) (job.Receipt, error) {
 	s := job.Submission{Stop: back.Stop}
 	for _, v := range back.Versions {
 		s.Jobs = append(s.Jobs, v.Spec)
 	}
-	if err := cmp.Or(checkImages(ctx, t, s.Jobs), t.checkUploads(ctx, s.Jobs)); err != nil {
+	if err := cmp.Or(t.checkImages(ctx, s.Jobs), t.checkUploads(ctx, s.Jobs)); err != nil {
 		return job.Receipt{}, fmt.Errorf("roll back to release %d: %w", back.Target.Number, err)
 	}
 	routes := &claim{t}

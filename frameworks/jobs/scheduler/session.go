@@ -94,7 +94,7 @@ func newSession(t *Team, commit store.Commit) *session {
 	}
 	c := core.New(state, strings.ToLower(rand.Text()[:8]))
 	c.Quota, c.ReserveIn = t.Quota, t.reserveIn()
-	readLimits(t, c)() // offers can arrive before the first list of agents
+	t.readLimits(c)() // offers can arrive before the first list of agents
 	return &session{
 		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true, roles: slices.Clone(info.Roles[1:]),
 		core: c, offers: map[string]resource.Resources{}, unwanted: map[string]bool{},
@@ -258,9 +258,9 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 // describeTask returns the task of a launch, with all that the team adds to it.
 func (t *Team) describeTask(l placement.Launch, used resource.Resources) *mesos.TaskInfo {
 	l = withMember(l, t.Domain)
-	task := t.withExposures(l, withVolumeIDs(l, withPullCredentials(t, l, describe(l, used, t.User, t.DefaultUser()))))
-	task = withMetricsLogin(t, l, task)
-	return t.withNames(l, t.withClaims(l, t.withUploads(l, withHeadToken(t, l, task))))
+	task := t.withExposures(l, withVolumeIDs(l, t.withPullCredentials(l, describe(l, used, t.User, t.DefaultUser()))))
+	task = t.withMetricsLogin(l, task)
+	return t.withNames(l, t.withClaims(l, t.withUploads(l, t.withHeadToken(l, task))))
 }
 
 // decline gives the unwanted offers back, unless the backlog is full. The master keeps replacing offers that time out, so the
@@ -351,7 +351,7 @@ func (s *session) postOffers(messages []*mesos.Offer) {
 		offers[n] = fleet.Offer{ID: id, Agent: a, Start: start, End: end, Borrowed: lending.IsBorrowed(o)}
 	}
 	s.post(func() {
-		s.core.Fleet.SetRights(portRights(s.team)) // after the offers were made, so whoever has freed one of their ports is known
+		s.core.Fleet.SetRights(s.team.portRights()) // after the offers were made, so whoever has freed one of their ports is known
 		pools := s.core.WantedPools()
 		for n, o := range offers {
 			s.offers[o.ID], o.Agent.Pools = resources[n], s.team.stock(resources[n], resources[n], pools)

@@ -20,7 +20,7 @@ import (
 )
 
 // Metrics returns a team's data for a scrape. Pass a state with only the jobs that the reader may see.
-func Metrics(t *Team, visible *job.State) metrics.Team {
+func (t *Team) Metrics(visible *job.State) metrics.Team {
 	m := metrics.Team{Name: t.Name, State: visible, Problem: t.Problem()}
 	if s := t.session.Load(); s != nil {
 		m.Tally = &s.tally
@@ -29,7 +29,7 @@ func Metrics(t *Team, visible *job.State) metrics.Team {
 }
 
 // samplesOf converts a round of measurements to samples by instance ID. It queries the agents for GPU usage.
-func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Task]autoscale.Usage) map[string]metrics.Sample {
+func (t *Team) samplesOf(ctx context.Context, state *job.State, usage map[step.Task]autoscale.Usage) map[string]metrics.Sample {
 	samples, withGPUs := map[string]metrics.Sample{}, map[string][]string{}
 	for _, j := range state.Jobs() {
 		for i := range state.InstancesFrom(j.Name, 0) {

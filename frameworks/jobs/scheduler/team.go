@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -48,7 +49,7 @@ type Team struct {
 	Names  Names
 	// DefaultNetwork is job.Site.Default.
 	DefaultNetwork string
-	// Shared returns a shared team's current settings. It's nil for a team block; see SettingsOf.
+	// Shared returns a shared team's current settings. It's nil for a team block; see Settings.
 	Shared func() team.Team
 	// Masters signs in as Principal.
 	Principal string
@@ -94,8 +95,8 @@ type Team struct {
 	listeners listeners
 }
 
-// SettingsOf returns what teams.hcl says about a team. For a team block, it returns the zero value.
-func SettingsOf(t *Team) team.Team {
+// Settings returns what teams.hcl says about a team. For a team block, it returns the zero value.
+func (t *Team) Settings() team.Team {
 	if t.Shared == nil {
 		return team.Team{}
 	}
@@ -205,7 +206,7 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 	if err := t.checkUploads(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
-	if err := checkImages(ctx, t, s.Jobs); err != nil {
+	if err := t.checkImages(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
 	routes := &claim{t}
@@ -245,7 +246,7 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 		return nil, fmt.Errorf("%w: %w", job.ErrUnavailable, err)
 	}
 	plan, err := ask(ctx, t, func(c *core.Core) (core.Planner, error) {
-		c.Fleet.SetRights(portRights(t))
+		c.Fleet.SetRights(t.portRights())
 		c.SetAgents(agents)
 		return c.Planner(), nil
 	})
@@ -268,7 +269,7 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 
 // Rollback deploys an earlier version of a job. expect is as in a Submission.
 func (t *Team) Rollback(ctx context.Context, name string, r job.Rollback, expect map[string]int) (job.Receipt, error) {
-	if err := checkRollbackImages(ctx, t, name, r); err != nil {
+	if err := t.checkRollbackImages(ctx, name, r); err != nil {
 		return job.Receipt{}, err
 	}
 	routes := &claim{t}
@@ -307,6 +308,16 @@ func (t *Team) ResetDelay(ctx context.Context, name string) error {
 	return err
 }
 
+// Forecast estimates the worst-case start time of each of the team's queued jobs. It works only on the leader.
+func (t *Team) Forecast(ctx context.Context) (map[string]time.Time, error) {
+	return ask(ctx, t, func(c *core.Core) (map[string]time.Time, error) { return c.Queue.Forecast(), nil })
+}
+
+// Missing returns how many instances each of the team's waiting jobs has yet to launch, by job name. It works only on the leader.
+func (t *Team) Missing(ctx context.Context) (map[string]int, error) {
+	return ask(ctx, t, func(c *core.Core) (map[string]int, error) { return c.Queue.Missing(), nil })
+}
+
 // Events returns changes once they are stored. The channel is closed if ctx ends, the reader is too slow, or this scheduler
 // doesn't lead. Unread events are then dropped. All readers share the events.
 func (t *Team) Events(ctx context.Context) <-chan *job.Event {
@@ -322,6 +333,18 @@ func (t *Team) publish(ev job.Event) {
 func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch, author string) (job.Dispatched, error) {
 	d.ID = cmp.Or(d.ID, NewDispatchID())
 	return ask(ctx, t, func(c *core.Core) (job.Dispatched, error) { return c.Dispatch(name, d, author) })
+}
+
+// MarkIdle marks the given dispatches (runs of a parameterized job) as idle, and the job's other dispatches as busy.
+func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
+	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.MarkIdle(name, ids) })
+	return err
+}
+
+// RenewLease extends a job's lease to some time from now. It has no effect unless the job has Spec.Leased set.
+func (t *Team) RenewLease(ctx context.Context, name string, length time.Duration) error {
+	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name, length) })
+	return err
 }
 
 // NewDispatchID returns a random job.Dispatch.ID.

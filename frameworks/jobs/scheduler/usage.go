@@ -46,7 +46,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 		}
 		var samples map[string]metrics.Sample
 		if scraped {
-			samples = samplesOf(ctx, s.team, state, usage)
+			samples = s.team.samplesOf(ctx, state, usage)
 		}
 		s.tally.Measured(samples)
 		s.tally.Prune(s.team.State())

@@ -12,67 +12,62 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// Volumes is a team's local volumes.
-type Volumes struct{ team *Team }
-
-// VolumesOf returns a team's local volumes.
-func VolumesOf(t *Team) Volumes { return Volumes{t} }
-
-// List returns the status of each volume.
-func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
-	all, err := ask(ctx, vs.team, func(c *core.Core) ([]job.VolumeStatus, error) { return c.Transfers.List(), nil })
+// ListVolumes returns the status of each volume.
+func (t *Team) ListVolumes(ctx context.Context) ([]job.VolumeStatus, error) {
+	all, err := ask(ctx, t, func(c *core.Core) ([]job.VolumeStatus, error) { return c.Transfers.List(), nil })
 	for n, v := range all {
 		if v.Operation == nil {
 			continue
 		}
-		if o, running := vs.team.operations.Load(v.Operation.ID); running {
+		if o, running := t.operations.Load(v.Operation.ID); running {
 			all[n].Progress = o.(*operation).progress() //nolint:forcetypeassert // the map holds only *operation values
 		}
 	}
 	return all, err
 }
 
-// Jobs returns the names of the jobs whose data a request reads or changes, including purged jobs.
-func (vs Volumes) Jobs(ctx context.Context, r job.VolumeRequest) ([]string, error) {
-	return ask(ctx, vs.team, func(c *core.Core) ([]string, error) { return c.Transfers.Concerned(r) })
+// JobsOfVolume returns the names of the jobs whose data a request reads or changes, including purged jobs.
+func (t *Team) JobsOfVolume(ctx context.Context, r job.VolumeRequest) ([]string, error) {
+	return ask(ctx, t, func(c *core.Core) ([]string, error) { return c.Transfers.Concerned(r) })
 }
 
-// Begin starts a volume operation. For an export or import, call Export or Import next. Other operations run in the background.
-func (vs Volumes) Begin(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
+// BeginVolumeOperation starts an operation. For an export or import, call ExportVolume or ImportVolume next.
+// Other operations run in the background.
+func (t *Team) BeginVolumeOperation(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
 	r.ID = cmp.Or(r.ID, NewDispatchID())
-	agents, err := vs.team.listAgents(ctx, vs.team.pools(nil)...) // the target may have joined a moment ago
+	agents, err := t.listAgents(ctx, t.pools(nil)...) // the target may have joined a moment ago
 	if err != nil {
 		return transfer.Run{}, fmt.Errorf("%w: %w", job.ErrUnavailable, err)
 	}
-	return ask(ctx, vs.team, func(c *core.Core) (transfer.Run, error) {
+	return ask(ctx, t, func(c *core.Core) (transfer.Run, error) {
 		c.SetAgents(agents)
 		return c.Transfers.Begin(r)
 	})
 }
 
-// Cancel ends a volume's operation.
-func (vs Volumes) Cancel(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
-	return ask(ctx, vs.team, func(c *core.Core) (job.Operation, error) { return c.Transfers.Cancel(r) })
+// CancelVolumeOperation ends a volume's operation.
+func (t *Team) CancelVolumeOperation(ctx context.Context, r job.VolumeRequest) (job.Operation, error) {
+	return ask(ctx, t, func(c *core.Core) (job.Operation, error) { return c.Transfers.Cancel(r) })
 }
 
-// Delete schedules the deletion of a volume that no job uses.
-func (vs Volumes) Delete(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
-	return ask(ctx, vs.team, func(c *core.Core) (job.VolumeStatus, error) { return c.Transfers.Delete(r) })
+// DeleteVolume schedules the deletion of a volume that no job uses.
+func (t *Team) DeleteVolume(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
+	return ask(ctx, t, func(c *core.Core) (job.VolumeStatus, error) { return c.Transfers.Delete(r) })
 }
 
-// Export writes the archive for an export that was started with Begin.
-func (vs Volumes) Export(ctx context.Context, run transfer.Run, archive io.Writer) error {
-	_, err := vs.stream(ctx, run, func(ctx context.Context, o *operation) error { return o.export(ctx, archive) })
+// ExportVolume writes the archive for an export that was started with BeginVolumeOperation.
+func (t *Team) ExportVolume(ctx context.Context, run transfer.Run, archive io.Writer) error {
+	_, err := t.streamVolume(ctx, run, func(ctx context.Context, o *operation) error { return o.export(ctx, archive) })
 	return err
 }
 
-// Import replaces a volume's data with an archive, for an import that was started with Begin.
-func (vs Volumes) Import(ctx context.Context, run transfer.Run, archive io.Reader) (job.Operation, error) {
-	return vs.stream(ctx, run, func(ctx context.Context, o *operation) error { return o.load(ctx, archive) })
+// ImportVolume replaces a volume's data with an archive, for an import that was started with BeginVolumeOperation.
+func (t *Team) ImportVolume(ctx context.Context, run transfer.Run, archive io.Reader) (job.Operation, error) {
+	return t.streamVolume(ctx, run, func(ctx context.Context, o *operation) error { return o.load(ctx, archive) })
 }
 
-func (vs Volumes) stream(ctx context.Context, run transfer.Run, work func(context.Context, *operation) error) (job.Operation, error) {
-	s := vs.team.session.Load()
+func (t *Team) streamVolume(ctx context.Context, run transfer.Run, work func(context.Context, *operation) error) (job.Operation, error) {
+	s := t.session.Load()
 	if s == nil {
 		return job.Operation{}, store.ErrNotLeader
 	}

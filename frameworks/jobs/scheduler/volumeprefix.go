@@ -63,7 +63,7 @@ func (t *Team) fullName(name, prefix string, used map[string]bool) string {
 
 // listedPrefixes returns the prefixes of a shared team's local volumes.
 func (t *Team) listedPrefixes() (all []string) {
-	for _, listed := range SettingsOf(t).Volumes {
+	for _, listed := range t.Settings().Volumes {
 		if prefix, local := strings.CutPrefix(listed, job.LocalDriver+"/"); local {
 			all = append(all, prefix)
 		}

@@ -19,19 +19,19 @@ const (
 )
 
 // idleTimeout returns how long a team's workspaces may be idle. 0 means forever.
-func idleTimeout(t *Team) time.Duration {
-	if SettingsOf(t).WorkspaceIdle == "" {
+func (t *Team) idleTimeout() time.Duration {
+	if t.Settings().WorkspaceIdle == "" {
 		return defaultIdleTimeout
 	}
-	return job.Duration(SettingsOf(t).WorkspaceIdle).Value()
+	return job.Duration(t.Settings().WorkspaceIdle).Value()
 }
 
 // IdleLimit returns after how long an idle workspace stays stopped. 0 means never, as for a service or a cron job, which start again.
-func IdleLimit(t *Team, s *job.Spec) time.Duration {
+func (t *Team) IdleLimit(s *job.Spec) time.Duration {
 	if s.Type != job.Batch || s.Cron != nil || s.IsParameterized() {
 		return 0
 	}
-	return idleTimeout(t)
+	return t.idleTimeout()
 }
 
 // activity tracks how long a workspace's instance has been idle. The time isn't stored, so a new leader counts from zero.
@@ -104,7 +104,7 @@ func (s *session) measureWorkspaces(ctx context.Context, state *job.State, insta
 	for _, i := range instances {
 		a := activities[i.ID]
 		a.observe(reports[i.ID], state.Job(i.Job).TaskOf(i).Request().GPUAmount() > 0)
-		idle, timeout := a.idle, idleTimeout(s.team)
+		idle, timeout := a.idle, s.team.idleTimeout()
 		s.post(func() { s.core.Runs.NoteIdle(i.ID, idle, timeout) })
 	}
 }

@@ -13,14 +13,14 @@ import (
 
 // addSharedGPUs adds the free capacity of the team's shared GPUs to the offers. The capacity must not be given out
 // twice, so if an agent has several offers, only the one with the most CPUs gets it.
-func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
-	if len(offers) == 0 {
+func (q *Queue) addSharedGPUs() {
+	if len(q.offers) == 0 {
 		return
 	}
-	shared, inDoubt := holders.SharedGPUs(), holders.InDoubt()
+	shared, inDoubt := q.fleet.Holders.SharedGPUs(), q.fleet.Holders.InDoubt()
 	cpus := func(s *placement.Site) resource.Scalar { return s.Room.Amounts[0] + s.Loan.Room.Amounts[0] }
 	largest := map[string]*placement.Site{}
-	for _, s := range offers {
+	for _, s := range q.offers {
 		s.Room.Shared = nil
 		id := s.Agent.ID
 		if len(shared[id]) > 0 && !inDoubt[id] && (largest[id] == nil || cpus(s) > cpus(largest[id])) {
@@ -33,7 +33,7 @@ func addSharedGPUs(offers []*placement.Site, holders *fleet.Holders) {
 }
 
 // NoteHolderFreed records that the task holding a shared GPU has ended. The next agent list may still show its resources as used.
-func NoteHolderFreed(q *Queue, h *fleet.Holder) {
+func (q *Queue) NoteHolderFreed(h *fleet.Holder) {
 	q.freed[h.Agent] = q.freed[h.Agent].Plus(fleet.HolderAmounts())
 }
 
@@ -62,7 +62,7 @@ func piecesOn(s *placement.Site, need *fleet.Need, count int, quota *placement.A
 }
 
 // borrowingHolders is like borrowers, but for shared GPUs that are borrowed. Such a GPU is freed only when all instances on it end.
-func borrowingHolders(q *Queue, match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
+func (q *Queue) borrowingHolders(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	for _, h := range q.fleet.Holders.ByID {
 		idle := len(h.Parts) > 0 && !slices.ContainsFunc(h.Parts, func(i *job.Instance) bool { return !i.Idle })
 		if !h.Borrowed || !match(&job.Instance{Agent: h.Agent, Idle: idle}) {

@@ -155,7 +155,7 @@ type borrower struct {
 // borrowers returns the matching instances that use borrowed resources, in the order in which they should be stopped.
 // The second result is the amount that is about to be freed by borrowers that are already ending.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
-	all, ending = borrowingHolders(q, match)
+	all, ending = q.borrowingHolders(match)
 	gangs := map[string]*borrower{}
 	for _, i := range q.cache.Instances {
 		if !i.Borrowed || i.GPU.Borrowed || !match(i) {

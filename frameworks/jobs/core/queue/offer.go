@@ -79,7 +79,7 @@ func (q *Queue) useOffers() {
 		q.turns = q.fairQueue()
 	}
 	q.Pulls.Place(q.offers)
-	addSharedGPUs(q.offers, &q.fleet.Holders)
+	q.addSharedGPUs()
 	for j := q.turns.First(); j != nil; j = q.turns.First() {
 		if e := q.cache.Jobs[j.Name]; e == nil || q.placeJob(e) {
 			q.turns.Remove(j)

@@ -47,12 +47,12 @@ func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.R
 func (q *Queue) holders(e *cache.Entry, taken []placement.TakenPort) string {
 	var text strings.Builder
 	for _, port := range taken[:min(len(taken), maxHolders)] {
-		fmt.Fprintf(&text, "; %s has port %d on %.100s", holderOf(q, e, port), port.Number, port.Agent.Host)
+		fmt.Fprintf(&text, "; %s has port %d on %.100s", q.holderOf(e, port), port.Number, port.Agent.Host)
 	}
 	return text.String()
 }
 
-func holderOf(q *Queue, e *cache.Entry, port placement.TakenPort) string {
+func (q *Queue) holderOf(e *cache.Entry, port placement.TakenPort) string {
 	h := port.Hold
 	if h != nil && h.IsDoor() {
 		return "the front door"

@@ -148,7 +148,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 	for _, e := range waiting {
 		d := firstDemand(e)
 		need, gang := amountsOf(&d.Version.Spec.Task), d.Version.Spec.Gang
-		n := min(timesGuaranteed(q.guarantee, need, unmet), limiter.admits(e, d))
+		n := min(q.timesGuaranteed(need, unmet), limiter.admits(e, d))
 		var pieces []Piece
 		if gang && n == len(d.Indexes) && (n <= left || len(r.jobs) == 0) || !gang && n > 0 {
 			pieces = q.fit(e, min(n, left), room)
@@ -169,10 +169,10 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 }
 
 // timesGuaranteed returns how many times a need fits into the unmet guarantee. It's 0 if the need includes no guaranteed resource.
-func timesGuaranteed(guarantee, need, unmet fleet.Amounts) int {
+func (q *Queue) timesGuaranteed(need, unmet fleet.Amounts) int {
 	times, unlimited := math.MaxInt, fleet.Unlimited()
 	for n, amount := range need {
-		if amount > 0 && guarantee[n] != unlimited[n] {
+		if amount > 0 && q.guarantee[n] != unlimited[n] {
 			times = min(times, int(unmet[n]/amount))
 		}
 	}

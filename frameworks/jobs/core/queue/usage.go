@@ -63,7 +63,7 @@ func (q *Queue) FindOthers() {
 		}
 	}
 	for _, h := range q.fleet.Holders.ByID {
-		NoteHolderFreed(q, h)
+		q.NoteHolderFreed(h)
 	}
 	q.Pulls.AddUsage(q.freed)
 	left := q.unused
