@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-var errNoDigests = errors.New("the agent's volume plugin can't compare volumes; upgrade it")
+var errNoDigests = errors.New("the agent or its volume plugin is too old to compare volumes; upgrade it")
 
 // digest returns a text that is equal for two volumes only if their files are. The agent reads the whole volume for it.
 func (a volumeAgent) digest(ctx context.Context, name, id string) (string, error) {
@@ -18,7 +18,7 @@ func (a volumeAgent) digest(ctx context.Context, name, id string) (string, error
 		Digest string `json:"digest"`
 	}
 	err := a.call(ctx, http.MethodGet, a.path("digest", name, "id", id), &answer)
-	if leader.IsStatus(err, http.StatusNotImplemented) {
+	if leader.IsStatus(err, http.StatusNotImplemented) || err != nil && err.Error() == tooOld {
 		return "", errNoDigests
 	}
 	return answer.Digest, err

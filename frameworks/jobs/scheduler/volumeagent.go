@@ -27,6 +27,9 @@ import (
 // callTimeout is how long an agent may take for a call that copies no data.
 const callTimeout = 20 * time.Second
 
+// noRoute is how an agent responds if it lacks an API route. Users see the tooOld message instead.
+const noRoute, tooOld = "404 Not Found.", "the agent is too old to copy volumes; upgrade it"
+
 // volumeAgent manages the local volumes of one agent. It sends its requests through the master, using the team's credentials.
 type volumeAgent struct {
 	masters *leader.Client
@@ -52,6 +55,9 @@ func (e agentError) Unwrap() error { return e.StatusError }
 func decode(response *http.Response, into any) error {
 	body, err := leader.Read(response)
 	if status, answered := errors.AsType[*leader.StatusError](err); answered {
+		if text := strings.TrimSpace(status.Text); status.Status == http.StatusNotFound && (text == "" || text == noRoute) {
+			status.Text = tooOld
+		}
 		return agentError{status}
 	}
 	if err != nil || into == nil {
@@ -128,9 +134,9 @@ func (a volumeAgent) do(ctx context.Context, c volume.Chore) error {
 	return a.call(ctx, http.MethodPost, a.path("rename", c.Name, "id", c.ID, "to", c.To), nil)
 }
 
-// failureOf marks an error as final if access was denied or a plugin lacks the call, such as an authorizer that answers "unknown action".
+// failureOf marks an error as final if access was denied or a component is too old, such as an authorizer that answers "unknown action".
 func failureOf(err error) volume.Failure {
-	old := leader.IsStatus(err, http.StatusNotImplemented) || strings.Contains(err.Error(), "unknown action")
+	old := leader.IsStatus(err, http.StatusNotImplemented) || err.Error() == tooOld || strings.Contains(err.Error(), "unknown action")
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
@@ -145,7 +151,7 @@ func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 }
 
 func isMissing(err error) bool {
-	return leader.IsStatus(err, http.StatusNotFound)
+	return leader.IsStatus(err, http.StatusNotFound) && err.Error() != tooOld
 }
 
 type copied struct {
