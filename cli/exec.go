@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 
 const execHelp = `Runs a command inside a running task, with the task's files, network, environment, user and limits. The command ends
 when mezzo exec ends, and when the agent restarts. If several tasks have the name TASK, as those of a job do, the
-newest running one is used.
+newest running one is used, unless --index chooses one.
 
 With -it, it has a terminal like a local one. Otherwise, the first Ctrl-C is passed on to the command, and the second
 one kills it.
@@ -31,17 +32,18 @@ type execFlags struct {
 	console
 	framework, user string
 	env             []string
+	jobs            jobLookup
 }
 
 func newExec(o *Options) *cobra.Command {
 	var f execFlags
 	cmd := &cobra.Command{
 		Use: "exec [flags] TASK -- COMMAND [ARGUMENT...]", Short: "Run a command inside a task", GroupID: "work", Long: execHelp,
-		Example: "  mezzo exec -it web -- sh\n  mezzo exec web -- cat /etc/hosts\n  mezzo exec -i db -- psql <dump.sql",
+		Example: "  mezzo exec -it web -- sh\n  mezzo exec --index 2 web -- cat /etc/hosts\n  mezzo exec -i db -- psql <dump.sql",
 		Args:    Args(cobra.MinimumNArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			command, err := f.command(a[1:])
-			if err != nil {
+			if err = cmp.Or(err, f.jobs.checkFlags(f.framework)); err != nil {
 				return err
 			}
 			c, err := o.Client()
@@ -49,7 +51,7 @@ func newExec(o *Options) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			box, err := findContainer(cmd, c, a[0], f.framework)
+			box, err := f.find(cmd, c, a[0])
 			if err != nil {
 				return f.exit(0, err)
 			}
@@ -61,7 +63,21 @@ func newExec(o *Options) *cobra.Command {
 	cmd.Flags().StringVar(&f.user, "user", "", "`USER` to run as (default: the task's)")
 	cmd.Flags().StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, `NAME=VALUE` (repeatable)")
 	cmd.Flags().StringVar(&f.framework, "framework", "", frameworkFlagHelp)
+	f.jobs.addInstanceFlags(cmd, o)
 	return cmd
+}
+
+// find returns the container of the task that ref and the flags choose.
+func (f *execFlags) find(cmd *cobra.Command, c *client.Client, ref string) (*client.Container, error) {
+	if !f.jobs.needsScheduler() {
+		return findContainer(cmd, c, ref, f.framework)
+	}
+	found, err := f.jobs.ask(cmd.Context(), c, ref)
+	if err != nil {
+		return nil, err
+	}
+	box, err := findContainer(cmd, c, found.task.GetTaskId().GetValue(), found.task.GetFrameworkId().GetValue())
+	return box, f.jobs.explain(cmd.Context(), c, err)
 }
 
 func (f *execFlags) command(arguments []string) (client.Command, error) {

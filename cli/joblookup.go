@@ -7,10 +7,8 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
@@ -25,8 +23,8 @@ type JobScheduler interface {
 	Tasks(ctx context.Context, q jobtask.Query, report func(jobtask.Task) error) error
 	// Usage decodes the usage of the user's teams into report.
 	Usage(ctx context.Context, q allocator.UsageRequest, report any) error
-	// CheckTeam returns nil if the user has a team, and otherwise says why not.
-	CheckTeam(ctx context.Context) error
+	// RunOnce runs a task as a one-off job; see jobtask.Runner. If the user has no team, the error is jobtask.ErrNoTeam.
+	RunOnce(ctx context.Context, request jobtask.OneOff, started jobtask.Started) (*mesos.TaskStatus, error)
 }
 
 // jobLookup asks the job scheduler for a job's tasks. Unlike the master, the scheduler remembers old tasks and knows their indexes.
@@ -44,10 +42,15 @@ func (l *jobLookup) addSchedulerFlag(cmd *cobra.Command, o *Options) {
 }
 
 func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
+	l.addInstanceFlags(cmd, o)
+	cmd.Flags().BoolP("previous", "p", false, "use the job's previous instance, such as the one that has crashed")
+}
+
+// addInstanceFlags adds the flags that choose among a job's running tasks.
+func (l *jobLookup) addInstanceFlags(cmd *cobra.Command, o *Options) {
 	l.addSchedulerFlag(cmd, o)
 	f := cmd.Flags()
 	f.Uint("index", 0, "use the job's instance with this `NUMBER`, such as one index of an array")
-	f.BoolP("previous", "p", false, "use the job's previous instance, such as the one that has crashed")
 	f.String("task", "", "use the task with this `NAME` if an instance has several, instead of the main task")
 	f.StringVar(&l.team, "team", "", "`NAME` of the job's team, if you have several (env MEZZO_TEAM)")
 }
@@ -73,24 +76,6 @@ func (l *jobLookup) needsScheduler() bool {
 // scheduler returns the job scheduler that the flags select.
 func (l *jobLookup) scheduler() (JobScheduler, error) {
 	return l.options.Jobs(l.address, l.team)
-}
-
-// connection returns the connection and login flags that were set, to pass on to mezzo-jobs.
-func (l *jobLookup) connection() (args []string) {
-	l.cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name != "scheduler" && (f.Name == "by-id" || l.cmd.Root().PersistentFlags().Lookup(f.Name) == nil) {
-			return
-		}
-		value := f.Value.String()
-		if f.Name == "master" { // this flag's Value doesn't store the addresses
-			value = strings.Join(l.options.Login.Masters, ",")
-		}
-		args = append(args, "--"+f.Name+"="+value)
-	})
-	if l.team != "" {
-		args = append(args, "--team="+l.team)
-	}
-	return args
 }
 
 // each passes the tasks that match a query to handle.

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/mpi"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 const mpirunHelp = `Runs an MPI program on as few agents as possible, prints its output, and exits with its exit code. It waits until
@@ -21,6 +22,8 @@ there is room for all ranks. Ctrl-C kills them. --cpus, --mem, --disk and --gpus
 The agents, or the image, need the Open MPI or MPICH that the program was built with. They don't need ssh.
 
 If PROGRAM is the relative path of a file here, such as ./solver, it's copied to the agents. Otherwise they must have it.
+
+If you may not start a framework, as most members of a team, the ranks are a gang job of your team. So they are with --team.
 
 Exit codes: that of mpiexec; 130 after Ctrl-C; 125 if the program didn't run, or an agent was lost.`
 
@@ -60,6 +63,7 @@ func newMpirun(o *Options) *cobra.Command {
 	for name := range strings.FieldsSeq(shared) {
 		fl.AddFlag(ofRun.Lookup(name))
 	}
+	f.addTeamFlags(cmd, o)
 	fl.Lookup("user").Usage = "`USER` to run as (default: your username or your team's user)"
 	fl.IntVar(&gpus, "gpus", 0, "number of GPUs to dedicate to the task")
 	fl.IntVarP(&job.Ranks, "ranks", "n", 0, "number of processes")
@@ -106,7 +110,15 @@ func (r *taskRun) runMPI(ctx context.Context, f *runFlags, job mpi.Job) error {
 	stderr, flushErr := escaped(r.err)
 	defer func() { _, _ = flushOut(), flushErr() }()
 	job.Stdout, job.Stderr, job.Say = stopIfUnread{stdout, stop}, stopIfUnread{stderr, stop}, r.say
-	switch status, err := mpi.Run(ctx, r.client, job); {
+	launch, err := r.choose(f,
+		func(ctx, _ context.Context) (*mesos.TaskStatus, error) {
+			return mpi.RunGang(ctx, r.client, job, f.runOnce)
+		},
+		func(ctx, _ context.Context) (*mesos.TaskStatus, error) { return mpi.Run(ctx, r.client, job) })
+	if err != nil {
+		return err
+	}
+	switch status, err := launch(ctx, ctx); {
 	case ctx.Err() != nil:
 		r.say("interrupted")
 		return ExitError(exitInterrupted)

@@ -43,7 +43,7 @@ If all suitable agents are busy, mezzo run waits. If no agent is large enough or
 attributes, it fails unless you pass --wait.
 
 If you may not start a framework, as most members of a team, the task is a batch job of your team that runs once. So
-it is with --upload, --team, or a part of a GPU. A job can't have --role, --secret, --image-volume, -i or -t.
+it is with --upload, --team, or a part of a GPU. A job can't have --role.
 
 Exit codes: the command's own; 128 plus the signal number if a signal ended it; 130 after Ctrl-C; 125 if the task didn't
 run, or ended for another reason, such as running out of memory.`
@@ -124,7 +124,8 @@ func newRun(o *Options) *cobra.Command {
 		},
 	}
 	f.add(cmd.Flags())
-	f.addJobFlags(cmd, o)
+	f.addTeamFlags(cmd, o)
+	cmd.Flags().StringArrayVar(&f.uploads, "upload", nil, "send a local `FOLDER` or file into the sandbox, and start there (repeatable)")
 	return cmd
 }
 

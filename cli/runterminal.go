@@ -23,14 +23,10 @@ func (f *runFlags) addConsole(t *mesos.TaskInfo) error {
 	return nil
 }
 
-// attach connects the console to the task once that runs. If the connection fails, the task is killed: nobody could use it.
-func (r *taskRun) attach(ctx context.Context, s *mesos.TaskStatus) {
-	if s.GetState() != mesos.TaskState_TASK_RUNNING {
-		return
-	}
-	r.announce(ctx, s)
+// attach connects the console to a running task.
+func (r *taskRun) attach(ctx context.Context, task *mesos.Task, s *mesos.TaskStatus) {
 	r.copying.Go(func() {
-		box, err := r.client.Container(r.taskOf(s))
+		box, err := r.client.Container(task)
 		if err == nil {
 			err = r.console.attach(ctx, box, box.Replay)
 		}
@@ -42,8 +38,13 @@ func (r *taskRun) attach(ctx context.Context, s *mesos.TaskStatus) {
 		case err != nil && ctx.Err() != nil:
 			r.complain("the output may be incomplete: %v", context.Cause(ctx))
 		case err != nil:
-			r.broken = err
-			r.stop(err)
+			r.lose(err)
 		}
 	})
+}
+
+// lose kills a task that the console can't reach, because nobody could use it.
+func (r *taskRun) lose(err error) {
+	r.broken = err
+	r.stop(err)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
@@ -53,34 +54,55 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 	if err := r.checkRoom(ctx, job); err != nil {
 		return err
 	}
-	if f.runsAsJob(ctx, r) {
-		return f.runJob(job)
+	r.job = job
+	launch, err := r.choose(f, r.asJob(func(ctx context.Context, started jobtask.Started) (*mesos.TaskStatus, error) {
+		return f.runOnce(ctx, job, nil, started)
+	}), r.asFramework)
+	if err != nil {
+		return err
 	}
-	r.job, r.started = job, map[string]bool{}
+	return r.supervise(ctx, launch)
+}
+
+func (r *taskRun) asFramework(ctx, output context.Context) (*mesos.TaskStatus, error) {
+	job := r.job
+	job.Subscribed = func(id *mesos.FrameworkID) { r.framework = id }
+	job.Bound = func(ports []client.Port) { r.ports = ports }
+	job.Update = func(s *mesos.TaskStatus) { r.update(output, s) }
+	job.Waiting = func(since time.Duration) { r.waiting(ctx, job, since) }
+	job.Reconnecting = func(limit time.Duration) { r.say("%v; trying again for %s", errNoMaster, limit.Round(time.Second)) }
+	return r.client.Run(ctx, job)
+}
+
+// supervise launches the task and copies its output. It returns the error that makes the program exit as the task did.
+func (r *taskRun) supervise(ctx context.Context, launch launcher) error {
+	r.started = map[string]bool{}
 	ctx, r.stop = context.WithCancelCause(ctx)
 	defer r.stop(nil)
 	r.out, r.err = stopIfUnread{r.out, r.stop}, stopIfUnread{r.err, r.stop}
 	// Copy the output to its end even if ctx is cancelled.
 	rest, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
-	job.Subscribed = func(id *mesos.FrameworkID) { r.framework = id }
-	job.Bound = func(ports []client.Port) { r.ports = ports }
-	job.Update = func(s *mesos.TaskStatus) { r.update(rest, s) }
-	job.Waiting = func(since time.Duration) { r.waiting(ctx, job, since) }
-	job.Reconnecting = func(limit time.Duration) { r.say("%v; trying again for %s", errNoMaster, limit.Round(time.Second)) }
-	status, err := r.client.Run(ctx, job)
+	status, err := launch(ctx, rest)
 	close(r.done)
 	if leader.IsAway(err) {
 		cancel(errNoMaster)
+	} else if status.GetState() == mesos.TaskState_TASK_LOST {
+		cancel(errors.New("the task is lost"))
 	}
 	go func() { cancel(r.limitOutput(ctx, rest)) }()
 	r.copying.Wait()
+	return r.conclude(status, err)
+}
+
+// conclude reports how the run has ended, and returns the error with the exit code.
+func (r *taskRun) conclude(status *mesos.TaskStatus, err error) error {
 	switch {
 	case r.broken != nil:
 		return r.console.exit(0, r.broken)
 	case errors.Is(err, client.ErrDetached):
 		fmt.Fprintln(r.err)
-		r.complain("detached; to return, run `mezzo attach %s`", job.Task.GetTaskId().GetValue())
+		r.complain("detached; to return, run `mezzo attach %s`", r.job.Task.GetTaskId().GetValue())
 		return nil
 	case errors.Is(err, client.ErrKilled):
 		r.say("interrupted; the task was killed")
@@ -157,8 +179,10 @@ func (r *taskRun) update(ctx context.Context, s *mesos.TaskStatus) {
 	case framework.IsTerminal(s.GetState()):
 		r.follow(ctx, s)
 	case r.job.Group != nil && s.GetState() == mesos.TaskState_TASK_STARTING: // its container is still being launched
+	case r.console != nil && s.GetState() != mesos.TaskState_TASK_RUNNING:
 	case r.console != nil:
-		r.attach(ctx, s)
+		r.announce(ctx, s)
+		r.attach(ctx, r.taskOf(s), s)
 	case r.job.Group == nil || s.GetContainerStatus() != nil:
 		r.announce(ctx, s)
 		r.follow(ctx, s)
@@ -166,8 +190,11 @@ func (r *taskRun) update(ctx context.Context, s *mesos.TaskStatus) {
 }
 
 func (r *taskRun) announce(ctx context.Context, s *mesos.TaskStatus) {
+	r.announceOn(r.hostname(ctx, s.GetAgentId().GetValue()), s)
+}
+
+func (r *taskRun) announceOn(host string, s *mesos.TaskStatus) {
 	r.started[s.GetTaskId().GetValue()] = true
-	host := r.hostname(ctx, s.GetAgentId().GetValue())
 	r.say("task %s runs on %s", s.GetTaskId().GetValue(), host)
 	r.announcePorts(host)
 }

@@ -5,7 +5,7 @@
 // would use ssh, it writes the command into its sandbox, and this package takes it to the other node. So tasks need no
 // credentials, nothing connects to the user's machine, and a job that has started needs neither masters nor agents.
 //
-// It uses only the public API, through sdk/framework and host/client.
+// For the members of a team, the nodes are a gang job instead. The package uses only the public API, through sdk/framework and host/client.
 package mpi
 
 import (
@@ -72,19 +72,26 @@ type node struct {
 type runner struct {
 	Job
 	client    *client.Client
-	framework *framework.Framework
-	events    chan *scheduler.Event
-	nodes     []*node
+	framework *framework.Framework // nil for a gang job
+	// frameworkID is that of the nodes' tasks.
+	frameworkID string
+	events      chan *scheduler.Event
+	nodes       []*node
+}
+
+func newRunner(ctx context.Context, c *client.Client, job Job) (*runner, error) {
+	r := &runner{Job: job, client: c, events: make(chan *scheduler.Event)}
+	if !job.InsecurePorts {
+		r.Rank.Task = withKey(job.Rank.Task)
+	}
+	return r, r.checkRoom(ctx)
 }
 
 // Run runs a job and returns the last status of the task with mpiexec. If ctx ends, it kills the job.
 func Run(ctx context.Context, c *client.Client, job Job) (*mesos.TaskStatus, error) {
-	r := &runner{Job: job, client: c, events: make(chan *scheduler.Event)}
-	if err := r.checkRoom(ctx); err != nil {
+	r, err := newRunner(ctx, c, job)
+	if err != nil {
 		return nil, err
-	}
-	if !job.InsecurePorts {
-		r.Rank.Task = withKey(job.Rank.Task)
 	}
 	info := proto.CloneOf(job.Rank.Framework)
 	info.Name, info.FailoverTimeout = new("mezzo mpirun"), new(failover.Seconds())
@@ -161,7 +168,7 @@ func (n *node) failure(s *mesos.TaskStatus) error {
 
 func (r *runner) taskOf(n *node, statuses ...*mesos.TaskStatus) *mesos.Task {
 	return &mesos.Task{
-		FrameworkId: &mesos.FrameworkID{Value: new(r.framework.ID())}, TaskId: &mesos.TaskID{Value: &n.id},
+		FrameworkId: &mesos.FrameworkID{Value: &r.frameworkID}, TaskId: &mesos.TaskID{Value: &n.id},
 		AgentId: &mesos.AgentID{Value: &n.agent}, Statuses: statuses,
 	}
 }
@@ -170,23 +177,33 @@ func (r *runner) taskOf(n *node, statuses ...*mesos.TaskStatus) *mesos.Task {
 func (r *runner) awaitNodes(ctx context.Context) error {
 	for slices.ContainsFunc(r.nodes, func(n *node) bool { return n.container == nil }) {
 		n, s, err := r.next(ctx)
-		switch {
-		case err != nil:
-			return err
-		case isOver(s):
-			return n.failure(s)
-		case s.GetState() != mesos.TaskState_TASK_RUNNING:
-			continue
+		if err == nil && (isOver(s) || s.GetState() == mesos.TaskState_TASK_RUNNING) {
+			err = r.connect(n, s)
 		}
-		if n.container, err = r.client.Container(r.taskOf(n, s)); err != nil {
+		if err != nil {
 			return err
-		}
-		n.address = n.host
-		if networks := s.GetContainerStatus().GetNetworkInfos(); len(networks) > 0 && len(networks[0].GetIpAddresses()) > 0 {
-			n.address = networks[0].GetIpAddresses()[0].GetIpAddress()
 		}
 	}
 	return nil
+}
+
+// add adds a node that has been launched.
+func (r *runner) add(n *node) {
+	r.Say("task %s runs %d of %d ranks on %s", n.id, n.ranks, r.Ranks, n.host)
+	r.nodes = append(r.nodes, n)
+}
+
+// connect notes the container and the address of a node that has started. It returns an error if the node has ended.
+func (r *runner) connect(n *node, s *mesos.TaskStatus) (err error) {
+	if isOver(s) {
+		return n.failure(s)
+	}
+	n.address = n.host
+	if networks := s.GetContainerStatus().GetNetworkInfos(); len(networks) > 0 && len(networks[0].GetIpAddresses()) > 0 {
+		n.address = networks[0].GetIpAddresses()[0].GetIpAddress()
+	}
+	n.container, err = r.client.Container(r.taskOf(n, s))
+	return err
 }
 
 // supervise starts mpiexec, and copies its output until it has ended.

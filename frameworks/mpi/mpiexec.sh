@@ -28,6 +28,8 @@ case $("$mpiexec" --version 2>&1) in
 	set -- env -i "$@"
 	;;
 *OpenRTE* | *"Open MPI"*)
+	# If the user's account has no shell, as with nobody, Open MPI asks this variable, and warns unless it knows the answer.
+	case $SHELL in */*sh) ;; *) export SHELL=/bin/sh ;; esac
 	# The other nodes get this setting too, and crash unless its first word is a program that they have.
 	set -- "$mpiexec" --mca plm_rsh_agent "/bin/sh $PWD/.mpi/remote" --mca plm_rsh_no_tree_spawn 1 --mca routed direct --mca if_base_do_not_resolve 1 \
 		--leave-session-attached --host "$hosts" --map-by slot --bind-to none --allow-run-as-root

@@ -36,6 +36,15 @@ func (j Job) sized(n int) client.Job {
 	return j.Rank
 }
 
+func setCommand(task *mesos.TaskInfo, line string) {
+	task.Command.Shell, task.Command.Value, task.Command.Arguments = new(true), &line, nil
+}
+
+// roomIn returns how many ranks may use an offer.
+func (j Job) roomIn(o *framework.Offer) int {
+	return sort.Search(cmp.Or(j.PerAgent, max(j.Ranks, math.MaxUint16)), func(n int) bool { return !j.sized(n + 1).Fits(o) })
+}
+
 // divide puts as many ranks as fit on as few agents as possible.
 func (j Job) divide(offers []*mesos.Offer) (used []*share, placed int) {
 	byAgent := map[string]*share{}
@@ -50,9 +59,8 @@ func (j Job) divide(offers []*mesos.Offer) (used []*share, placed int) {
 	var places []gang.Place[*share]
 	for _, id := range slices.Sorted(maps.Keys(byAgent)) {
 		s := byAgent[id]
-		room := sort.Search(cmp.Or(j.PerAgent, max(j.Ranks, math.MaxUint16)), func(n int) bool { return !j.sized(n + 1).Fits(s.offer) })
 		if group, found := j.groupOf(s.offer); found {
-			places = append(places, gang.Place[*share]{Agent: s, Room: room, Group: group})
+			places = append(places, gang.Place[*share]{Agent: s, Room: j.roomIn(s.offer), Group: group})
 		}
 	}
 	groups := gang.Arrange(places, j.Ranks)
@@ -153,16 +161,16 @@ func (r *runner) place(ctx context.Context) error {
 
 func (r *runner) launch(shares []*share, held []*mesos.Offer) {
 	r.framework.Suppress()
+	r.frameworkID = r.framework.ID()
 	name := "mpi-" + uuid.New().String()[:8]
 	for i, s := range shares {
 		n := &node{id: fmt.Sprintf("%s.%d", name, i), agent: s.offer.GetAgentId().GetValue(), host: s.offer.GetHostname(), ranks: s.ranks}
 		task := r.sized(n.ranks).Task
 		task.TaskId.Value, task.AgentId = &n.id, s.offer.AgentId
-		task.Command.Shell, task.Command.Value, task.Command.Arguments = new(true), new(awaitCommand), nil
+		setCommand(task, awaitCommand)
 		task.Resources, _ = s.offer.Take(task.Resources...)
 		r.framework.Accept(s.ids, time.Hour, framework.Launch(task))
-		r.Say("task %s runs %d of %d ranks on %s", n.id, n.ranks, r.Ranks, n.host)
-		r.nodes = append(r.nodes, n)
+		r.add(n)
 		held = slices.DeleteFunc(held, func(o *mesos.Offer) bool { return o.GetAgentId().GetValue() == n.agent })
 	}
 	r.decline(held)

@@ -1,12 +1,12 @@
 package client
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -15,7 +15,7 @@ import (
 const detachedFor = 7 * 24 * time.Hour
 
 // ErrDetached leaves the tasks running for up to a week if it's the cause that ends Run's context. Run then returns it.
-var ErrDetached = errors.New("detached from the task")
+var ErrDetached = jobtask.ErrDetached
 
 // tasks returns the job's task, or those of its group.
 func (j Job) tasks() []*mesos.TaskInfo {

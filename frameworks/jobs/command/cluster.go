@@ -20,6 +20,8 @@ type Cluster interface {
 	Forward(ctx context.Context, t jobtask.Task, port string) (address string, err error)
 	// Exec runs a command in a task, and returns the exit code that `mezzo exec` would. It writes errors to the command's Err.
 	Exec(ctx context.Context, t jobtask.Task, c jobtask.Command) (code int)
+	// Follow prints the output of a one-off job as `mezzo run -q` does, and returns the exit code that it would. It reports errors itself.
+	Follow(ctx context.Context, run jobtask.Runner) (code int)
 }
 
 func (a *app) cluster() Cluster { return a.newCluster(a.client.Masters()) }

@@ -23,18 +23,31 @@ write to are read-only.
 
 Exits with the command's code, or with 125 if it couldn't run to its end. Ctrl-C stops the command.`
 
-func newExecOnce(a *app) (c *cobra.Command) {
-	c = command("exec-once JOB COMMAND...", "Run a command once, in a new container like a job's",
+func newExecOnce(a *app) *cobra.Command {
+	c := command("exec-once JOB COMMAND...", "Run a command once, in a new container like a job's",
 		"mezzo job exec-once shop/web -- ./manage.py migrate", func(ctx context.Context, args []string) error {
 			spec, err := oneOffFor(ctx, a, args[0], args[1:])
 			if err != nil {
 				return exitError{exitNotRun, err}
 			}
 			warnOfInput()
-			return oneOff{app: a, spec: spec, login: loginFlags(c, a.login)}.run(ctx)
+			return execOnce(ctx, oneOff{app: a, spec: spec})
 		})
 	c.Long = c.Short + execOnceHelp
 	return c
+}
+
+func execOnce(ctx context.Context, o oneOff) error {
+	if err := o.start(ctx); err != nil {
+		return exitError{exitNotRun, err}
+	}
+	switch code := o.app.cluster().Follow(ctx, o.finish); {
+	case ctx.Err() != nil:
+		return interruptedError("the command was stopped")
+	case code != 0:
+		return exitError{code: code}
+	}
+	return nil
 }
 
 // warnOfInput warns that stdin is ignored. Otherwise, a command such as `psql <dump.sql` would seem to succeed.

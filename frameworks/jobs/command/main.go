@@ -140,7 +140,7 @@ func (a *app) newJob() *cobra.Command {
 	jobs := group("job", jobSummary, a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
 		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(),
-		newRunOnce(a), newPreviewName(a))
+		newPreviewName(a))
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
 	return jobs
 }

@@ -1,29 +1,26 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // exitNotRun is the exit code for a command that didn't run to completion. `docker run` uses the same code.
 const exitNotRun = 125
-
-const exitNotRead = 141 // the exit code of `mezzo logs` when its output pipe closes, as after `| head`
 
 // exitError makes the program exit with the given code. If cause is nil, no message is printed.
 type exitError struct {
@@ -34,93 +31,116 @@ type exitError struct {
 func (e exitError) Error() string { return fmt.Sprint("exit code ", e.code) }
 func (e exitError) Unwrap() error { return e.cause }
 
-// oneOff runs a single-instance batch job like a local command: it relays the output and the exit code, and stops the job on Ctrl-C.
+// oneOff runs a batch job that somebody waits for.
 type oneOff struct {
 	app  *app
 	spec job.Spec
-	// login holds the flags for the masters' addresses and the user's credentials.
-	login []string
-	quiet bool
-	// started, if set, is called when the command has started.
-	started func(*job.Instance)
+	// secrets has the values of the job's own secrets.
+	secrets     map[string][]byte
+	wait, quiet bool
 }
 
-// run runs the job, and then removes it. It returns nil if the command succeeds, and an exitError otherwise.
-func (o oneOff) run(ctx context.Context) error {
+func (o oneOff) start(ctx context.Context) error {
 	o.spec.OneOff = true
-	if err := o.submit(ctx, job.Submission{Jobs: []job.Spec{o.spec}}); err != nil {
-		return exitError{exitNotRun, err}
+	return o.post(ctx, "/v1/jobs", job.Submission{Jobs: []job.Spec{o.spec}, OwnSecrets: o.secrets})
+}
+
+// post sends a request. It ignores Ctrl-C, because an interrupted request could leave a job behind.
+func (o oneOff) post(ctx context.Context, path string, body any) error {
+	return o.app.client.Post(context.WithoutCancel(ctx), path, body, new(any))
+}
+
+// finish is the jobtask.Runner of a job that start has submitted.
+func (o oneOff) finish(ctx context.Context, started jobtask.Started) (*mesos.TaskStatus, error) {
+	if o.spec.Leased {
+		leased, release := context.WithCancel(context.WithoutCancel(ctx))
+		defer release()
+		go o.renewLease(leased)
 	}
-	ctx, interrupt := context.WithCancel(ctx)
-	defer interrupt()
-	instance, err := o.follow(ctx, interrupt)
-	if failed := o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}, Purge: true}); failed != nil {
+	status, err := o.follow(ctx, started)
+	if isDetached(ctx) {
+		return nil, cmp.Or(o.post(ctx, "/v1/detach/"+url.PathEscape(o.spec.Name), nil), jobtask.ErrDetached)
+	}
+	if failed := o.post(ctx, "/v1/jobs", job.Submission{Stop: []string{o.spec.Name}, Purge: true}); failed != nil {
 		warn("warning: remove the job %s: %v; the scheduler does that later", o.spec.Name, failed)
 	}
-	switch {
-	case ctx.Err() != nil:
-		return exitError{130, interruptedError("the command was stopped")}
-	case err != nil:
-		return exitError{exitNotRun, err}
-	case instance.Phase == job.Succeeded:
-		return nil
-	}
-	if code, exited := jobtask.ExitCode(instance.Message); exited && code != 0 {
-		return exitError{code: code}
-	}
-	return exitError{exitNotRun, errors.New(instance.Message)}
+	return status, err
 }
 
-// submit sends a submission. It ignores Ctrl-C, because an interrupted request could leave a job behind.
-func (o oneOff) submit(ctx context.Context, s job.Submission) error {
-	return o.app.client.Post(context.WithoutCancel(ctx), "/v1/jobs", s, new(job.Receipt))
+func isDetached(ctx context.Context) bool { return errors.Is(context.Cause(ctx), jobtask.ErrDetached) }
+
+// renewLease renews the job's lease until ctx ends. It ignores errors: if the lease expires, the job fails with a message that says so.
+func (o oneOff) renewLease(ctx context.Context) {
+	for backoff.Sleep(ctx, job.LeaseTime/6) == nil {
+		_ = o.post(ctx, "/v1/lease/"+url.PathEscape(o.spec.Name), nil)
+	}
 }
 
-// follow prints the command's output, and returns the command's instance once the command has ended. If ctx ends,
-// follow stops the job, but keeps printing until the command ends or its kill timeout has run out.
-func (o oneOff) follow(ctx context.Context, interrupt func()) (*job.Instance, error) {
-	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || startedIn(s) != nil })
+// follow returns the status of the command once it has ended. If ctx ends, follow stops the job, but keeps waiting until the command
+// ends or its kill timeout has run out.
+func (o oneOff) follow(ctx context.Context, started jobtask.Started) (*mesos.TaskStatus, error) {
+	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || len(startedIn(s)) == s.Count })
 	if err != nil {
 		return nil, err
 	}
-	if startedIn(s) == nil {
+	instances := startedIn(s)
+	if len(instances) < s.Count {
 		return nil, fmt.Errorf("the command didn't start: %s", s.LastRun().Message)
-	}
-	if o.started != nil {
-		o.started(startedIn(s))
 	}
 	rest, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
+		if isDetached(ctx) {
+			cancel()
+			return
+		}
 		time.AfterFunc(o.spec.Task.KillTimeout.Value()+20*time.Second, cancel)
-		_ = o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}}) // run removes the job later, and reports any error then
+		_ = o.post(ctx, "/v1/jobs", job.Submission{Stop: []string{o.spec.Name}}) // finish removes the job later, and reports any error then
 	})()
-	var copies errgroup.Group
-	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
-		args := []string{"logs", "--follow", "--ignore-interrupts", "--by-id", "--file=" + file, "--framework=" + s.Framework}
-		args = append(args, o.login...)
-		child := exec.CommandContext(rest, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // runs Mezzo's own CLI
-		child.Stdout, child.Stderr = to, os.Stderr
-		copies.Go(func() error {
-			err := child.Run()
-			if child.ProcessState.ExitCode() == exitNotRead {
-				interrupt()
-			}
-			return err
-		})
-	}
-	if s, err = o.await(rest, isOver); err != nil {
+	started(o.describe(s.Framework, instances))
+	isFirst := func(i *job.Instance) bool { return i.ID == instances[0].ID }
+	s, err = o.await(rest, func(s api.Status) bool { return !slices.ContainsFunc(s.Instances, isFirst) })
+	if err != nil && rest.Err() != nil {
+		return nil, errors.New("it hasn't ended in time after it was stopped")
+	} else if err != nil {
 		return nil, err
 	}
-	if i := startedIn(s); i.Phase != job.Lost { // the rest of a lost instance's output would never arrive
-		if err := copies.Wait(); err != nil && ctx.Err() == nil {
-			warn("warning: the output may be incomplete: mezzo logs: %v", err)
+	return lastStatus(s, instances[0].ID), nil
+}
+
+func (o oneOff) describe(framework string, instances []*job.Instance) (all []jobtask.Instance) {
+	for _, i := range instances {
+		one := jobtask.Instance{Task: jobtask.Task{ID: i.ID, Framework: framework, Agent: i.Agent, Ended: !i.Phase.Active()}, Host: i.Host}
+		for n, p := range i.Ports {
+			outer, inner := uint16(p.Number), uint16(o.spec.Task.Ports[n].To) //nolint:gosec // ports have 16 bits
+			one.Ports = append(one.Ports, jobtask.Port{Agent: outer, Container: cmp.Or(inner, outer), Protocol: p.Protocol})
 		}
+		all = append(all, one)
 	}
-	if i := startedIn(s); i.Phase == job.Stopped {
-		return nil, errors.New(s.LastRun().Message)
+	return all
+}
+
+// lastStatus says how an instance has ended, in the master's terms. If a peer's failure has ended it, the status is that of the peer.
+func lastStatus(s api.Status, id string) *mesos.TaskStatus {
+	i := &job.Instance{ID: id, Phase: s.LastRun().Phase, Message: s.LastRun().Message} // a large gang doesn't keep all of its instances
+	if at := slices.IndexFunc(s.Ended, func(i *job.Instance) bool { return i.ID == id }); at >= 0 {
+		i = s.Ended[at]
 	}
-	return startedIn(s), nil
+	if i.Phase == job.Stopped && s.LastFailure != nil {
+		i = s.LastFailure
+	}
+	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &i.ID}, Message: &i.Message}
+	switch i.Phase {
+	case job.Failed:
+		status.State, status.Reason = mesos.TaskState_TASK_FAILED.Enum(), mesos.TaskStatus_REASON_COMMAND_EXECUTOR_FAILED.Enum()
+	case job.Lost:
+		status.State = mesos.TaskState_TASK_LOST.Enum()
+	case job.Stopped:
+		status.State, status.Message = mesos.TaskState_TASK_KILLED.Enum(), &s.LastRun().Message
+	default:
+		status.State = mesos.TaskState_TASK_FINISHED.Enum()
+	}
+	return status
 }
 
 // await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. It keeps
@@ -131,12 +151,14 @@ func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Stat
 		s, err := o.app.statusOf(ctx, o.spec.Name)
 		answer, answered := errors.AsType[*leader.StatusError](err)
 		refused := answered && answer.Status < http.StatusInternalServerError && answer.Status != http.StatusTooManyRequests
-		if err != nil && ctx.Err() == nil && !refused {
+		if err != nil && ctx.Err() != nil {
+			return s, ctx.Err()
+		} else if err != nil && !refused {
 			s.Waiting = "no job scheduler answers; trying again"
 		} else if err != nil || done(s) {
 			return s, err
 		}
-		if strings.Contains(s.Waiting, "can never start") {
+		if !o.wait && strings.Contains(s.Waiting, "can never start") {
 			return s, errors.New(s.Waiting)
 		}
 		if !o.quiet && s.Waiting != said && s.Waiting != "" && s.Waiting != job.WaitingForOffers {
@@ -151,12 +173,13 @@ func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Stat
 
 func isOver(s api.Status) bool { return !s.LastRun().Phase.Active() && len(s.Instances) == 0 }
 
-// startedIn returns the instance that has started the command, or nil.
-func startedIn(s api.Status) *job.Instance {
+// startedIn returns the instances that have started the command, in the order of their indexes.
+func startedIn(s api.Status) (started []*job.Instance) {
 	for _, i := range slices.Concat(s.Instances, s.Ended) {
 		if _, exited := jobtask.ExitCode(i.Message); exited || !i.Started.IsZero() || i.Phase == job.Succeeded {
-			return i
+			started = append(started, i)
 		}
 	}
-	return nil
+	slices.SortStableFunc(started, func(a, b *job.Instance) int { return a.Index - b.Index })
+	return slices.CompactFunc(started, func(a, b *job.Instance) bool { return a.Index == b.Index })
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/tasklist"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
@@ -37,9 +36,4 @@ func (s Session) Usage(ctx context.Context, q allocator.UsageRequest, report any
 		query.Set("until", q.Until.Format(time.RFC3339))
 	}
 	return s.client.Get(ctx, "/v1/usage?"+query.Encode(), report)
-}
-
-// CheckTeam returns nil if the user has a team, and otherwise says why not.
-func (s Session) CheckTeam(ctx context.Context) error {
-	return s.client.Get(ctx, "/v1/jobs", new([]api.Status))
 }

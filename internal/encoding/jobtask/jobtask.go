@@ -1,5 +1,5 @@
 // Package jobtask has the types that the command line's two halves share: package cli, which reaches tasks through the master, and
-// the commands for jobs, which know the job scheduler. Neither imports the other. This package imports no other package of Mezzo.
+// the commands for jobs, which know the job scheduler. Neither imports the other. This package imports only the SDK.
 package jobtask
 
 import "io"
@@ -49,6 +49,3 @@ type Command struct {
 	In       io.Reader
 	Out, Err io.Writer
 }
-
-// RunCommand is a hidden subcommand of `mezzo job`. `mezzo run` calls it to run a task as a job, and passes the job as a JSON argument.
-const RunCommand = "run-once"
