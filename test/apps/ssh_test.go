@@ -123,23 +123,37 @@ func TestWorkspacesOverSSH(t *testing.T) {
 // saveSyncer puts the image "syncer" into a folder. It has busybox, and Debian's rsync and nohup, but no accounts and no SSH server.
 func saveSyncer(t *testing.T, dir string) {
 	t.Helper()
-	libraries, err := exec.CommandContext(t.Context(), "ldd", "/usr/bin/rsync").Output()
+	saveImage(t, dir, "syncer", v1.Config{}, withPrograms(t, "/usr/bin/nohup", "/usr/bin/rsync"))
+}
+
+// withPrograms returns the files of busybox, which is also the shell, and of some of the machine's programs with their libraries.
+func withPrograms(t *testing.T, programs ...string) fstest.MapFS {
+	t.Helper()
+	libraries, err := exec.CommandContext(t.Context(), "ldd", programs...).Output()
 	if err != nil {
-		t.Fatalf("rsync is missing: run scripts/deps workloads (%v)", err)
+		t.Fatalf("one of %s is missing: run scripts/deps workloads (%v)", programs, err)
 	}
 	files := fstest.MapFS{"bin/sh": {Mode: 0o755, Data: content(t, "/bin/busybox")}}
-	for _, path := range regexp.MustCompile(`/\S+`).FindAllString("/bin/busybox /usr/bin/nohup /usr/bin/rsync "+string(libraries), -1) {
+	for _, path := range regexp.MustCompile(`/[^\s:]+`).FindAllString("/bin/busybox "+string(libraries), -1) {
 		files[path[1:]] = &fstest.MapFile{Mode: 0o755, Data: content(t, path)}
 	}
+	return files
+}
+
+// saveImage puts an image into a folder. Its files belong to root.
+func saveImage(t *testing.T, dir, as string, config v1.Config, files fstest.MapFS) {
+	t.Helper()
 	var layer bytes.Buffer
 	w := tar.NewWriter(&layer)
 	check(t, w.AddFS(files))
 	check(t, w.Close())
-	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}})
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: config,
+	})
 	check(t, err)
 	image, err = mutate.AppendLayers(image, static.NewLayer(layer.Bytes(), types.DockerUncompressedLayer))
 	check(t, err)
-	tag, err := name.NewTag("syncer:latest")
+	tag, err := name.NewTag(as + ":latest")
 	check(t, err)
-	check(t, tarball.WriteToFile(filepath.Join(dir, "syncer:latest.tar"), tag, image))
+	check(t, tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
 }

@@ -109,7 +109,7 @@ func installSSHEntry(host, entry string) error {
 
 // sshScript starts the SSH server. The server has to leave its process group, because `mezzo exec` kills that group. A
 // process can't leave a group that it leads, so the script runs the server as a child of the shell instead of using exec.
-const sshScript = `server=$MESOS_SANDBOX/` + sshmount.File + `
+var sshScript = useEntrypoint + `server=$MESOS_SANDBOX/` + sshmount.File + `
 if [ -x "$server" ]; then "$server"; exit; fi
 echo "mezzo: this workspace has no SSH server; once an operator has upgraded its agent, stop the workspace and connect again" >&2`
 

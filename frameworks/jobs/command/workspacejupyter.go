@@ -21,7 +21,7 @@ const jupyterPort = "jupyter"
 // jupyterScript starts JupyterLab unless it's already running, and prints its token. A new token comes from stdin, because an
 // argument of `mezzo exec` would be recorded in the audit trail. setsid lets JupyterLab's kernels survive a lost connection.
 // The settings are passed as flags, because an image's own configuration might disable the token or listen on all addresses.
-const jupyterScript = `
+var jupyterScript = useEntrypoint + `
 state=/dev/shm/mezzo-jupyter
 running() {
 	for file in $state/jpserver-*.json; do

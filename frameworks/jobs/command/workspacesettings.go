@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	_ "embed"
 	"errors"
 	"fmt"
 	"math"
@@ -9,11 +10,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/homeproto"
 	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 )
 
-// keepAlive is the command that keeps a workspace running. It survives `killall sleep`, and fails if the image has no sleep program.
-const keepAlive = `while command -v sleep >/dev/null; do sleep 86400; done; exit 127`
+var (
+	//go:embed workspace.sh
+	workspaceCommand string
+	//go:embed workspaceenter.sh
+	useEntrypoint string
+)
 
 // imageKey is the Meta key for a workspace's image, exactly as the user typed it. The scheduler may add a digest to the task's image.
 const imageKey = "image"
@@ -74,7 +80,8 @@ func (s workspaceSettings) spec(person string) job.Spec {
 	return job.Spec{
 		Name: name, Type: job.Batch, Update: &job.Update{Drain: "0s"}, Meta: map[string]string{imageKey: s.image},
 		Task: job.Task{
-			Image: s.image, Command: keepAlive, WorkingDir: home, Env: map[string]string{"HOME": home, sshmount.Variable: "true"},
+			Image: s.image, Command: workspaceCommand, WorkingDir: home,
+			Env:  map[string]string{"HOME": home, homeproto.Variable: home, sshmount.Variable: "true"},
 			CPUs: s.cpus, Mem: s.mem, GPUs: int(whole), GPUFraction: fraction,
 			// If one program runs out of memory, the person's shells and other programs must keep running.
 			Labels:  map[string]string{"survive_oom": "true"},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 
 	"github.com/moby/term"
 	"github.com/spf13/cobra"
@@ -24,7 +25,10 @@ A flag that you leave out keeps its last value, so only the first start needs --
 setting of a running workspace, stop it first.`
 
 // shellScript starts bash, or sh if bash is missing. It avoids a login shell, because /etc/profile often drops the image's PATH.
-const shellScript = `command -v bash >/dev/null && exec bash; exec sh`
+var shellScript = useEntrypoint + `command -v bash >/dev/null && exec bash; exec sh`
+
+// confirmScript fails unless the workspace can keep running. It prints why the image's entrypoint has failed, if it has.
+var confirmScript = "command -v sleep >/dev/null || exit\n" + useEntrypoint + `[ ! -s "$files-ready" ] || cat "$files-ready"`
 
 func newWorkspaceStart(a *app) (c *cobra.Command) {
 	var jupyter, detach bool
@@ -98,8 +102,12 @@ func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	if err != nil {
 		return s, err
 	}
-	if output, err := w.exec(s, nil, "/bin/sh", "-c", "command -v sleep").CombinedOutput(); err != nil {
+	output, err := w.exec(s, nil, "/bin/sh", "-c", confirmScript).CombinedOutput()
+	if err != nil {
 		return s, startFailure(cmp.Or(string(output), err.Error()))
+	}
+	if note := strings.TrimSpace(string(output)); note != "" {
+		warn("It runs without its image's entrypoint: %s. For details: mezzo logs --both %s", job.OneLine(note), w.name)
 	}
 	warn("It runs on %s, and keeps the files in %s. It stops by itself if it's idle for long.", runningIn(s).Host, homeOf(w.person))
 	return s, nil

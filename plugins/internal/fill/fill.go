@@ -44,6 +44,9 @@ type filler struct {
 	filled   bool // the volume was empty, and now has the files
 	buffer   []byte
 	files    int
+
+	isHome       bool // the volume gets homeMark
+	onlyDotFiles bool // the volume gets only the folder's dot files, which then belong to the user
 }
 
 // Volume gives an empty volume the content, owner and mode of the image's folder. The arguments volume and folder are
@@ -75,11 +78,13 @@ func (f *filler) fillEmpty(volume, folder int) error {
 		return unlessRefused(moveUp(to, int(lock.Fd())))
 	}
 	from, _ := open(folder) // from is nil unless the descriptor refers to a folder
-	if from == nil {
-		// With nothing to copy, make the user the owner if the volume is sticky (created for an unknown user) or the user can't write to it.
+	if from == nil || f.onlyDotFiles {
+		// With no owner to copy, make the user the owner if the volume is sticky (created for an unknown user) or the user can't write to it.
 		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) {
 			err = to.Chown(".", f.uid, f.gid)
 		}
+	}
+	if from == nil || unlessRefused(err) != nil {
 		return unlessRefused(err)
 	}
 	defer from.Close() //nolint:errcheck // only read
@@ -148,7 +153,7 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 	if err := f.copyFolder(from, to, ".", draft); err != nil {
 		return err
 	}
-	if f.trusted {
+	if f.trusted && !f.onlyDotFiles {
 		// If the user can't write to the image's folder, the volume would be useless. So unlike Docker, make the user the volume's owner.
 		if s, ok := info.Sys().(*syscall.Stat_t); ok && !f.isRoot && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
 			s.Uid, s.Gid = uint32(f.uid), uint32(f.gid) //nolint:gosec // IDs
@@ -159,6 +164,11 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 	}
 	if f.isSeed {
 		if err := f.mark(from, top); err != nil {
+			return err
+		}
+	}
+	if f.isHome {
+		if err := to.WriteFile(draft+"/"+homeMark, nil, 0o644); err != nil {
 			return err
 		}
 	}
@@ -205,7 +215,9 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	defer to.Close() //nolint:errcheck // a directory handle has nothing to flush
 	entries, err := fs.ReadDir(from.FS(), ".")
 	for i := 0; err == nil && i < len(entries); i++ {
-		if name := entries[i].Name(); target != draft || !f.isSeed || !isOwn(name) {
+		name := entries[i].Name()
+		isLeftOut := f.isSeed && isOwn(name) || f.onlyDotFiles && !isDotFile(name)
+		if target != draft || !isLeftOut {
 			err = f.copyEntry(from, to, name)
 		}
 	}
@@ -271,7 +283,7 @@ func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
 // copyAttributes copies a file's owner, mode and modification time. It drops the setuid and setgid bits, except on folders.
 func (f *filler) copyAttributes(info fs.FileInfo, to *os.Root, name string) error {
 	uid, gid := f.uid, f.gid
-	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.isSeed {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.isSeed && !f.onlyDotFiles {
 		uid, gid = int(s.Uid), int(s.Gid)
 	}
 	if err := unlessRefused(to.Lchown(name, uid, gid)); err != nil || info.Mode().Type() == fs.ModeSymlink {

@@ -101,6 +101,14 @@ func (r root) keepFolder(path string, ownMount bool) error {
 
 // fill initializes an empty volume from the image's folder at path. It copies the folder's content, owner and mode.
 func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
+	if fill.IsHome(plan.Env, path) {
+		passwd, err := r.target("/etc/passwd", false)
+		if err != nil {
+			return err
+		}
+		defer closeAll(passwd)
+		return fill.Home(int(volume), int(r), passwd, fill.Account{UID: plan.UID, GID: plan.GID, Home: path}, fillUser(plan))
+	}
 	folder := -1
 	if fd, err := r.open(path); err == nil {
 		defer closeAll(fd)

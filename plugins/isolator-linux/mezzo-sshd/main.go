@@ -39,16 +39,18 @@ func serve(conn net.Conn) error {
 	}
 	config := &ssh.ServerConfig{NoClientAuth: true}
 	config.AddHostKey(signer)
-	_, channels, requests, err := ssh.NewServerConn(conn, config)
+	client, channels, requests, err := ssh.NewServerConn(conn, config)
 	if err != nil {
 		return fmt.Errorf("shake hands with the SSH client: %w", err)
 	}
 	go ssh.DiscardRequests(requests)
+	agent := &agentSocket{client: client}
+	defer agent.close()
 	var sessions sync.WaitGroup
 	for c := range channels {
 		switch c.ChannelType() {
 		case "session":
-			sessions.Go(func() { serveSession(c) })
+			sessions.Go(func() { serveSession(c, agent) })
 		case "direct-tcpip":
 			go forward(c)
 		default:
@@ -73,16 +75,25 @@ func forward(c ssh.NewChannel) {
 		return
 	}
 	defer target.Close()
-	channel, requests, err := c.Accept()
-	if err != nil {
-		return
+	if channel, requests, err := c.Accept(); err == nil {
+		relay(target.(*net.TCPConn), channel, requests)
 	}
+}
+
+// stream is a connection whose directions end separately.
+type stream interface {
+	io.ReadWriter
+	CloseWrite() error
+}
+
+// relay copies in both directions until both have ended, and closes the channel.
+func relay(target stream, channel ssh.Channel, requests <-chan *ssh.Request) {
 	defer channel.Close()
 	go ssh.DiscardRequests(requests)
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		_, _ = io.Copy(target, channel)
-		_ = target.(*net.TCPConn).CloseWrite()
+		_ = target.CloseWrite()
 	})
 	_, _ = io.Copy(channel, target)
 	_ = channel.CloseWrite()

@@ -21,17 +21,18 @@ var errUnsupported = errors.New("unsupported request")
 // session is a channel that runs one shell, command or subsystem; see RFC 4254, section 6.
 type session struct {
 	channel  ssh.Channel
+	agent    *agentSocket
 	env      []string
 	terminal *terminal    // nil unless the client has asked for a terminal
 	group    atomic.Int64 // the command's process group while the command is running, or 0
 }
 
-func serveSession(c ssh.NewChannel) {
+func serveSession(c ssh.NewChannel, agent *agentSocket) {
 	channel, requests, err := c.Accept()
 	if err != nil {
 		return
 	}
-	s := &session{channel: channel, env: os.Environ()}
+	s := &session{channel: channel, agent: agent, env: os.Environ()}
 	for r := range requests {
 		finish, err := s.handle(r)
 		if err != nil && !errors.Is(err, errUnsupported) {
@@ -70,6 +71,11 @@ func (s *session) handle(r *ssh.Request) (finish func() int, err error) {
 		}
 	case r.Type == "window-change" && s.terminal != nil:
 		err = s.terminal.resize(r.Payload)
+	case r.Type == "auth-agent-req@openssh.com":
+		var path string
+		if path, err = s.agent.open(); err == nil {
+			s.env = append(s.env, "SSH_AUTH_SOCK="+path)
+		}
 	case r.Type == "shell":
 		return s.start()
 	case r.Type == "exec":

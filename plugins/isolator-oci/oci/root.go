@@ -39,6 +39,7 @@ type root struct {
 	Empty      []isolator.Mount     // the volumes to fill from the image, if they're empty
 	Seeds      map[string]seed      // what to fill them from instead, by destination
 	Owners     map[string][]uint32  // the UID and GID that the task has chosen for a secret or a seed, by destination
+	Home       string               // the destination of the volume that becomes the account's home
 	KeepOwners bool
 	Order      syncproto.Order
 

@@ -49,6 +49,9 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 			if v.Fill {
 				c.Root.Empty = append(c.Root.Empty, m)
 			}
+			if fill.IsHome(c.Command.Program.Env, m.Destination) {
+				c.Root.Home = m.Destination
+			}
 			m = c.Root.noteSeed(mounts, m, v.Fill, syncs)
 		}
 		mounts = append(mounts, m)
@@ -103,6 +106,9 @@ func (r *root) fill(at string, m isolator.Mount) error {
 	if seed, found := r.Seeds[m.Destination]; found {
 		return r.fillFromSeed(volume, seed, user)
 	}
+	if m.Destination == r.Home {
+		return r.fillHome(at, volume, user)
+	}
 	folder := -1
 	if found, err := pathrs.OpenInRoot(at, m.Destination); err == nil {
 		defer found.Close() //nolint:errcheck // as above
@@ -111,6 +117,16 @@ func (r *root) fill(at string, m isolator.Mount) error {
 		}
 	}
 	return fill.Volume(volume, folder, user)
+}
+
+func (r *root) fillHome(at string, volume int, user fill.User) error {
+	top, err1 := openTarget(at, "/", true)
+	passwd, err2 := openTarget(at, "/etc/passwd", false)
+	defer func() { _, _ = top.Close(), passwd.Close() }() // they only name the files
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	return fill.Home(volume, int(top.Fd()), int(passwd.Fd()), fill.Account{UID: r.UID, GID: r.GID, Home: r.Home}, user)
 }
 
 // addFolders creates the image's VOLUME folders. In a read-only root filesystem, it bind-mounts them so that they stay writable.

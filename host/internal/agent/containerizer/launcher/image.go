@@ -10,7 +10,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/container/homeproto"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -40,6 +42,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if l.config.IgnoreRuntime && !want.LikeDocker && want.Appc == nil {
 		found.Entrypoint, found.Cmd, found.Env, found.WorkingDir = nil, nil, nil, ""
 	}
+	found.Env = slices.Concat(found.Env, entrypointVariable(c.spec.Command, view.Image))
 	if c.spec.Command, err = imageCommand(c.spec.Command, found, want.LikeDocker); err != nil && !c.spec.Idle {
 		return err
 	}
@@ -66,6 +69,16 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	defer c.mu.Unlock()
 	c.record.Image, c.record.StopSignal = recordOf(view), signal // the record is saved before the command starts
 	return nil
+}
+
+// entrypointVariable tells a workspace about its image's entrypoint. The workspace runs it by itself, so that it can survive a failure.
+func entrypointVariable(c containerizer.Command, i isolator.Image) []string {
+	isWorkspace := slices.ContainsFunc(c.Environment, func(v containerizer.Variable) bool { return v.Name == homeproto.Variable })
+	if !isWorkspace || len(i.Entrypoint) == 0 {
+		return nil
+	}
+	words := append([]string{filepath.Join("/", i.WorkingDir)}, i.Entrypoint...)
+	return []string{homeproto.EntrypointVariable + "=" + shell.Quote(words...)}
 }
 
 // noteDigest records the digest that the task's statuses report. It checks the store's answer, because an older runtime ignores the
