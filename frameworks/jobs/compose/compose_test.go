@@ -132,6 +132,7 @@ func TestValuesMeanWhatTheyDoInDockerCompose(t *testing.T) {
 		`command: [cat, "-"]`:                                         `['cat','-']`,
 		`command: [uvicorn, --host, "::"]`:                            `['uvicorn','--host','::']`,
 		`command: printf "a\nb"`:                                      `['printf','a\nb']`,
+		"command: |\n  ls \\\n  -l":                                   `['ls','-l']`,
 		"mem_limit: 1.073741824e+9":                                   `'mem':1024`,
 		"volumes: [{type: tmpfs, target: /t, tmpfs: {mode: '1770'}}]": `['tmpfs=/t:mode=1770']`,
 

@@ -9,7 +9,7 @@ import (
 
 const allowRole = "\nallow if input.object.name in roles[input.subject.principal]"
 
-// storedPolicies are what release 0.3.0 accepts, and OPA 1.24 refuses or can't evaluate. Each lets ops see the tasks a and b, but not c.
+// storedPolicies have the forms that OPA 1.24 is stricter about. Under release 0.3.0, each lets ops see the tasks a and b, but not c.
 var storedPolicies = map[string]string{
 	"a call that can't succeed": `named(x) if x.name == "c"
 		allow if named({"id": 1})
