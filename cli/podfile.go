@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"uuid"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // podFile is the file of 'mezzo pod run'.
@@ -53,7 +53,7 @@ type podTask struct {
 
 // readPod returns the job that a file describes. f has the framework's user and role.
 func readPod(path string, decode func(string, []byte, any) error, f *runFlags, principal string) (client.Job, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return client.Job{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -52,7 +53,7 @@ func (r *runner) start(ctx context.Context, first *client.Sandbox) error {
 			return err
 		}
 	}
-	script := "set -- " + quote(r.Mpiexec, strconv.Itoa(r.Ranks), strings.Join(hosts, ","), head.address) + "\n" + mpiexecScript
+	script := "set -- " + shell.Quote(r.Mpiexec, strconv.Itoa(r.Ranks), strings.Join(hosts, ","), head.address) + "\n" + mpiexecScript
 	if _, err := head.write(ctx, "command", strings.NewReader(script)); err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func (r *runner) start(ctx context.Context, first *client.Sandbox) error {
 // prepare gives a node the job's files, and the script that each rank begins with.
 func (r *runner) prepare(ctx context.Context, n *node) error {
 	// Some builds of MPICH would tell other ranks to connect to the node's made-up name.
-	script := fmt.Sprintf("export MPIR_CVAR_CH3_INTERFACE_HOSTNAME=%s\nexec %s\n", quote(n.address), quote(r.Command...))
+	script := fmt.Sprintf("export MPIR_CVAR_CH3_INTERFACE_HOSTNAME=%s\nexec %s\n", shell.Quote(n.address), shell.Quote(r.Command...))
 	sandbox, err := n.write(ctx, "rank", strings.NewReader(script))
 	if err != nil {
 		return err
@@ -109,13 +110,4 @@ func (n *node) write(ctx context.Context, name string, content io.Reader) (sandb
 		return "", fmt.Errorf("start task %s on %s: %w", n.id, n.host, err)
 	}
 	return out.String(), nil
-}
-
-// quote returns words as a line of shell.
-func quote(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-	}
-	return strings.Join(quoted, " ")
 }

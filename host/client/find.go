@@ -11,6 +11,7 @@ import (
 	"sync"
 	"unicode"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -264,7 +265,7 @@ func ShellWord(s string) string {
 		blank := unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) // some letters look like spaces
 		return blank || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:/@%+=,", r)
 	}):
-		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+		return shell.Quote(s)
 	}
 	return s
 }

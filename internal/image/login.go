@@ -25,6 +25,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Store runs the credential helpers, but only those that the agent's docker_config names. mezzo-fetch doesn't run them,
@@ -44,7 +45,7 @@ func (s Sources) ReadDockerConfig() ([]byte, error) {
 	if s.DockerConfig == "" || strings.HasPrefix(strings.TrimSpace(s.DockerConfig), "{") {
 		return []byte(s.DockerConfig), nil
 	}
-	return os.ReadFile(s.DockerConfig)
+	return textfile.Read(s.DockerConfig)
 }
 
 // NamesHost reports whether an image's name begins with a registry's host, as in example.com/team/app.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Flags selects a command's cluster and credentials. A saved login supplies whatever the flags and environment variables don't set.
@@ -80,7 +81,7 @@ func (f *Flags) fit(l Login) bool {
 	if f.given.CAFile == "" {
 		return true
 	}
-	file, _ := os.ReadFile(f.given.CAFile) // if the file can't be read, leader.Login reports that later
+	file, _ := textfile.Read(f.given.CAFile) // if the file can't be read, leader.Login reports that later
 	saved := certificates([]byte(l.CA))
 	return slices.ContainsFunc(certificates(file), func(cert string) bool { return slices.Contains(saved, cert) })
 }

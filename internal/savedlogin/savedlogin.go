@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // FolderVariable is the environment variable that overrides the location of the user's Mezzo configuration folder.
@@ -105,15 +106,15 @@ func write(file string, data []byte) error {
 	return nil
 }
 
-// read returns a file's text. It strips any byte order mark, which an editor may have added.
+// read returns a file's text.
 func read(file string) (text, path string, _ error) {
 	dir, err := Folder()
 	if err != nil {
 		return "", "", err
 	}
 	path = filepath.Join(dir, file)
-	data, err := os.ReadFile(path)
-	return strings.TrimPrefix(string(data), "\ufeff"), path, err
+	data, err := textfile.Read(path)
+	return string(data), path, err
 }
 
 // Load returns the login with the given name, or ErrNotSaved if there is none.

@@ -3,13 +3,14 @@ package leader
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Login names the masters and the files with the credentials for them, the way the mezzo command does.
@@ -80,11 +81,11 @@ func (l *Login) Config() (c Config, err error) {
 	}
 	c = Config{Masters: l.Masters, Principal: l.Principal}
 	if l.SecretFile != "" {
-		secret, err := os.ReadFile(l.SecretFile)
+		secret, err := textfile.Read(l.SecretFile)
 		if err != nil {
 			return c, fmt.Errorf("read --secret-file: %w", err)
 		}
-		c.Secret = strings.TrimRight(strings.TrimPrefix(string(secret), "\ufeff"), "\r\n")
+		c.Secret = strings.TrimRight(string(secret), "\r\n")
 	}
 	if l.CAFile != "" || l.CertFile != "" {
 		c.TLS, err = l.tls()
@@ -96,18 +97,12 @@ func (l *Login) Config() (c Config, err error) {
 }
 
 func (l *Login) tls() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	if l.CAFile != "" {
-		pem, err := os.ReadFile(l.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("read --ca-file: %w", err)
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, errors.New("read --ca-file: no PEM certificate in " + l.CAFile)
-		}
+	c, err := pemfile.Trust(l.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("read --ca-file: %w", err)
 	}
 	if l.CertFile != "" {
-		cert, err := tls.LoadX509KeyPair(l.CertFile, cmp.Or(l.KeyFile, l.CertFile))
+		cert, err := pemfile.KeyPair(l.CertFile, cmp.Or(l.KeyFile, l.CertFile))
 		if err != nil {
 			return nil, fmt.Errorf("read --cert-file and --key-file: %w", err)
 		}
@@ -131,7 +126,7 @@ func tokenIn(path string) (func() string, error) {
 }
 
 func readToken(path string) (string, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return "", fmt.Errorf("read --token-file: %w", err)
 	}

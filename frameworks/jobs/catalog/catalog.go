@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 //go:embed *.hcl
@@ -36,7 +37,7 @@ func (c Catalog) Names(ctx context.Context) (names []string, _ error) {
 			return nil, err
 		}
 		defer r.Close()
-		index, err := jobfile.ReadAtMost(r, maxIndex)
+		index, err := jobfile.ReadAtMost(textfile.NewReader(r), maxIndex)
 		return strings.Fields(string(index)), err
 	}
 	files, err := fs.ReadDir(c.folder(), ".")

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // maxCertificates limits the certificates in a secret, because building the chain takes a signature check for each pair of them.
@@ -113,12 +115,12 @@ func parse(text []byte) (candidate, error) {
 	return assemble(key, certificates)
 }
 
-// decodeBlocks decodes PEM blocks. It tolerates byte order marks, indentation and missing line breaks, as in concatenated files.
+// decodeBlocks decodes PEM blocks. It tolerates missing line breaks, and blank or non-ASCII text around lines, as in concatenated files.
 func decodeBlocks(text []byte) (blocks []*pem.Block, _ error) {
 	const begin = "-----BEGIN "
 	var clean []byte
-	for line := range strings.Lines(strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n", begin, "\n"+begin).Replace(string(text))) {
-		clean = append(clean, strings.TrimSpace(line)+"\n"...)
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n", begin, "\n"+begin).Replace(string(textfile.Decode(text)))) {
+		clean = append(clean, strings.TrimFunc(line, func(r rune) bool { return r <= ' ' || r > '~' })+"\n"...)
 	}
 	for block, rest := pem.Decode(clean); block != nil; block, rest = pem.Decode(rest) {
 		blocks = append(blocks, block)

@@ -36,10 +36,8 @@ var (
 	composeKey     = regexp.MustCompile(`(?m)^(services|include)\s*:`)
 )
 
-func (in *input) text() []byte { return bytes.TrimPrefix(in.content, []byte("\uFEFF")) }
-
 func (in *input) kind() fileKind {
-	text, extension := in.text(), strings.ToLower(filepath.Ext(in.path))
+	text, extension := in.content, strings.ToLower(filepath.Ext(in.path))
 	switch {
 	case jobBlock.Match(text) && nomadSetting.Match(text):
 		return nomadFile
@@ -98,7 +96,7 @@ func (k fileKind) refusal(name string) error {
 // jobsInJSON reads jobs from JSON. The input can be one job, a list of jobs, an API request body, or a job's history.
 // From a history, it takes the current version.
 func (in *input) jobsInJSON() ([]job.Spec, error) {
-	jobs, err := decodeJobs(in.text())
+	jobs, err := decodeJobs(in.content)
 	if err != nil {
 		return nil, fmt.Errorf("read %s as jobs in JSON: %w", in.name(), err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func (i imageCommands) newLogin() *cobra.Command {
@@ -85,7 +86,7 @@ func passwordFromStdin() (string, error) {
 	if term.IsTerminal(os.Stdin.Fd()) {
 		return "", errors.New("the password comes from a pipe or a file, as in: mezzo image login REGISTRY --username USER <FILE")
 	}
-	text, err := jobfile.ReadAtMost(os.Stdin, job.MaxSize)
+	text, err := jobfile.ReadAtMost(textfile.NewReader(os.Stdin), job.MaxSize)
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}

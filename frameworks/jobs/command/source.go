@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/compose"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const (
@@ -213,7 +214,7 @@ func readInput(path string) (*input, error) {
 func readOpened(path string, r *os.File) (*input, error) {
 	info, err := r.Stat()
 	file := &input{path: path, regular: path != stdin && err == nil && info.Mode().IsRegular()}
-	if file.content, err = jobfile.ReadAtMost(r, maxSource); err != nil {
+	if file.content, err = jobfile.ReadAtMost(textfile.NewReader(r), maxSource); err != nil {
 		return nil, fmt.Errorf("read %s: %w", file.name(), err)
 	}
 	return file, nil

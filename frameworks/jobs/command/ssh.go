@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
@@ -79,7 +80,7 @@ func quoteProxyCommand(system string, command []string) string {
 		if system == "windows" {
 			words = append(words, `"`+word+`"`)
 		} else {
-			words = append(words, "'"+strings.ReplaceAll(word, "'", `'\''`)+"'")
+			words = append(words, shell.Quote(word))
 		}
 	}
 	return strings.ReplaceAll(strings.Join(words, " "), "%", "%%")

@@ -13,6 +13,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // source is a Compose file. We parse it a second time because compose-go doesn't keep line numbers.
@@ -81,7 +83,7 @@ func readSource(name string) (*source, error) {
 }
 
 func parseSource(name string, content []byte) (*source, error) {
-	s := &source{name: name, content: bytes.TrimPrefix(content, []byte("\ufeff"))}
+	s := &source{name: name, content: textfile.Decode(content)}
 	if err := s.parse(); err != nil {
 		return s, s.parseWithoutTabs(err)
 	}

@@ -3,13 +3,11 @@ package daemon
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,7 +24,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // DefaultAddress is where the API listens unless the configuration says otherwise.
@@ -139,12 +139,12 @@ func Load(path string) (*Config, error) {
 
 // decode reads a file in HCL, which can have variables and locals, or in JSON.
 func (c *Config) decode(path string) error {
-	if strings.HasSuffix(strings.ToLower(path), ".json") {
-		return hclsimple.DecodeFile(path, nil, c)
-	}
-	source, err := os.ReadFile(path)
+	source, err := textfile.Read(path)
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
+	}
+	if strings.HasSuffix(strings.ToLower(path), ".json") {
+		return hclsimple.Decode(path, source, nil, c)
 	}
 	body, problems := hclfile.Parse(path, source)
 	if problems.HasErrors() {
@@ -289,11 +289,11 @@ func (c *Config) trust() (*tls.Config, error) {
 	if c.CAFile == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(c.CAFile)
-	if roots := x509.NewCertPool(); roots.AppendCertsFromPEM(text) {
-		return &tls.Config{RootCAs: roots}, nil
+	trust, err := pemfile.Trust(c.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("read ca_file: %w", err)
 	}
-	return nil, fmt.Errorf("read ca_file: %w", cmp.Or(err, errors.New("no PEM certificate in "+c.CAFile)))
+	return trust, nil
 }
 
 // caOfAPI returns the certificates in ca_file if the API has TLS. It leaves out the file's other contents, because tasks get the result.
@@ -301,7 +301,7 @@ func (c *Config) caOfAPI() (certificates []byte, _ error) {
 	if c.CertFile == "" || c.CAFile == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(c.CAFile)
+	text, err := textfile.Read(c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("read ca_file: %w", err)
 	}

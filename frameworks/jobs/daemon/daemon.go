@@ -29,6 +29,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 // maxConnections is for each listener. Clients must not use up the descriptors that the store needs.
@@ -192,7 +193,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, 
 	}
 	if c.CertFile != "" {
 		secure, err := listener.FollowTLS(log, func() (*listener.TLS, error) {
-			certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+			certificate, err := pemfile.KeyPair(c.CertFile, c.KeyFile)
 			return &listener.TLS{Config: &tls.Config{Certificates: []tls.Certificate{certificate}}}, err
 		}, c.CertFile, c.KeyFile)
 		if err != nil {

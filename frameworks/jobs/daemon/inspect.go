@@ -2,10 +2,8 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -16,6 +14,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Report describes a configuration for `mezzo config` and `mezzo doctor`, which read it as JSON.
@@ -60,7 +60,7 @@ func Inspect(path string) (r Report) {
 
 // sourceOf parses a configuration file without decoding it. The scope is nil for a JSON file.
 func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
-	source, _ := os.ReadFile(path) // Load has already read the file successfully
+	source, _ := textfile.Read(path) // Load has already read the file successfully
 	if strings.EqualFold(filepath.Ext(path), ".json") {
 		file, problems := json.Parse(source, path)
 		return file.Body, nil, problems
@@ -126,7 +126,7 @@ func (c *Config) loadFiles() []error {
 	_, trust := c.trust()
 	all := []error{keys, trust}
 	if c.CertFile != "" {
-		if _, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile); err != nil {
+		if _, err := pemfile.KeyPair(c.CertFile, c.KeyFile); err != nil {
 			all = append(all, fmt.Errorf("read cert_file and key_file: %w", err))
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
@@ -35,7 +37,7 @@ func (d *FrontDoor) normalizeACME(p *problems) {
 	if a.Email != "" {
 		p.require(emailAddress.MatchString(a.Email), "acme.email must be an address such as ops@example.com, not %.80q", a.Email)
 	}
-	if a.CA = strings.TrimPrefix(a.CA, "\uFEFF"); a.CA != "" {
+	if a.CA = string(textfile.Decode([]byte(a.CA))); a.CA != "" {
 		p.require(a.Directory != "", "acme.ca needs a directory")
 		first, _ := pem.Decode([]byte(a.CA))
 		p.require(first != nil && first.Type == "CERTIFICATE", "acme.ca must be a certificate in PEM, not the name of a file")

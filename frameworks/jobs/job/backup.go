@@ -11,8 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Backup copies a local volume to a restic repository. Changing this block restarts nothing. See docs/volume-backups.md.
@@ -170,12 +169,8 @@ func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 // ParseRepository parses the value of a Backup's secret. It removes quotes around values. It doesn't expand variables,
 // so a password can contain a dollar sign. Errors never include the secret's text.
 func ParseRepository(secret []byte) (Repository, error) {
-	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), secret) // Windows PowerShell saves files as UTF-16
-	if err != nil {
-		return nil, errors.New("it isn't text")
-	}
 	r := Repository{}
-	for n, line := range strings.Split(string(text), "\n") {
+	for n, line := range strings.Split(string(textfile.Decode(secret)), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue

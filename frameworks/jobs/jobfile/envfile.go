@@ -12,10 +12,9 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 	"github.com/zclconf/go-cty/cty"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func (f *File) readEnvFiles(a *hcl.Attribute, scope *hcl.EvalContext) (map[string]string, hcl.Diagnostics) {
@@ -49,8 +48,7 @@ func (f *File) readEnvFile(path string, env map[string]string) error {
 		return err
 	}
 	defer r.Close()
-	// Detect the encoding from the byte order mark, because Windows PowerShell saves files as UTF-16.
-	data, err := ReadAtMost(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), job.MaxSize)
+	data, err := ReadAtMost(textfile.NewReader(r), job.MaxSize)
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func Read(name string, r io.Reader) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Source: source, name: name, body: body}
+	f := &File{Source: hclfile.Text(source), name: name, body: body}
 	return f, explain(gohcl.DecodeBody(body, nil, f))
 }
 

@@ -26,7 +26,7 @@ const (
 )
 
 func parse(name string, source []byte) (hcl.Body, error) {
-	tokens, _ := hclsyntax.LexConfig(source, name, hcl.InitialPos) // the parser reports the same
+	tokens, _ := hclsyntax.LexConfig(hclfile.Text(source), name, hcl.InitialPos) // the parser reports the same
 	if err := cmp.Or(checkTokens(tokens), new(joining).add(tokens)); err != nil {
 		return nil, err
 	}
@@ -95,7 +95,10 @@ func checkSize(value cty.Value) error {
 // checkTokens refuses what would make the parser recurse deeply.
 func checkTokens(tokens hclsyntax.Tokens) error {
 	depth, operators := 0, 0
-	for _, t := range tokens {
+	for n, t := range tokens {
+		if n > 0 && t.Type == hclsyntax.TokenLessThan && tokens[n-1].Type == t.Type { // or else the limits would apply to the script's text
+			return fmt.Errorf("%s: %s", tokens[n-1].Range, hclfile.HeredocHint)
+		}
 		switch t.Type {
 		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen, hclsyntax.TokenTemplateInterp:
 			depth++

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 // check is an informational check. Marathon displays its result with the task, but doesn't act on the result.
@@ -148,17 +149,13 @@ func (t *translation) addCheck(from *check) {
 	case from.TCP != nil:
 		t.aim(c, "check/tcp", *from.TCP)
 	case from.Exec != nil:
-		c.Command = cmp.Or(from.Exec.Command.Shell, shellLine(from.Exec.Command.Argv))
+		c.Command = cmp.Or(from.Exec.Command.Shell, shell.Quote(from.Exec.Command.Argv...))
 		t.require(c.Command != "", "check/exec/command", "needs shell or argv")
 	default:
 		t.warn("check", "ignored, because it has none of http, tcp and exec")
 		return
 	}
 	t.task.Watch = c
-}
-
-func shellLine(words []string) string {
-	return strings.Join(each(words, func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }), " ")
 }
 
 // checkResult converts the value of Instance.Watched to Marathon's format.

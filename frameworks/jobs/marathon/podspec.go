@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 // podTranslation turns a pod into a job. It translates the pod and each container as if they were apps, so that a field
@@ -226,7 +227,7 @@ func (t *podTranslation) healthChecks(at string, c *podContainer) []healthCheck 
 	case from.HTTP == nil && from.TCP != nil && from.Exec == nil:
 		h.Protocol = "MESOS_TCP"
 	case t.problems.require(from.HTTP == nil && from.TCP == nil && from.Exec != nil, at, "needs one of http, tcp and exec"):
-		h.Command.Value = cmp.Or(from.Exec.Command.Shell, shellLine(from.Exec.Command.Argv))
+		h.Command.Value = cmp.Or(from.Exec.Command.Shell, shell.Quote(from.Exec.Command.Argv...))
 	}
 	if target := cmp.Or(from.HTTP, from.TCP); target != nil {
 		isTarget := func(e endpoint) bool { return e.Name == target.Endpoint }

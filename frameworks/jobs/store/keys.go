@@ -47,7 +47,8 @@ type key struct {
 // ParseKeys reads a key from each line, in hex or base64. It skips empty lines, and comments that begin with #.
 func ParseKeys(text string) (keys Keys, _ error) {
 	const hint = "create one with `openssl rand -hex 32`"
-	text = strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\x00", "").Replace(text) // Windows adds byte order marks, or uses UTF-16
+	// Not textfile: after a rotation, each line can have its own encoding, and a store only opens if its key file still does.
+	text = strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\x00", "").Replace(text)
 	for n, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if line = strings.TrimSpace(line); line == "" {

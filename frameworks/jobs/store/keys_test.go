@@ -27,6 +27,9 @@ func TestKeyFiles(t *testing.T) {
 	for _, text := range []string{
 		digits, digits + "\n", digits + "\r\n", "\ufeff " + strings.ToUpper(digits) + " \n\n", "# new\n" + digits + " # since May\n" + strings.Repeat("a", 32),
 		"\xff\xfe" + strings.Join(strings.Split(digits+"\r\n", ""), "\x00") + "\x00",
+		// After a rotation, the new key and the old one can have different encodings.
+		digits + "\n\ufeff" + strings.Repeat("a", 32), digits + "\n\xff\xfe" + strings.Repeat("a\x00", 32),
+		"\xff\xfe" + strings.Join(strings.Split(digits+"\r\n", ""), "\x00") + "\x00" + strings.Repeat("a", 32),
 		base64.StdEncoding.EncodeToString(secret) + "\r\n", base64.RawURLEncoding.EncodeToString(secret),
 	} {
 		if keys, err := ParseKeys(text); err != nil || !bytes.Equal(keys[0].secret, secret) {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 // A default cluster has its own network namespace, so its ports are always free.
@@ -151,12 +151,11 @@ func (c *defaultCluster) asMember() []string {
 
 // signIn waits until the job scheduler knows the team and its member.
 func (c *defaultCluster) signIn(ctx context.Context, secret string) error {
-	ca, err := os.ReadFile(c.path("tls", "ca.pem"))
+	trust, err := pemfile.Trust(c.path("tls", "ca.pem"))
 	if err != nil {
 		return err
 	}
-	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	c.tls.RootCAs.AppendCertsFromPEM(ca)
+	c.tls = trust
 	login, err := leader.New(leader.Config{Masters: []string{defaultMaster}, Principal: member, Secret: secret, TLS: c.tls.Clone()})
 	if err != nil {
 		return err

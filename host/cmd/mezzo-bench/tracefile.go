@@ -3,10 +3,11 @@ package main
 import (
 	"encoding/csv"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const wholeGPU = 1000
@@ -56,11 +57,11 @@ func totalGPUs(sizes []traceSize) (total int) {
 
 // readColumns returns the numbers in the named columns of a CSV file, row by row. The file's first row has the columns' names.
 func readColumns(path string, names ...string) ([][]int, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	records, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(string(text), "\ufeff"))).ReadAll()
+	records, err := csv.NewReader(strings.NewReader(string(text))).ReadAll()
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func main() {
@@ -61,7 +62,7 @@ func endWithAgent() {
 
 func run(job *fetcher.Job) error {
 	// confine may hide the CA's file. Without it, an upload's error says that the certificate's authority is unknown.
-	ca, _ := os.ReadFile(job.Config.CAFile)
+	ca, _ := textfile.Read(job.Config.CAFile)
 	if err := confine(job); err != nil {
 		return fmt.Errorf("confine mezzo-fetch: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const (
@@ -74,7 +75,7 @@ func readJoinToken(stdin io.Reader, argument, file string) (*bootstrap.Token, er
 }
 
 func parseJoinToken(r io.Reader) (*bootstrap.Token, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxTokenFile))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(r), maxTokenFile))
 	if err != nil {
 		return nil, fmt.Errorf("read the token: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 type formatter struct {
@@ -127,8 +128,12 @@ func format(name string, source []byte) ([]byte, error) {
 	if err := config.CheckSyntax(name, source); err != nil {
 		return nil, err
 	}
-	text := bytes.TrimPrefix(source, []byte("\ufeff"))
-	return slices.Concat(source[:len(source)-len(text)], bytes.TrimRight(hclwrite.Format(text), " ")), nil
+	text := textfile.Decode(source)
+	mark, isUTF8 := bytes.CutSuffix(source, text)
+	if !isUTF8 {
+		return nil, fmt.Errorf("%s is in UTF-16; to format it, save it as UTF-8", name)
+	}
+	return slices.Concat(mark, bytes.TrimRight(hclwrite.Format(text), " ")), nil
 }
 
 // rewrite overwrites a file in place, to preserve its owner, permissions and links. It doesn't truncate the file before

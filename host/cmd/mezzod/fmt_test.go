@@ -39,7 +39,9 @@ func TestFmtStandardInput(t *testing.T) {
 			t.Errorf("%s: --check says %q, %v", name, got, err)
 		}
 	}
-	for input, want := range map[string]string{"a = 30s\n": "stdin:1:5: Missing quotes", "\xff\xfea\x00": "UTF-8", `{"a": 1}`: "JSON"} {
+	for input, want := range map[string]string{
+		"a = 30s\n": "stdin:1:5: Missing quotes", "\xff\xfea\x00=\x001\x00": "save it as UTF-8", `{"a": 1}`: "JSON",
+	} {
 		if got, err := runFmt(input, "-"); err == nil || !strings.Contains(err.Error(), want) || got != "" {
 			t.Errorf("%q: got %q, %v", input, got, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func newPluginKeygen(o *cli.Options) *cobra.Command {
@@ -73,7 +74,7 @@ func createKeyFile(path string, key []byte, mode os.FileMode) error {
 }
 
 func readKey(path, passwordFile string) (key minisign.PrivateKey, err error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return key, fmt.Errorf("read the secret key: %w", err)
 	}
@@ -100,7 +101,7 @@ func readKeyPassword(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(path) // not textfile: an existing key was encrypted with the file's exact bytes
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}

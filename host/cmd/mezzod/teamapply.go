@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -20,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const teamApplyHelp = `Shows how the cluster's teams differ from those in FILE, asks, and changes them on all machines. With -, it reads
@@ -75,15 +75,12 @@ func newTeamApply(o *cli.Options) *cobra.Command {
 }
 
 func readTeamFile(stdin io.Reader, path string, in hclfile.Inputs) (_ *teamfile.File, err error) {
-	var source []byte
-	if path == "-" {
-		path = "stdin"
-		source, err = io.ReadAll(stdin)
-	} else {
-		source, err = os.ReadFile(path)
-	}
+	source, err := textfile.ReadArgument(path, stdin)
 	if err != nil {
 		return nil, fmt.Errorf("read the teams: %w", err)
+	}
+	if path == "-" {
+		path = "stdin"
 	}
 	file, err := teamfile.Parse(path, source, in)
 	if err == nil && len(file.Teams) == 0 && file.Admins == nil && file.AdminGroups == nil && file.Monitors == nil {

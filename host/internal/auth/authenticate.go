@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Authenticator finds out who sent a request.
@@ -65,7 +65,7 @@ func LoadBasic(path string, log *slog.Logger) (*Basic, error) {
 }
 
 func readSecrets(path string) (map[string]secret, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read credentials: %w", err)
 	}

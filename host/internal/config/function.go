@@ -10,6 +10,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 	"github.com/zclconf/go-cty/cty/function/stdlib"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // maxFile is the maximum size of a configuration file, and of a file that the function `file` reads, in bytes.
@@ -103,7 +105,7 @@ func inFolder(folder, path string) string {
 	return filepath.Join(folder, path)
 }
 
-// readText reads a UTF-8 file of up to maxFile bytes.
+// readText reads a text file of up to maxFile bytes.
 func readText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -113,7 +115,7 @@ func readText(path string) ([]byte, error) {
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		return nil, fmt.Errorf("%s is a folder", path)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxFile+1))
 	switch {
 	case err != nil:
 		return nil, err

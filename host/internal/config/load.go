@@ -90,12 +90,12 @@ var fileSchema = &hcl.BodySchema{Blocks: append(hclfile.Blocks(), []hcl.BlockHea
 // CheckSyntax returns an *[Error] if a file isn't HCL.
 func CheckSyntax(file string, source []byte) error {
 	_, diags := hclfile.Parse(file, source)
-	return newError(diags, map[string][]byte{file: source})
+	return newError(diags, map[string][]byte{file: hclfile.Text(source)})
 }
 
 // read parses a file, and adds its blocks to those of earlier files.
 func (r *reader) read(file string, source []byte) {
-	r.sources[file] = source
+	r.sources[file] = hclfile.Text(source)
 	body, diags := hclfile.Parse(file, source)
 	if diags.HasErrors() {
 		r.diags, r.incomplete = append(r.diags, diags...), true

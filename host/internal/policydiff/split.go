@@ -6,6 +6,8 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // maxEntry limits the size of an entry. Real entries are far smaller, even if they're indented.
@@ -25,7 +27,7 @@ type splitter struct {
 
 // split reads a log, which may be gzipped, until it ends or stop returns an error.
 func split(r io.Reader, found func(line int, entry []byte, problem string), stop func() error) error {
-	in, s := bufio.NewReaderSize(r, 64<<10), splitter{found: found}
+	in, s := bufio.NewReaderSize(textfile.NewReader(r), 64<<10), splitter{found: found}
 	magic, _ := in.Peek(2) // if Peek fails, the next read returns the error again
 	packed := bytes.Equal(magic, []byte{0x1f, 0x8b})
 	if packed {
@@ -34,12 +36,12 @@ func split(r io.Reader, found func(line int, entry []byte, problem string), stop
 			found(1, nil, "the gzip data is damaged: "+err.Error())
 			return stop()
 		}
-		in = bufio.NewReaderSize(unpacked, 64<<10)
+		in = bufio.NewReaderSize(textfile.NewReader(unpacked), 64<<10)
 	}
 	for stop() == nil {
 		text, err := in.ReadBytes('\n')
 		s.line++
-		s.read(bytes.TrimRight(bytes.TrimPrefix(text, []byte("\ufeff")), " \t\r\n"))
+		s.read(bytes.TrimRight(text, " \t\r\n"))
 		switch {
 		case err == nil:
 			continue

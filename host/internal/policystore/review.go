@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // FileChange says what a push does to one file.
@@ -68,7 +69,7 @@ func namedInJSON(text string) (named []string) {
 		AdminGroups []string       `json:"admin_groups"`
 		Teams       map[string]any `json:"teams"`
 	}
-	_ = json.Unmarshal([]byte(strings.TrimPrefix(text, "\ufeff")), &data) // `mezzo policy check` reports what is invalid
+	_ = json.Unmarshal(textfile.Decode([]byte(text)), &data) // `mezzo policy check` reports what is invalid
 	add := func(what string, names []string) {
 		if len(names) > 0 {
 			named = append(named, fmt.Sprintf("%s (%.200s)", what, strings.Join(names, ", ")))

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Read returns the set in a folder. It follows links, as OPA's loader does.
@@ -24,7 +26,7 @@ func (s Set) add(folder fs.FS, name string) error {
 	}
 	if !info.IsDir() {
 		data, err := fs.ReadFile(folder, name)
-		s[name] = string(data)
+		s[name] = string(textfile.Decode(data))
 		return err
 	}
 	entries, err := fs.ReadDir(folder, name)

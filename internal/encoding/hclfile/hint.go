@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 var shorter = map[string]struct{ summary, detail string }{
@@ -21,13 +23,22 @@ var shorter = map[string]struct{ summary, detail string }{
 }
 
 var (
-	jsonStart = regexp.MustCompile(`^\x{feff}?\s*[{\[]`)
+	jsonStart = regexp.MustCompile(`^\s*[{\[]`)
 	// amount matches a duration, size or rate at the end of a text, such as 30s, 1h30m, 1.5GiB, 64 MiB or 2/10m.
 	amount = regexp.MustCompile(`(\d[\d./]*) ?((?i:[nuµm]?s|m|h|d|w|secs|mins|hrs|days|weeks|[kmgtp]i?b?|b)(?:[\d.]+[a-zµ]+)*)$`)
 )
 
-// Parse parses a file. It returns only the first syntax error, because the others usually follow from it.
-func Parse(name string, source []byte) (*hclsyntax.Body, hcl.Diagnostics) {
+// HeredocHint explains a << that doesn't begin a heredoc.
+const HeredocHint = "A heredoc begins with <<NAME, without quotes. Nothing may follow on that line, not even a space."
+
+// Text returns a file's content as UTF-8 with Unix line ends. HCL would keep the carriage returns in a heredoc, where they break scripts.
+func Text(content []byte) []byte {
+	return bytes.ReplaceAll(textfile.Decode(content), []byte("\r\n"), []byte("\n"))
+}
+
+// Parse parses Text(content), to which all ranges refer. It returns only the first syntax error, because the others usually follow from it.
+func Parse(name string, content []byte) (*hclsyntax.Body, hcl.Diagnostics) {
+	source := Text(content)
 	first := &hcl.Diagnostic{Severity: hcl.DiagError, Subject: &hcl.Range{Filename: name}}
 	if jsonStart.Match(source) {
 		first.Summary, first.Detail = "This is JSON, not HCL", `Write a block as NAME { ... } and a setting as NAME = VALUE, one on each line, without quotes around names.`
@@ -49,6 +60,9 @@ func Parse(name string, source []byte) (*hclsyntax.Body, hcl.Diagnostics) {
 	}
 	if s, ok := shorter[first.Summary]; ok {
 		first.Summary, first.Detail = s.summary, s.detail
+	}
+	if bytes.HasPrefix(source[min(first.Subject.Start.Byte, len(source)):], []byte("<<")) {
+		first.Summary, first.Detail = "Invalid heredoc", HeredocHint
 	}
 	hintAtQuotes(first, source)
 	return nil, hcl.Diagnostics{first}

@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // CertsFolder returns the folder for a registry's certificates. It returns "" if CertsDir isn't set or the name isn't a safe path.
@@ -64,7 +67,7 @@ func addFile(config *tls.Config, file string) error {
 	case ".crt":
 		return addCA(config, file)
 	case ".cert":
-		pair, err := tls.LoadX509KeyPair(file, stem+".key")
+		pair, err := pemfile.KeyPair(file, stem+".key")
 		if err != nil {
 			return fmt.Errorf("load client certificate %s: %w (a CA's file must end in .crt)", file, err)
 		}
@@ -78,7 +81,7 @@ func addFile(config *tls.Config, file string) error {
 }
 
 func addCA(config *tls.Config, file string) error {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // schedulerDialTime is the timeout for connecting to a scheduler. It's short, because the pull can try the next scheduler instead.
@@ -94,7 +94,7 @@ func (p *puller) schedulerTransport(ctx context.Context, host string) (*http.Tra
 		return nil, err
 	}
 	if file := p.job.Sources.ClusterCAFile; file != "" {
-		ca, err := os.ReadFile(file)
+		ca, err := textfile.Read(file)
 		if err != nil {
 			return nil, fmt.Errorf("read the cluster's CA: %w", err)
 		}

@@ -24,7 +24,7 @@ func ReadSharedKeys(path string) ([]string, error) {
 	if err := ownfolder.CheckSecret("raft_key_file", path); err != nil {
 		return nil, err
 	}
-	data, err := os.ReadFile(path)
+	data, err := os.ReadFile(path) // not textfile: a byte order mark is part of the key that encrypted existing backups
 	if err != nil {
 		return nil, fmt.Errorf("read raft_key_file: %w", err)
 	}

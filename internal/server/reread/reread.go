@@ -1,5 +1,5 @@
-// Package reread reloads values, such as credentials and certificates, when their files change. It imports only the
-// standard library.
+// Package reread reloads values, such as credentials and certificates, when their files change. Of Mezzo, it imports only
+// package textfile.
 package reread
 
 import (
@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // every is the minimum interval between checks of the files.
@@ -41,7 +43,7 @@ func New[T any](log *slog.Logger, load func() (T, error), files ...string) (*Val
 // Secret returns a Value that tracks a secret in a file. Trailing line breaks are removed.
 func Secret(log *slog.Logger, file string) (*Value[string], error) {
 	return New(log, func() (string, error) {
-		data, err := os.ReadFile(file)
+		data, err := textfile.Read(file)
 		return strings.TrimRight(string(data), "\r\n"), err
 	}, file)
 }

@@ -4,16 +4,15 @@ package remote
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Config has the attributes that describe a server.
@@ -38,15 +37,9 @@ func New(c Config, block string) (*Server, error) {
 	if err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil, sdk.ConfigError(errors.New("must begin with https://, or with http:// and a loopback address"), block, "url")
 	}
-	settings := &tls.Config{MinVersion: tls.VersionTLS12}
-	if c.CAFile != "" {
-		pem, err := os.ReadFile(c.CAFile)
-		if settings.RootCAs = x509.NewCertPool(); err == nil && !settings.RootCAs.AppendCertsFromPEM(pem) {
-			err = errors.New("the file has no PEM certificate")
-		}
-		if err != nil {
-			return nil, sdk.ConfigError(err, block, "ca_file")
-		}
+	settings, err := pemfile.Trust(c.CAFile)
+	if err != nil {
+		return nil, sdk.ConfigError(err, block, "ca_file")
 	}
 	return &Server{c, &http.Client{
 		Timeout:       timeout,
@@ -63,7 +56,7 @@ func (s *Server) Do(ctx context.Context, method string, header http.Header, body
 	}
 	r.Header = header
 	if s.config.TokenFile != "" {
-		token, err := os.ReadFile(s.config.TokenFile)
+		token, err := textfile.Read(s.config.TokenFile)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -15,6 +14,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remote"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Config is the plugin's config block.
@@ -40,7 +41,7 @@ func (c Config) newExporter(ctx context.Context) (*otlploghttp.Exporter, error) 
 	if err != nil {
 		return nil, sdk.ConfigError(err, "headers_file")
 	}
-	trust, err := remote.TLS(c.CAFile)
+	trust, err := pemfile.Trust(c.CAFile)
 	if err != nil {
 		return nil, sdk.ConfigError(err, "ca_file")
 	}
@@ -73,11 +74,11 @@ func readHeaders(file string) (map[string]string, error) {
 	if file == "" {
 		return headers, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	for n, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for n, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remote"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 // Config is the plugin's config block.
@@ -78,7 +79,7 @@ func isPlainPath(path string) bool {
 
 // newClient returns a client without a token. The client doesn't retry, because the agent does.
 func (c Config) newClient() (*api.Client, error) {
-	trust, err := remote.TLS(c.CAFile)
+	trust, err := pemfile.Trust(c.CAFile)
 	if err != nil {
 		return nil, sdk.ConfigError(err, "ca_file")
 	}

@@ -235,13 +235,13 @@ func TestCAFile(t *testing.T) {
 func TestBadSettings(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*Config){
-		"address: must be a URL":       func(c *Config) { c.Address = "vault.invalid:8200" },
-		"address: must not have":       func(c *Config) { c.Address = "https://me:secret@vault.invalid" },
-		"or set insecure = true":       func(c *Config) { c.Address = "http://vault.invalid" },
-		"mount: must be a path":        func(c *Config) { c.Mount = "/" },
-		"auth_path: must be a path":    func(c *Config) { c.AuthPath = "../sys" },
-		"kv_version: must be 1 or 2":   func(c *Config) { c.KVVersion = 3 },
-		"no certificate in PEM format": func(c *Config) { c.CAFile = os.DevNull },
+		"address: must be a URL":     func(c *Config) { c.Address = "vault.invalid:8200" },
+		"address: must not have":     func(c *Config) { c.Address = "https://me:secret@vault.invalid" },
+		"or set insecure = true":     func(c *Config) { c.Address = "http://vault.invalid" },
+		"mount: must be a path":      func(c *Config) { c.Mount = "/" },
+		"auth_path: must be a path":  func(c *Config) { c.AuthPath = "../sys" },
+		"kv_version: must be 1 or 2": func(c *Config) { c.KVVersion = 3 },
+		"no PEM certificate":         func(c *Config) { c.CAFile = os.DevNull },
 	} {
 		c := defaults("https://vault.invalid")
 		change(&c)

@@ -5,7 +5,6 @@ package docker
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 // folders are where drivers can be found: by their sockets, or by files with their addresses.
@@ -88,19 +88,13 @@ func fromFile(name, path string, text []byte) (*driver, error) {
 	if s.TLSConfig == nil {
 		return connect(name, s.Addr, nil)
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: s.TLSConfig.InsecureSkipVerify} //nolint:gosec // the operator's choice
-	if s.TLSConfig.CAFile != "" {
-		ca, err := os.ReadFile(s.TLSConfig.CAFile)
-		if err != nil {
-			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(ca) {
-			return nil, fmt.Errorf("%s has no certificates", s.TLSConfig.CAFile)
-		}
+	config, err := pemfile.Trust(s.TLSConfig.CAFile)
+	if err != nil {
+		return nil, err
 	}
+	config.InsecureSkipVerify = s.TLSConfig.InsecureSkipVerify
 	if s.TLSConfig.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(s.TLSConfig.CertFile, s.TLSConfig.KeyFile)
+		pair, err := pemfile.KeyPair(s.TLSConfig.CertFile, s.TLSConfig.KeyFile)
 		if err != nil {
 			return nil, err
 		}

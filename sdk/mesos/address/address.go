@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Parse parses HOST:PORT or a URL like http://HOST:PORT, with or without a trailing slash. If text has no
@@ -29,7 +30,7 @@ func Expand(text string) (string, error) {
 	if !ok {
 		return text, nil
 	}
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	return strings.TrimSpace(string(content)), err
 }
 

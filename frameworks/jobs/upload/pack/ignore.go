@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/git-pkgs/gitignore"
+
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // ownIgnoreFile works like .gitignore, but only for uploads. It can exclude files that Git tracks, or include files that Git ignores.
@@ -67,11 +69,11 @@ func (i *ignorer) enter(local, name string) error {
 		files = files[1:]
 	}
 	for _, file := range files {
-		text, err := os.ReadFile(filepath.Join(local, file))
+		text, err := textfile.Read(filepath.Join(local, file))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // skipping an unreadable ignore file could upload secrets
 			return fmt.Errorf("find out which files to leave out: %w", err)
 		}
-		text = bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 		i.patterns.AddPatterns(text, path.Join(i.prefix, name))
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 const addFrameworkHelp = `Gives a team's own frameworks, such as Spark, what they need to use the cluster. It adds a login that has the team's name
@@ -148,7 +149,7 @@ func (l *frameworkLogin) existsError() error {
 func (l *frameworkLogin) sentences() []string {
 	done := []string{
 		fmt.Sprintf("Wrote the login of the team %s to %s. Its frameworks have the role %s and the user %s.", l.Team, l.Folder, l.Role, l.User),
-		"The folder has a secret, so give it only to the team. Before they start a framework, they run: . " + shellWord(l.file(envFile)),
+		"The folder has a secret, so give it only to the team. Before they start a framework, they run: . " + shell.Word(l.file(envFile)),
 	}
 	for _, warning := range l.Warnings {
 		done = append(done, "Warning: "+warning)

@@ -7,10 +7,10 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
@@ -107,28 +107,19 @@ func (l *frameworkLogin) script(folder string) string {
 	lines := []string{
 		"# Bash and Zsh find this folder wherever it is. For other shells, correct its path after you move it.",
 		`mezzo_folder=$(CDPATH='' cd -- "$(dirname -- "${BASH_SOURCE:-$0}")" && pwd)`,
-		fmt.Sprintf(`[ -f "$mezzo_folder/%s" ] || mezzo_folder=%s`, l.secretName(), shellWord(folder)),
-		"export MEZZO_MASTER=" + shellWord(strings.Join(l.Masters, ",")),
-		"export MEZZO_PRINCIPAL=" + shellWord(l.Team),
+		fmt.Sprintf(`[ -f "$mezzo_folder/%s" ] || mezzo_folder=%s`, l.secretName(), shell.Word(folder)),
+		"export MEZZO_MASTER=" + shell.Word(strings.Join(l.Masters, ",")),
+		"export MEZZO_PRINCIPAL=" + shell.Word(l.Team),
 		`export MEZZO_SECRET_FILE="$mezzo_folder/` + l.secretName() + `"`,
 	}
 	if l.ca != "" {
 		lines = append(lines, `export MEZZO_CA_FILE="$mezzo_folder/`+caFile+`"`)
 	}
 	lines = append(lines,
-		"export MEZZO_FRAMEWORK_ROLE="+shellWord(l.Role),
-		"export MEZZO_FRAMEWORK_USER="+shellWord(l.User),
-		"export SPARK_USER="+shellWord(l.User),
+		"export MEZZO_FRAMEWORK_ROLE="+shell.Word(l.Role),
+		"export MEZZO_FRAMEWORK_USER="+shell.Word(l.User),
+		"export SPARK_USER="+shell.Word(l.User),
 		"unset mezzo_folder",
 	)
 	return l.heading() + strings.Join(lines, "\n") + "\n"
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+:,./-]+$`)
-
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

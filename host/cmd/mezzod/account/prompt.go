@@ -14,6 +14,7 @@ import (
 	"github.com/moby/term"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func hasTerminal() bool { return term.IsTerminal(os.Stdin.Fd()) }
@@ -66,14 +67,10 @@ func askSecret(ctx context.Context, question string) (string, error) {
 	return ask(ctx, question)
 }
 
-// readText returns a file's content without a byte order mark. The path "-" is the standard input.
+// readText returns a file's text. The path "-" is the standard input.
 func readText(path string) (string, error) {
-	read := os.ReadFile
-	if path == "-" {
-		read = func(string) ([]byte, error) { return io.ReadAll(os.Stdin) }
-	}
-	data, err := read(path)
-	return strings.TrimPrefix(string(data), "\ufeff"), err
+	text, err := textfile.ReadArgument(path, os.Stdin)
+	return string(text), err
 }
 
 // readSecret returns the only line of a file.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const networkBlocks = `
@@ -43,8 +44,8 @@ func (c *Cluster) noNetwork(ctx context.Context) string {
 // because address leases outlive the process, and so do the containers of a killed cluster.
 func (c *Cluster) chooseRange() (string, error) {
 	file := filepath.Join(c.Dir, "network-range")
-	if text, err := os.ReadFile(file); err == nil {
-		saved, err := network.ParseRange(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
+	if text, err := textfile.Read(file); err == nil {
+		saved, err := network.ParseRange(strings.TrimSpace(string(text)))
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", file, err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/probe"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -256,7 +257,7 @@ func (c *containerTrial) describe(plan probe.Plan, result probe.Result, peerHost
 		}
 	}
 	add("volume", plan.Volume, result.Volume, fine("it writes to a local volume"),
-		failure("findmnt -T "+quote(c.settings.Agent.WorkDir),
+		failure("findmnt -T "+shell.Word(c.settings.Agent.WorkDir),
 			"it can't write to a local volume: %s\nThe disk may be full or read-only.", result.Volume))
 	add("names", plan.NameVariable, result.Name, fine("it resolves its job's name"), c.namesFailure(result.Name))
 	add("scheduler", plan.Scheduler, result.Scheduler, fine("it reaches the job scheduler at %s", plan.Scheduler),

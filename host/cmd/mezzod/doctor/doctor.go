@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/jobsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
@@ -68,7 +68,7 @@ func checkConfiguration(ctx context.Context, file string, s *config.Settings) []
 	if err != nil {
 		fix := ""
 		if lock := "mezzo plugin lock"; strings.Contains(err.Error(), lock) {
-			fix = lock + " " + quote(file)
+			fix = lock + " " + shell.Word(file)
 		}
 		found = append(found, failure(fix, "%v", err))
 	}
@@ -104,13 +104,13 @@ func checkFolders(s *config.Settings) (found []Finding) {
 		}
 		switch info, err := os.Stat(folder); {
 		case err != nil:
-			found = append(found, failure("ls -ld "+quote(folder), "%v", err))
+			found = append(found, failure("ls -ld "+shell.Word(folder), "%v", err))
 		case info.Mode()&0o002 != 0:
-			found = append(found, failure(fmt.Sprintf("chmod 711 %s && ls -lA %[1]s", quote(folder)),
+			found = append(found, failure(fmt.Sprintf("chmod 711 %s && ls -lA %[1]s", shell.Word(folder)),
 				"all users can write to %s, so they could take over Mezzo; use another folder, or if only Mezzo uses this one, "+
 					"change its mode and remove what they have put there", folder))
 		default:
-			found = append(found, warning("ls -ld "+quote(folder),
+			found = append(found, warning("ls -ld "+shell.Word(folder),
 				"%s belongs to another user; that's fine if the daemon runs as that user, and otherwise it won't start", folder))
 		}
 	}
@@ -141,13 +141,4 @@ func warning(fix, format string, args ...any) Finding {
 
 func failure(fix, format string, args ...any) Finding {
 	return Finding{State: Error, Detail: fmt.Sprintf(format, args...), Fix: fix}
-}
-
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-func quote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 type gpuSettings struct {
@@ -72,7 +74,7 @@ func (m machine) checkDeviceFiles(root string) (found []Finding) {
 			return
 		}
 		if root != "/" {
-			fix = "chroot " + quote(root) + " " + fix
+			fix = "chroot " + shell.Word(root) + " " + fix
 		} else if state == Error {
 			fix = m.install("nvidia-modprobe") + " && " + fix
 		}

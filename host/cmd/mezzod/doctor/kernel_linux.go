@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 // kernelNeeds lists the minimum Linux version for each feature, oldest first.
@@ -99,10 +100,11 @@ func (m machine) checkCgroups(c *cgroupSettings) (found []Finding) {
 			continue
 		}
 		missing = append(missing, name)
-		found = append(found, failure(fmt.Sprintf("mkdir -p %s && mount -t cgroup -o %s cgroup %[1]s", quote(at), name), "the %s controller isn't mounted at %s", name, at))
+		fix := fmt.Sprintf("mkdir -p %s && mount -t cgroup -o %s cgroup %[1]s", shell.Word(at), name)
+		found = append(found, failure(fix, "the %s controller isn't mounted at %s", name, at))
 	}
 	if len(missing) == len(needed) {
-		return []Finding{failure("mount -t cgroup2 cgroup2 "+quote(c.Hierarchy), "no cgroups are mounted at %s", c.Hierarchy)}
+		return []Finding{failure("mount -t cgroup2 cgroup2 "+shell.Word(c.Hierarchy), "no cgroups are mounted at %s", c.Hierarchy)}
 	}
 	return orOK(found, "version 1 at %s", c.Hierarchy)
 }
@@ -116,7 +118,7 @@ func (m machine) checkWritable(folder string) []Finding {
 
 // remount returns a shell command that remounts a folder's file system with the given mount option.
 func remount(option, folder string) string {
-	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, quote(folder))
+	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, shell.Word(folder))
 }
 
 // checkOverlay checks that overlay mounts work in workDir. If that folder doesn't exist yet, it checks the nearest parent instead.
@@ -137,7 +139,7 @@ func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Fi
 		return orOK(found, "not needed: containers get copies of their images")
 	}
 	if err := tryOverlay(ctx, m.path(folder), "overlay"); err != nil {
-		f := warning("findmnt -T "+quote(folder), "overlays don't work in %s (%v): put work_dir on ext4 or XFS", folder, err)
+		f := warning("findmnt -T "+shell.Word(folder), "overlays don't work in %s (%v): put work_dir on ext4 or XFS", folder, err)
 		if strings.Contains(err.Error(), "mount an overlay: "+unix.ENODEV.Error()) {
 			f = warning("modprobe overlay", "the kernel has no overlayfs")
 		} else if _, tried := errors.AsType[overlayError](err); !tried {
@@ -160,7 +162,7 @@ func (m machine) checkMappedOverlay(ctx context.Context, folder, backend string)
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), "ID-mapped mount"):
-		return []Finding{warning("findmnt -T "+quote(folder),
+		return []Finding{warning("findmnt -T "+shell.Word(folder),
 			"teams can't run images in user namespaces (%v): put work_dir on ext4, XFS or Btrfs", err)}
 	case !strings.Contains(err.Error(), "no overlays for user namespaces"):
 		return []Finding{warning("", "teams can't run images in user namespaces: %v", err)}

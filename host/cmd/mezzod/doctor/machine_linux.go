@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 const syncClock = "timedatectl set-ntp true"
@@ -58,7 +59,8 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 	}
 	const m = machine("/")
 	isolators := isolatorsOf(ctx, s)
-	storage := []Finding{warning("sudo mezzo doctor "+quote(file), "only root can try to mount an overlay, and run an agent with containers")}
+	storage := []Finding{warning("sudo mezzo doctor "+shell.Word(file),
+		"only root can try to mount an overlay, and run an agent with containers")}
 	if os.Geteuid() == 0 {
 		storage = m.checkOverlay(ctx, s.Agent.WorkDir, s.Agent.Images.Backend)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 const (
@@ -56,7 +57,7 @@ func unreachable(address string, err error, start string) Finding {
 	var dial *net.OpError
 	switch {
 	case errors.As(err, &dns):
-		return failure("getent hosts "+quote(dns.Name), "%s: %v; correct the name, or add it to DNS or /etc/hosts", address, err)
+		return failure("getent hosts "+shell.Word(dns.Name), "%s: %v; correct the name, or add it to DNS or /etc/hosts", address, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		refused := address
 		if errors.As(err, &dial) && dial.Addr != nil { // a master may have redirected the agent to another port

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // soon is how early the doctor warns that a registry's certificate will expire.
@@ -46,7 +48,7 @@ func registriesOf(i *config.Images, more []string) []string {
 	}
 	text := []byte(i.DockerConfig)
 	if filepath.IsAbs(string(text)) {
-		text, _ = os.ReadFile(string(text))
+		text, _ = textfile.Read(string(text))
 	}
 	var logins struct{ Auths, CredHelpers map[string]any }
 	_ = json.Unmarshal(text, &logins) // if the file is invalid, image pulls report the error
@@ -66,7 +68,7 @@ func checkRegistry(ctx context.Context, s endpoint.Settings, registry string) Fi
 	}
 	transport, err := s.Transport(ctx, registry, host)
 	if err != nil {
-		return failure("ls -l "+quote(s.CertsFolder(registry)), "%v", err)
+		return failure("ls -l "+shell.Word(s.CertsFolder(registry)), "%v", err)
 	}
 	defer transport.CloseIdleConnections()
 	first, insecure := ctx, s.IsInsecure(ctx, host)
@@ -81,16 +83,17 @@ func checkRegistry(ctx context.Context, s endpoint.Settings, registry string) Fi
 			status, err = plain, plainErr
 		}
 	}
-	show := "openssl s_client -connect " + quote(withPort(host)) + " </dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName"
+	show := "openssl s_client -connect " + shell.Word(withPort(host)) +
+		" </dev/null | openssl x509 -noout -subject -issuer -dates -ext subjectAltName"
 	var invalid *tls.CertificateVerificationError
 	switch folder := s.CertsFolder(registry); {
 	case errors.As(err, &x509.UnknownAuthorityError{}) && folder != "":
-		return failure("install -D -m 644 ca.crt "+quote(filepath.Join(folder, "ca.crt")),
+		return failure("install -D -m 644 ca.crt "+shell.Word(filepath.Join(folder, "ca.crt")),
 			"%s has a certificate from an unknown CA; get that CA's certificate as ca.crt, or install the package ca-certificates", registry)
 	case errors.As(err, &invalid):
 		return failure(show, "%s: %v", registry, invalid.Err)
 	case err != nil:
-		return unreachable(registry, err, "curl -v "+quote("https://"+host+"/v2/"))
+		return unreachable(registry, err, "curl -v "+shell.Word("https://"+host+"/v2/"))
 	case status != http.StatusOK && status != http.StatusUnauthorized:
 		return warning("", "%s answers /v2/ with status %d, unlike a registry", registry, status)
 	case connection == nil || transport.TLSClientConfig.InsecureSkipVerify:

@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 )
 
 // Cluster is the input of the security checks.
@@ -141,7 +142,7 @@ func checkSecrets(c Cluster) (found []Finding) {
 	for _, t := range c.Tokens {
 		if t.State == bootstrap.Valid && (t.Uses == join.Unlimited || time.Until(t.Expires) > longToken) {
 			const problem = "until %s, whoever has the token %s can add a machine, and read the secrets of its tasks; revoke it once you don't need it"
-			found = append(found, warning("mezzo cluster token revoke "+quote(t.ID), problem, t.Expires.Format(time.DateOnly), t.ID))
+			found = append(found, warning("mezzo cluster token revoke "+shell.Word(t.ID), problem, t.Expires.Format(time.DateOnly), t.ID))
 		}
 	}
 	return orOK(found, "stored secrets are encrypted, and no token for machines is valid for long")

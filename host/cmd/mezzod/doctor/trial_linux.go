@@ -18,6 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -69,7 +70,7 @@ func (t *trial) tryNamespaces(ctx context.Context) []Finding {
 	case err == nil:
 		return []Finding{fine("user namespaces and ID-mapped mounts work in %s", folder)}
 	case strings.HasPrefix(problem, "map the IDs"):
-		return []Finding{warning("uname -r; findmnt -T "+quote(folder),
+		return []Finding{warning("uname -r; findmnt -T "+shell.Word(folder),
 			lack+"That needs Linux 5.12, and work_dir on ext4, XFS or Btrfs.", problem)}
 	case strings.HasPrefix(problem, "make a user namespace"):
 		return []Finding{warning(sysctl("user.max_user_namespaces=63000"), lack+"User namespaces are probably turned off.", problem)}
@@ -137,7 +138,7 @@ func (t *trial) hasWireGuard(ctx context.Context) bool {
 	return err == nil && lacks.WireGuard == ""
 }
 
-func (t *trial) again() string { return "mezzo doctor " + quote(t.File) }
+func (t *trial) again() string { return "mezzo doctor " + shell.Word(t.File) }
 
 func notTried(why error) []Finding {
 	if errors.Is(why, context.DeadlineExceeded) {

@@ -22,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Follow reconnects this machine to a cluster that was restored at the given address, and starts the daemons as Join does.
@@ -179,7 +180,7 @@ func setMasters(path string, masters []string) error {
 	if err != nil {
 		return err
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return err
 	}

@@ -1,19 +1,18 @@
 package machine
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Kind says which daemons a machine runs.
@@ -133,7 +132,7 @@ func (m *Machine) recordFile() string { return filepath.Join(m.config, "machine.
 
 // load returns the machine's record, or nil if it has none.
 func (m *Machine) load() (*record, error) {
-	data, err := os.ReadFile(m.recordFile())
+	data, err := textfile.Read(m.recordFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -141,7 +140,7 @@ func (m *Machine) load() (*record, error) {
 		return nil, fmt.Errorf("read the machine's record: %w", err)
 	}
 	r := &record{}
-	err = json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), r)
+	err = json.Unmarshal(data, r)
 	if err != nil || !slices.Contains([]state{preparing, starting, member, following, leaving, left}, r.State) {
 		return nil, fmt.Errorf("%s is damaged, or from a later release; the daemons don't need it, but put back a copy before you use this command", m.recordFile())
 	}

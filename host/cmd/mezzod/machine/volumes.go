@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // listingTime is the timeout for listing volumes, so that a dead agent doesn't delay its own removal.
@@ -60,7 +61,8 @@ func (m *Machine) configuredVolumeFolder() string {
 		} `hcl:"plugin,block"`
 		Rest hcl.Body `hcl:",remain"`
 	}
-	_ = hclsimple.DecodeFile(m.configFile(agent), nil, &file) // a broken file mustn't keep the machine from leaving the cluster
+	text, _ := textfile.Read(m.configFile(agent))
+	_ = hclsimple.Decode(m.configFile(agent), text, nil, &file) // a broken file mustn't keep the machine from leaving the cluster
 	for _, p := range file.Plugins {
 		if p.Kind == "volume" && p.Name == "local" && p.Config != nil && filepath.IsAbs(p.Config.Path) {
 			return p.Config.Path

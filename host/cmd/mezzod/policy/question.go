@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // question is a request to evaluate policies for, from the flags of `mezzo policy explain`.
@@ -82,11 +82,7 @@ func (q question) fields(in io.Reader) (map[string]any, error) {
 	case q.objectFile != "":
 		from = "--object-file " + q.objectFile
 		var err error
-		if q.objectFile == "-" {
-			text, err = io.ReadAll(in)
-		} else {
-			text, err = os.ReadFile(q.objectFile)
-		}
+		text, err = textfile.ReadArgument(q.objectFile, in)
 		if err != nil {
 			return nil, fmt.Errorf("read --object-file: %w", err)
 		}

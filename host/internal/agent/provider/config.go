@@ -21,6 +21,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // StorageType is the type of the providers that run in the agent.
@@ -86,7 +87,7 @@ func (m *Manager) readConfigs() error {
 			continue
 		}
 		c := &configured{info: &mesos.ResourceProviderInfo{}, path: filepath.Join(m.ConfigDir, e.Name())}
-		data, err := os.ReadFile(c.path)
+		data, err := textfile.Read(c.path)
 		if err = cmp.Or(err, mesosjson.Unmarshal(data, c.info), checkConfig(c.info), m.checkChange(c.info)); err != nil {
 			return fmt.Errorf("%s: %w", c.path, err)
 		}

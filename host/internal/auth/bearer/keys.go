@@ -19,6 +19,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const (
@@ -71,7 +72,9 @@ func SharedKey(path string, log *slog.Logger) (*Keys, error) {
 }
 
 // KeyFile returns the public keys in a JWKS file.
-func KeyFile(path string, log *slog.Logger) (*Keys, error) { return keysIn(path, log, publicKeys) }
+func KeyFile(path string, log *slog.Logger) (*Keys, error) {
+	return keysIn(path, log, func(data []byte) (*jose.JSONWebKeySet, error) { return publicKeys(textfile.Decode(data)) })
+}
 
 func keysIn(path string, log *slog.Logger, parse func([]byte) (*jose.JSONWebKeySet, error)) (*Keys, error) {
 	k := &Keys{log: log.With("file", path), loaded: time.Now(), read: func(context.Context) (*jose.JSONWebKeySet, error) {

@@ -55,9 +55,9 @@ func checksum(head string, data []byte) []byte {
 
 var tokenFormat = regexp.MustCompile(`^(mezzo-(agent|master)\.([0-9a-f]{12})\.)([\w-]+)$`)
 
-// ParseToken parses a token, ignoring all white space and a byte order mark. Errors never quote the input.
+// ParseToken parses a token, ignoring all white space. Errors never quote the input.
 func ParseToken(text string) (*Token, error) {
-	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "\ufeff")), "")
+	text = strings.Join(strings.Fields(text), "")
 	if strings.HasPrefix(text, "mezzo1.") {
 		return nil, errors.New("this token is from `mezzo tls token`, and belongs in an agent's join_token_file: create one with `mezzo cluster token`")
 	}

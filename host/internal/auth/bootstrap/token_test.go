@@ -15,7 +15,7 @@ func TestParseToken(t *testing.T) {
 		Fingerprint: hashPrefix + strings.Repeat("5a", hashSize), secret: random(secretSize),
 	}
 	text := want.String()
-	if got, err := ParseToken("\ufeff " + text[:40] + "\r\n  " + text[40:] + "\n"); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := ParseToken(" " + text[:40] + "\r\n  " + text[40:] + "\n"); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("a token with line breaks becomes %#v, %v", got, err)
 	}
 	for i := range text {

@@ -1,15 +1,16 @@
 package certificate
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Files are the paths of PEM files.
@@ -50,7 +51,7 @@ func Check(f Files, u Use, now time.Time) []Problem {
 	}
 	leaf := chain[0]
 	problems := problem("cert_file", checkHosts(leaf, u.Hosts))
-	if _, err := tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
+	if _, err := pemfile.KeyPair(f.Cert, f.Key); err != nil {
 		problems = append(problems, Problem{File: "key_file", Err: trimPackage(err)})
 	}
 	dates := append(checkDates("cert_file", leaf, now), caProblems...)
@@ -84,7 +85,7 @@ func problem(file string, err error) []Problem {
 }
 
 func readCertificates(path string) ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // CA is the certificate authority that a cluster uses to renew its masters' certificates. Both fields are in DER.
@@ -84,7 +85,7 @@ func hostsIn(c *x509.Certificate) Machine {
 
 // addTo adds the CA's certificate to a file, unless the file already has it.
 func (ca CA) addTo(path string) error {
-	others, err := os.ReadFile(path)
+	others, err := textfile.Read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -113,7 +114,7 @@ func OpenKey(path string) (*ecdsa.PrivateKey, error) {
 
 // ReadKey reads the ECDSA key in a PEM file. It skips any certificates in the file.
 func ReadKey(path string) (*ecdsa.PrivateKey, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

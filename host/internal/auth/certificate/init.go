@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // The files that Init writes. The CA's certificate and key are in the folder itself. Each machine has a folder in it,
@@ -116,7 +117,7 @@ func openAuthority(dir string, now time.Time) (ca *authority, created bool, err 
 	if err != nil {
 		return nil, false, err
 	}
-	data, err := os.ReadFile(keyFile)
+	data, err := textfile.Read(keyFile)
 	if err != nil {
 		return nil, false, fmt.Errorf("read the CA's key: %w", err)
 	}

@@ -14,11 +14,11 @@ import (
 	mathrand "math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const (
@@ -55,7 +55,7 @@ func (a *Agent) token() (*Token, error) {
 	if a.TokenFile == "" {
 		return parseToken(a.Token)
 	}
-	data, err := os.ReadFile(a.TokenFile)
+	data, err := textfile.Read(a.TokenFile)
 	if err != nil {
 		return nil, fmt.Errorf("read join_token_file: %w", err)
 	}

@@ -106,7 +106,7 @@ func TestChangedTokensAreRefused(t *testing.T) {
 			t.Fatalf("byte %d can be changed", i)
 		}
 	}
-	if got := must(parseToken("\ufeff" + text[:76] + "\r\n" + text[76:] + "\r\n")); got.Text != text {
+	if got := must(parseToken(text[:76] + "\r\n" + text[76:] + "\r\n")); got.Text != text {
 		t.Errorf("a token with line breaks becomes %q", got.Text)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"os"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Store names the files in which an agent keeps its certificate, key and CAs after joining.
@@ -69,7 +70,7 @@ func (s Store) load() (id identity, err error) {
 		return id, err
 	}
 	id.key, id.cert = pair.PrivateKey, pair.Leaf
-	if cas, err := os.ReadFile(s.CAFile); err != nil || !id.cas.AppendCertsFromPEM(cas) {
+	if cas, err := textfile.Read(s.CAFile); err != nil || !id.cas.AppendCertsFromPEM(cas) {
 		return id, fmt.Errorf("read %s: %w (copy the masters' ca_file there)", s.CAFile, cmp.Or(err, errors.New("it has no certificate")))
 	}
 	return id, nil

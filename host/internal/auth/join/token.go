@@ -29,9 +29,9 @@ type Token struct {
 
 var tokenFormat = regexp.MustCompile(`^mezzo1\.([0-9a-f]{12})\.([0-9]{1,12})\.([\w-]+)\.[0-9a-f]{64}$`)
 
-// parseToken parses a token without checking its signature. It ignores white space, such as line breaks, and a byte order mark.
+// parseToken parses a token without checking its signature. It ignores white space, such as line breaks.
 func parseToken(text string) (*Token, error) {
-	text = strings.Join(strings.Fields(strings.TrimPrefix(text, "\ufeff")), "")
+	text = strings.Join(strings.Fields(text), "")
 	damaged := errors.New("the join token is incomplete or damaged: copy the whole line that `mezzo tls token` prints")
 	parts := tokenFormat.FindStringSubmatch(text)
 	if parts == nil || len(text) > maxToken {

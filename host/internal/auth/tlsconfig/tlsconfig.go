@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
@@ -19,6 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // serverTLS returns the TLS settings with the daemon's certificate, or nil without a tls block.
@@ -26,7 +27,7 @@ func serverTLS(c *config.TLS) (*tls.Config, error) {
 	if c == nil {
 		return nil, nil
 	}
-	cert, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	cert, err := pemfile.KeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, c.At("cert_file", fmt.Errorf("read certificate: %w", err))
 	}
@@ -141,7 +142,7 @@ func forHTTP(c *config.TLS, certificates []*config.Authentication) (*listener.TL
 
 // ReadCAs returns the certificates in a PEM file.
 func ReadCAs(path string) ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/moby/profiles/seccomp"
@@ -14,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // seccomp returns the command's seccomp profile as JSON, or "" if it has none.
@@ -60,7 +60,7 @@ func readProfile(folder, name string, bounding uint64) (*specs.LinuxSeccomp, err
 	case filepath.Base(name) != name || !filepath.IsLocal(name):
 		return nil, errors.New("the name must be that of a file in seccomp_config_dir")
 	}
-	text, err := os.ReadFile(filepath.Join(folder, name))
+	text, err := textfile.Read(filepath.Join(folder, name))
 	if err != nil {
 		return nil, err
 	}
