@@ -262,11 +262,11 @@ func TestTokenAndAuthority(t *testing.T) {
 func TestBadConfiguration(t *testing.T) {
 	t.Parallel()
 	for want, c := range map[string]Config{
-		"must be a URL":   {Endpoint: "logs.test:4318"},
-		"headers_file":    {Endpoint: "https://me:secret@logs.test"},
-		"insecure = true": {Endpoint: "http://logs.test:4318"},
-		"line 1 of":       {Endpoint: "https://logs.test", HeadersFile: file(t, "secret")},
-		"no certificate":  {Endpoint: "https://logs.test", CAFile: file(t, "text")},
+		"must be a URL":      {Endpoint: "logs.test:4318"},
+		"headers_file":       {Endpoint: "https://me:secret@logs.test"},
+		"insecure = true":    {Endpoint: "http://logs.test:4318"},
+		"line 1 of":          {Endpoint: "https://logs.test", HeadersFile: file(t, "secret")},
+		"no PEM certificate": {Endpoint: "https://logs.test", CAFile: file(t, "text")},
 	} {
 		if _, err := New(t.Context(), sdk.Host{}, c); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("got %v, want %q", err, want)
