@@ -1,8 +1,7 @@
-// Package cli is the frame of the command line, and the everyday commands that use a cluster. Commands parse flags, print
+// Package cli is the frame of the command line, and the commands that use the masters' API. Commands parse flags, print
 // tables, and leave the work to other packages.
 //
-// The program mezzo consists of this package, and has to start quickly. So it must not import the daemons, the state machines,
-// gRPC or HCL. Commands that need those are in host/cmd/mezzod.
+// Both mezzo and mezzod link this package. So it must import neither the daemons nor the job scheduler.
 package cli
 
 import (

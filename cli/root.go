@@ -21,27 +21,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-const rootHelp = `Mezzo is a cluster manager. It runs tasks in containers on a group of machines, and divides their CPUs and
-memory among frameworks, the programs that start the tasks. Frameworks use the v1 HTTP API of Apache Mesos. The
-documentation is at https://github.com/mezzo-cluster/mezzo.
+const rootHelp = `Mezzo runs services, batch jobs and workspaces on a cluster. A job is a block in a file, such as web.hcl:
 
-To try it out on one machine:
+  job "web" {
+    count = 2
+    task {
+      command = "exec python3 -m http.server $PORT"
+      port "http" {}
+    }
+  }
 
-  mezzo local &
-  mezzo wait
-  mezzo run -- 'echo hello from a container'
-
-Commands connect to the master at 127.0.0.1:5050. To use another cluster, log in to it:
-
-  mezzo login master1.example.com
-
-Flags and variables win over a saved login, which suits scripts:
-
-  export MEZZO_MASTER=master1:5050 MEZZO_CA_FILE=ca.pem
-  export MEZZO_PRINCIPAL=alice MEZZO_SECRET_FILE=~/.mezzo-secret
+  mezzo login cluster.example.com    # or, to try it out on this machine: mezzo local &
+  mezzo job run web.hcl
+  mezzo logs web
 
 Exit codes: 0 success, 1 failure, 2 invalid usage, 130 interrupted, 141 output closed. 'mezzo run' exits with the exit
-code of its task.`
+code of its task. The manual is at https://github.com/mezzo-cluster/mezzo.`
 
 // DaemonGroup is the help group of the commands that run daemons.
 const DaemonGroup = "daemon"
@@ -57,39 +52,20 @@ type Options struct {
 	byID bool
 }
 
-// NewEveryday returns the command `mezzo` with the everyday commands. It leaves out help and completion, which take time to set
-// up: a request for help calls help instead. With onlyExec, it also leaves out all commands except `exec`.
-func NewEveryday(help func(), onlyExec bool) (*cobra.Command, *Options) {
-	commands := everyday()
-	if onlyExec {
-		commands = []func(*Options) *cobra.Command{newExec}
-	}
-	root, o := newRoot(commands)
-	root.SetHelpFunc(func(*cobra.Command, []string) { help() })
-	return root, o
-}
+// Command builds one of a program's commands.
+type Command = func(*Options) *cobra.Command
 
-func everyday() []func(*Options) *cobra.Command {
-	return []func(*Options) *cobra.Command{
+// Commands returns this package's commands. Those that look up jobs need Options.Jobs.
+func Commands() []Command {
+	return []Command{
 		newRun, newMpirun, newKill, newExec, newAttach, newCp, newForward, newMaintenance, newMetrics, newPs, newLogs, newTail, newTop,
 		newEvents, newInspect, newAgents, newReserve, newUnreserve, newReservations, newVolumes, newProviders, newQuota, newWeights,
-		newUsage, newFrameworks, newExplain, newTeardown, newWhoami, newVersion,
+		newUsage, newFrameworks, newExplain, newTeardown, newWhoami,
 	}
 }
 
-// NewRoot returns the command `mezzo` with the everyday commands and those that more returns, with help and completion.
-func NewRoot(more ...func(*Options) *cobra.Command) *cobra.Command {
-	root, o := newRoot(append(everyday(), more...))
-	// Neither uses a template. A program that can run one keeps all exported methods of its types, which costs the daemons memory.
-	addVersionFlag(root)
-	wrapFlags(root)
-	wrapHelp(root)
-	o.addCompletion(root)
-	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json"}, cobra.ShellCompDirectiveNoFileComp))
-	return root
-}
-
-func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options) {
+// NewRoot returns the command `mezzo` with some commands, and with help, completion and `version`.
+func NewRoot(commands ...Command) (*cobra.Command, *Options) {
 	o := &Options{Login: leader.FromEnvironment()}
 	root := &cobra.Command{
 		Use: "mezzo", Short: "A cluster manager that speaks Apache Mesos's API", Long: rootHelp,
@@ -101,17 +77,43 @@ func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options
 	o.Logins = savedlogin.AddFlags(f, o.Login)
 	f.StringVarP(&o.Output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide (more columns, full IDs) or json (env MEZZO_OUTPUT)")
 	f.BoolVar(&o.byID, "by-id", false, "find tasks, frameworks and agents only by their whole ID")
-	root.AddGroup(&cobra.Group{ID: "work", Title: "Use a cluster:"}, &cobra.Group{ID: DaemonGroup, Title: "Run a cluster:"}, &cobra.Group{ID: "check", Title: "Prepare and check:"})
+	root.AddCommand(newVersion(o))
 	for _, command := range commands {
 		root.AddCommand(command(o))
 	}
+	addGroups(root)
 	for _, c := range append(root.Commands(), root) {
 		if c.HasSubCommands() && c.RunE == nil {
 			onlySubcommands(c)
 		}
 	}
 	addProgress(root)
+	// Neither uses a template. A program that can run one keeps all exported methods of its types, which costs the daemons memory.
+	addVersionFlag(root)
+	wrapFlags(root)
+	wrapHelp(root)
+	o.addCompletion(root)
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json"}, cobra.ShellCompDirectiveNoFileComp))
 	return root, o
+}
+
+// addGroups sorts the commands into the groups of the help. A command that isn't listed here names its own group.
+func addGroups(root *cobra.Command) {
+	for _, g := range []struct{ id, title, commands string }{
+		{"daily", "Every day:", "login job run workspace install queue status ps logs exec cp forward"},
+		{"work", "More for jobs and tasks:", ""},
+		{"manage", "Manage people, frameworks and resources:",
+			"agents audit explain frameworks maintenance providers quota reservations reserve team teardown unreserve user volumes weights"},
+		{DaemonGroup, "Run a cluster:", ""},
+		{"check", "Prepare and check:", ""},
+	} {
+		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
+		for _, c := range root.Commands() {
+			if slices.Contains(strings.Fields(g.commands), c.Name()) {
+				c.GroupID = g.id
+			}
+		}
+	}
 }
 
 // addVersionFlag replaces cobra's --version with one that also prints the version of the API.

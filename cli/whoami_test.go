@@ -21,7 +21,7 @@ func TestWhoamiTellsOutageFromWrongCredentials(t *testing.T) {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, answer) }))
 		defer master.Close()
 		var out strings.Builder
-		root := NewRoot()
+		root, _ := NewRoot(newWhoami)
 		root.SetOut(&out)
 		root.SetArgs([]string{"whoami", "--master", master.URL})
 		err := root.ExecuteContext(t.Context())

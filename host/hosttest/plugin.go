@@ -6,6 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // Aliases that let the Windows tests start and manage plugins.
@@ -24,7 +25,7 @@ type (
 // Aliases that let the Windows tests start and manage plugins.
 const (
 	PluginStrict = plugin.Strict
-	PluginReady  = plugin.Ready
+	PluginReady  = report.Ready
 )
 
 // Aliases that let the Windows tests start and manage plugins.

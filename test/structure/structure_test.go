@@ -78,7 +78,7 @@ func TestPluginsDontImportHost(t *testing.T) {
 func TestJobSchedulerIsAnOrdinaryFramework(t *testing.T) {
 	t.Parallel()
 	forbid(t, list(t, "../..", "./frameworks/jobs/...", "./internal/..."), module+"/host", module+"/plugins")
-	forbid(t, list(t, "../..", "./host/cmd/mezzo", "./host/cmd/mezzod"), module+"/frameworks/jobs")
+	forbid(t, list(t, "../..", "./cli/...", "./host/cmd/mezzod"), module+"/frameworks/jobs") // only the program mezzo links its commands
 	core := list(t, "../..", "./frameworks/jobs/core/...")
 	forbid(t, core, "github.com/hashicorp/raft", "github.com/hashicorp/hcl")
 	for _, p := range core {
@@ -204,7 +204,7 @@ func TestHostLinksNoPlugins(t *testing.T) {
 func TestClientIsSmall(t *testing.T) {
 	t.Parallel()
 	forbid(t, list(t, "../..", "./host/cmd/mezzo"), module+"/host/internal/master", module+"/host/internal/agent", module+"/host/internal/config",
-		"google.golang.org/grpc", "github.com/hashicorp/raft", "github.com/hashicorp/hcl", "github.com/prometheus")
+		"google.golang.org/grpc", "github.com/hashicorp/raft", "github.com/prometheus/client_golang", module+"/frameworks/jobs/scheduler")
 }
 
 // mezzo-init is the first process of every container, so every task pays for what it links.

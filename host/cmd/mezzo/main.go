@@ -1,37 +1,53 @@
-// Command mezzo is the cluster manager's command line. It contains only the everyday commands, so that they start quickly.
-// For all others, and for help, it runs mezzod from its own folder.
+// Command mezzo is the command line, and the only program that the members of a team need. It passes the daemons, and the commands
+// that prepare and check a cluster, on to mezzod and mezzo-jobs.
 package main
 
 import (
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/cli/account"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/command"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzo/status"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 func main() {
-	exec := len(os.Args) > 1 && os.Args[1] == "exec"
-	if !exec { // exec doesn't need the protobuf codecs
+	if len(os.Args) < 2 || os.Args[1] != "exec" { // exec doesn't need the protobuf codecs
 		go client.Prepare()
 	}
-	root, options := cli.NewEveryday(passOn, exec)
-	connectJobs(options)
-	for _, name := range []string{"job", "install", "image", "queue", "workspace"} {
-		root.AddCommand(delegate(&cobra.Command{Use: name}, runJobCommand))
-	}
-	if cmd, _, err := root.Find(os.Args[1:]); err != nil || cmd == root {
-		passOn()
-	}
-	cli.Main(root)
+	cli.Main(newRoot())
 }
 
-// passOn runs mezzod with the same arguments. It doesn't return.
-func passOn() { passTo("mezzod") }
+func newRoot() *cobra.Command {
+	commands := append(cli.Commands(), account.NewLogin, account.NewLogout, newUser, status.NewCommand, newWait, newPod, newFmt)
+	for _, d := range delegated {
+		commands = append(commands, func(*cli.Options) *cobra.Command {
+			return delegate(&cobra.Command{Use: d.name, Short: d.short, GroupID: d.group}, d.run)
+		})
+	}
+	root, o := cli.NewRoot(commands...)
+	o.Jobs = func(address, team string) (cli.JobScheduler, error) {
+		return command.NewSession(o.Login, o.Logins, address, team)
+	}
+	return root
+}
 
-func passTo(program string) {
-	fmt.Fprintln(os.Stderr, "mezzo:", cli.Become(program, os.Args[1:]))
-	os.Exit(cli.ExitFailed)
+func newUser(o *cli.Options) *cobra.Command {
+	return account.NewUser(o, func(_ *cli.Options, cmd *cobra.Command) func() (replica.Client, error) {
+		recoverFile := cli.AddRecoverFlag(cmd)
+		return func() (replica.Client, error) {
+			if *recoverFile != "" { // only mezzod can read a master's configuration
+				runMezzod()
+			}
+			c, err := o.Client()
+			if err != nil {
+				return replica.Client{}, err
+			}
+			return replica.Client{Masters: c.Client}, nil
+		}
+	})
 }

@@ -55,7 +55,7 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 		return printToken(o, cmd, token, options.Uses)
 	}
 	cmd.AddCommand(newClusterTokenList(o), newClusterTokenRevoke(o))
-	return forAdministrators(cmd)
+	return cli.ForAdministrators(cmd)
 }
 
 // tokenOptions converts the flags to token options. It doesn't validate them.

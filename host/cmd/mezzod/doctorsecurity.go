@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
@@ -60,7 +61,7 @@ func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *
 }
 
 func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, error) {
-	listed, err := survey(ctx, c, agentTimeout)
+	listed, err := fleet.Survey(ctx, c, fleet.AgentTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +69,9 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 	for i := range indexes {
 		indexes[i] = i
 	}
-	_ = inParallel(indexes, func(i int) error { // errors are stored per agent
+	_ = fleet.InParallel(indexes, func(i int) error { // errors are stored per agent
 		a := listed[i]
-		if agents[i] = (doctor.Daemon{Name: a.Name, Err: a.err}); a.err == nil {
+		if agents[i] = (doctor.Daemon{Name: a.Name, Err: a.Err}); a.Err == nil {
 			agents[i] = askSettings(ctx, c, a.Name, "/agents/"+url.PathEscape(a.ID))
 		}
 		return nil
@@ -80,7 +81,7 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 
 // askSettings reads a daemon's version, flags and plugins through the leading master. The prefix is prepended to each URL path.
 func askSettings(ctx context.Context, c *client.Client, name, prefix string) doctor.Daemon {
-	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	ctx, cancel := context.WithTimeout(ctx, fleet.AgentTimeout)
 	defer cancel()
 	d := doctor.Daemon{Name: name}
 	about := struct {

@@ -1,21 +1,25 @@
-// Command mezzod is the whole command line: the commands of package cli, the daemons, and the commands that prepare and check
-// a cluster. People run mezzo, which passes on to mezzod whatever it can't do itself.
+// Command mezzod has the daemons, and the commands that prepare and check a cluster. People run mezzo, which passes those commands on.
 package main
 
 import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/account"
+	"github.com/mezzo-cluster/mezzo/cli/account"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 )
 
 func main() { cli.Main(newRoot()) }
 
+// newRoot returns the commands. mezzo's help has a list of them, in host/cmd/mezzo/delegate.go.
 func newRoot() *cobra.Command {
-	return addVariableFlags(cli.NewRoot(
-		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait, newAudit,
-		newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
-		newConfig, newFmt, newDoctor, newTLS, newPlugin, policy.NewCommand, newTeam, newLogLevel, newProfile, newMigrate,
-	))
+	root, _ := cli.NewRoot(
+		newUser, newAudit, newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
+		newConfig, newDoctor, newTLS, newPlugin, policy.NewCommand, newTeam, newLogLevel, newProfile, newMigrate,
+	)
+	return addVariableFlags(root)
 }
+
+// newUser is for `mezzo user --recover`. Without that flag, mezzo runs the command itself.
+func newUser(o *cli.Options) *cobra.Command { return account.NewUser(o, clusteradmin.DocumentClient) }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/pluginblock"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 )
@@ -51,12 +52,12 @@ func newPluginList(o *cli.Options) *cobra.Command {
 		if err != nil || !*all {
 			return pluginRows(list), err
 		}
-		agents, err := survey(ctx, c, agentTimeout)
-		return allPluginRows(append([]*daemonPlugins{{Name: "master", Plugins: list}}, agents...)), err
+		agents, err := fleet.Survey(ctx, c, fleet.AgentTimeout)
+		return allPluginRows(append([]*fleet.Plugins{{Name: "master", Plugins: list}}, agents...)), err
 	})
 }
 
-func allPluginRows(daemons []*daemonPlugins) cli.Rows {
+func allPluginRows(daemons []*fleet.Plugins) cli.Rows {
 	r := pluginRows(nil)
 	r.Header, r.Value = append([]string{"daemon"}, r.Header...), daemons
 	for _, d := range daemons {
@@ -64,7 +65,7 @@ func allPluginRows(daemons []*daemonPlugins) cli.Rows {
 		for _, cells := range own.Cells {
 			r.Cells = append(r.Cells, append([]string{d.Name}, cells...))
 		}
-		if d.err != nil {
+		if d.Err != nil {
 			own.Notes = []string{"\nplugins unknown: " + d.Error}
 		}
 		for _, note := range own.Notes {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -30,7 +31,7 @@ type rollout struct {
 	// targets are the agents that download the plugin from a source. The agents in silent didn't answer, so they may or
 	// may not have the plugin.
 	targets []*target
-	silent  []*daemonPlugins
+	silent  []*fleet.Plugins
 }
 
 func newPluginRollout(o *cli.Options) *cobra.Command {
@@ -91,20 +92,20 @@ func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change 
 	if cmd.Context().Err() != nil {
 		r.say("Run the command again to finish.")
 	} else if err == nil && len(r.silent) > 0 {
-		err = fmt.Errorf("not all agents answer; run the command again when they're back. %s: %w", r.silent[0].Name, r.silent[0].err)
+		err = fmt.Errorf("not all agents answer; run the command again when they're back. %s: %w", r.silent[0].Name, r.silent[0].Err)
 	}
 	return cmp.Or(err, o.Print(cmd.OutOrStdout(), r.rows()))
 }
 
 func (r *rollout) findTargets(ctx context.Context) error {
-	agents, err := survey(ctx, r.client, agentTimeout)
+	agents, err := fleet.Survey(ctx, r.client, fleet.AgentTimeout)
 	if err != nil {
 		return err
 	}
 	var local []string
 	for _, a := range agents {
 		switch p, found := r.among(a.Plugins); {
-		case a.err != nil:
+		case a.Err != nil:
 			r.silent = append(r.silent, a)
 		case found && p.Release == nil:
 			local = append(local, a.Name)
@@ -119,7 +120,7 @@ func (r *rollout) findTargets(ctx context.Context) error {
 	case len(r.targets) > 0:
 		return nil
 	case len(r.silent) > 0:
-		return fmt.Errorf("no agent that answers has %s %q from a source. %s: %w", r.kind, r.name, r.silent[0].Name, r.silent[0].err)
+		return fmt.Errorf("no agent that answers has %s %q from a source. %s: %w", r.kind, r.name, r.silent[0].Name, r.silent[0].Err)
 	}
 	return fmt.Errorf("no agent has %s %q from a source; see `mezzo plugin list --all`", r.kind, r.name)
 }
@@ -167,19 +168,19 @@ func (r *rollout) forward(ctx context.Context, version string) error {
 // upgrade upgrades a batch, and returns the agents that it didn't skip. It skips agents that are already down, because
 // their failure says nothing about the new version.
 func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
-	err = inParallel(batch, func(t *target) error {
+	err = fleet.InParallel(batch, func(t *target) error {
 		now, err := t.status(ctx)
-		if t.agent.err = err; err != nil {
+		if t.agent.Err = err; err != nil {
 			return ctx.Err()
 		}
 		t.before, t.version = now, now.Release.Version
 		return t.change(ctx, version, plugin.Rollout)
 	})
 	for _, t := range batch {
-		if t.agent.err == nil {
+		if t.agent.Err == nil {
 			upgraded = append(upgraded, t)
 		} else if ctx.Err() == nil {
-			r.say("Skipping %s: %v", t.agent.Name, t.agent.err)
+			r.say("Skipping %s: %v", t.agent.Name, t.agent.Err)
 			r.silent = append(r.silent, t.agent)
 		}
 	}
@@ -190,7 +191,7 @@ func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) 
 func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)
-		if err := inParallel(batch, func(t *target) error { return t.check(ctx, true) }); err != nil {
+		if err := fleet.InParallel(batch, func(t *target) error { return t.check(ctx, true) }); err != nil {
 			return err
 		}
 		if last {
@@ -200,7 +201,7 @@ func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 			return err
 		}
 	}
-	return inParallel(earlier, func(t *target) error { return t.check(ctx, false) })
+	return fleet.InParallel(earlier, func(t *target) error { return t.check(ctx, false) })
 }
 
 // putBack undoes the changes that this run made. If an agent already had the new version before this run, it may have
@@ -211,7 +212,7 @@ func (r *rollout) putBack(ctx context.Context) error {
 		return nil
 	}
 	r.say("Putting back: %s", namesOf(changed))
-	err := inParallel(changed, func(t *target) error {
+	err := fleet.InParallel(changed, func(t *target) error {
 		version := t.wayBack()
 		return t.persist(ctx, func() error { return t.change(ctx, version, plugin.Undo) })
 	})
@@ -234,7 +235,7 @@ func (r *rollout) backward(ctx context.Context) error {
 		return nil
 	}
 	r.say("Taking back %s: %s", version, namesOf(affected))
-	return inParallel(affected, func(t *target) error { return t.change(ctx, t.before.Release.Previous, plugin.Rollback) })
+	return fleet.InParallel(affected, func(t *target) error { return t.change(ctx, t.before.Release.Previous, plugin.Rollback) })
 }
 
 func (r *rollout) say(format string, args ...any) {

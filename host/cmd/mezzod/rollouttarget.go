@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -25,7 +27,7 @@ const (
 // target is an agent in a rollout.
 type target struct {
 	rollout *rollout
-	agent   *daemonPlugins
+	agent   *fleet.Plugins
 	// The before field is the plugin's status before the rollout. The since field is the baseline for health checks.
 	before, since plugin.Status
 	// version is the version that the agent last reported. If the agent didn't answer a request to change its version,
@@ -37,7 +39,7 @@ type target struct {
 // status returns the plugin's status on the agent. On success, the Release field is never nil.
 func (t *target) status(ctx context.Context) (plugin.Status, error) {
 	var all []plugin.Status
-	if err := listPlugins(ctx, t.rollout.client, &client.Agent{ID: t.agent.ID}, "", &all); err != nil {
+	if err := fleet.ListPlugins(ctx, t.rollout.client, &client.Agent{ID: t.agent.ID}, "", &all); err != nil {
 		return plugin.Status{}, err
 	}
 	p, _ := t.rollout.among(all)
@@ -122,17 +124,17 @@ func (t *target) wayBack() string {
 // current counters may be lower than the baseline's, because they reset when the agent restarts.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
-	case now.State != plugin.Ready && now.Error != "":
+	case now.State != report.Ready && now.Error != "":
 		return "the plugin has crashed: " + now.Error
 	case now.Restarts > 0 && now.Restarts != since.Restarts:
 		return "the plugin has crashed: " + now.LastError
-	case now.State != plugin.Ready, now.Problem != "" && now.Problem != before.Problem:
+	case now.State != report.Ready, now.Problem != "" && now.Problem != before.Problem:
 		return now.Trouble()
 	case now.Bugs > since.Bugs:
 		return "the plugin has failed with an unexpected error, or broken its contract; see the agent's log"
 	}
 	for _, was := range since.RPCs {
-		i := slices.IndexFunc(now.RPCs, func(r plugin.RPC) bool { return r.Method == was.Method })
+		i := slices.IndexFunc(now.RPCs, func(r report.RPC) bool { return r.Method == was.Method })
 		if i < 0 || was.Errors == was.Count { // skip methods that never succeeded, such as an optional one that the plugin lacks
 			continue
 		}

@@ -39,7 +39,7 @@ func newTeam(o *cli.Options) *cobra.Command {
 		Example: "  mezzo team apply teams.hcl\n  mezzo team list\n  mezzo team export >teams.hcl",
 	}
 	cmd.AddCommand(newTeamApply(o), newTeamRemove(o), newTeamList(o), newTeamExport(o))
-	return forAdministrators(cmd)
+	return cli.ForAdministrators(cmd)
 }
 
 // teamCluster is a snapshot of a cluster's teams, with the clients to change them.

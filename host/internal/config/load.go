@@ -15,7 +15,7 @@ import (
 
 // Load reads a file, or all *.hcl files in a folder in the order of their names. Later files override earlier ones. Variables get
 // their values from [hclfile.OfProcess]. If a plugin block has no checksum, Load takes it from the lock file, see [Lock]. An invalid
-// configuration returns an *[Error].
+// configuration returns an *[hclfile.Error].
 func Load(path string) (*Settings, error) {
 	s, err := LoadUnlocked(path)
 	if err != nil {
@@ -42,7 +42,7 @@ func LoadUnlocked(path string) (*Settings, error) {
 		r.read(file, source)
 	}
 	r.finish()
-	if err := newError(r.diags, r.sources); err != nil {
+	if err := hclfile.NewError(r.diags, r.sources); err != nil {
 		return nil, err
 	}
 	return r.settings, nil
@@ -86,12 +86,6 @@ type reader struct {
 var fileSchema = &hcl.BodySchema{Blocks: append(hclfile.Blocks(), []hcl.BlockHeaderSchema{
 	{Type: "master"}, {Type: "agent"}, {Type: "log"}, {Type: "tracing"}, {Type: "plugin", LabelNames: []string{"kind", "name"}},
 }...)}
-
-// CheckSyntax returns an *[Error] if a file isn't HCL.
-func CheckSyntax(file string, source []byte) error {
-	_, diags := hclfile.Parse(file, source)
-	return newError(diags, map[string][]byte{file: hclfile.Text(source)})
-}
 
 // read parses a file, and adds its blocks to those of earlier files.
 func (r *reader) read(file string, source []byte) {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 var update = flag.Bool("update", false, "write what is got into the files of expected errors")
@@ -49,7 +51,7 @@ func loadError(t *testing.T, source string) string {
 	t.Helper()
 	file := write(t, "bad.hcl", source)
 	_, err := Load(file)
-	var wrong *Error
+	var wrong *hclfile.Error
 	if !errors.As(err, &wrong) {
 		t.Fatalf("got %v, want an *Error", err)
 	}
@@ -213,7 +215,7 @@ func FuzzLoad(f *testing.F) {
 		r := &reader{settings: &Settings{Files: []string{"f.hcl"}}, sources: map[string][]byte{}}
 		r.read("f.hcl", []byte(source))
 		r.finish()
-		if err := newError(r.diags, r.sources); err != nil && err.Error() == "" {
+		if err := hclfile.NewError(r.diags, r.sources); err != nil && err.Error() == "" {
 			t.Error("an error without words")
 		}
 	})

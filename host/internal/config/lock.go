@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -207,7 +208,7 @@ func (s *Settings) pin(path string) (err error) {
 				s.lockFile, locked.SHA256, s.lockCommand))
 		}
 	}
-	return newError(diags, sources)
+	return hclfile.NewError(diags, sources)
 }
 
 // KeepPins reads the lock file, if it's valid, into settings from LoadUnlocked. Only SourceOf uses it, so that a new lock file doesn't
@@ -218,17 +219,17 @@ func (s *Settings) KeepPins(path string) {
 	}
 }
 
-// Locked returns the lock file's entry for a plugin. Without one, it returns an *[Error] at the plugin's block.
+// Locked returns the lock file's entry for a plugin. Without one, it returns an *[hclfile.Error] at the plugin's block.
 func (s *Settings) Locked(kind, name string) (Locked, error) {
 	locked, ok := s.lock.Plugins[LockKey(kind, name)]
 	for _, p := range s.Plugins {
 		switch {
 		case p.Kind != kind || p.Name != name:
 		case p.Source != "" && (locked.Platforms == nil || locked.Version != p.Version):
-			return Locked{}, newError(hcl.Diagnostics{mistake(p.config.places["version"], "Version not locked",
+			return Locked{}, hclfile.NewError(hcl.Diagnostics{mistake(p.config.places["version"], "Version not locked",
 				"It isn't in the lock file %s. Run %s.", s.lockFile, s.lockCommand)}, p.config.sources)
 		case p.Source == "" && locked.SHA256 == "":
-			return Locked{}, newError(hcl.Diagnostics{mistake(p.at, "Plugin not locked",
+			return Locked{}, hclfile.NewError(hcl.Diagnostics{mistake(p.at, "Plugin not locked",
 				"It isn't in the lock file %s. Run %s on a machine that has the plugin.", s.lockFile, s.lockCommand)}, p.config.sources)
 		}
 	}

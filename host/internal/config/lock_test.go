@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 var sumA, sumB = strings.Repeat("a", 64), strings.Repeat("b", 64)
@@ -82,7 +84,7 @@ func TestLockAgainstBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var e *Error
+	var e *hclfile.Error
 	if _, err := s.Locked("authorizer", "y"); !errors.As(err, &e) || e.Diagnostics()[0].Line != 5 ||
 		!strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "`mezzo plugin lock "+path+"`") {
 		t.Errorf("not locked: %v", err)

@@ -6,17 +6,18 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
 // JSON checks the plugin's config block against the plugin's schema. It returns the JSON object to send to the plugin,
-// with defaults filled in. If the block is invalid, the error is an *[Error] with positions in the operator's file.
+// with defaults filled in. If the block is invalid, the error is an *[hclfile.Error] with positions in the operator's file.
 func (p Plugin) JSON(schema *pluginv1.Block) ([]byte, error) {
 	if err := CheckSchema(schema); err != nil {
 		return nil, fmt.Errorf("%s has an invalid schema: %w", p, err)
 	}
 	d, out := p.decode(schema)
-	if err := newMaskedError(d.diags, p.config.sources, d.sensitive); err != nil {
+	if err := hclfile.NewError(d.diags, p.config.sources, d.sensitive...); err != nil {
 		return nil, err
 	}
 	return json.Marshal(out)
@@ -159,10 +160,10 @@ func (p Plugin) Explain(schema *pluginv1.Block, diagnostics []*pluginv1.Diagnost
 	for _, d := range diagnostics {
 		said := mistake(p.locate(schema, d.GetPath()), d.GetSummary(), "%s", d.GetDetail())
 		if d.GetSeverity() == pluginv1.Severity_SEVERITY_WARNING {
-			warnings = append(warnings, newMaskedError(hcl.Diagnostics{said}, p.config.sources, secret.sensitive).Error())
+			warnings = append(warnings, hclfile.NewError(hcl.Diagnostics{said}, p.config.sources, secret.sensitive...).Error())
 			continue
 		}
 		diags = append(diags, said)
 	}
-	return warnings, newMaskedError(diags, p.config.sources, secret.sensitive)
+	return warnings, hclfile.NewError(diags, p.config.sources, secret.sensitive...)
 }

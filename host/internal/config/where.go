@@ -1,6 +1,12 @@
 package config
 
-import "github.com/hashicorp/hcl/v2"
+import (
+	"fmt"
+
+	"github.com/hashicorp/hcl/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+)
 
 // where has the positions of a block and its contents, for errors that are found later, when the block is used.
 type where struct {
@@ -24,7 +30,7 @@ func (w where) show(name string, err error) error {
 	if !ok {
 		at = w.at
 	}
-	return newError(hcl.Diagnostics{mistake(at, name, "%s", sentence(err))}, w.sources)
+	return hclfile.NewError(hcl.Diagnostics{mistake(at, name, "%s", sentence(err))}, w.sources)
 }
 
 // At adds the position of an attribute to an error.
@@ -36,4 +42,8 @@ func (a *Authentication) At(name string, err error) error {
 		return nil
 	}
 	return a.where.show(name, err)
+}
+
+func mistake(at hcl.Range, summary, format string, args ...any) *hcl.Diagnostic {
+	return &hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &at}
 }

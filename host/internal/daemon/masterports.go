@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -119,7 +120,7 @@ func (m *masterDaemon) considered(ctx context.Context) {
 	}
 }
 
-func isReady(p *plugin.Plugin) bool { return p.Status().State == plugin.Ready }
+func isReady(p *plugin.Plugin) bool { return p.Status().State == report.Ready }
 
 // filters returns the number of decline filters that are in effect for a framework in a role.
 func (m *masterDaemon) filters(framework, role string) int {

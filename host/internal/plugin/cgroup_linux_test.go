@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 var cgroupParents atomic.Int32
@@ -81,7 +82,7 @@ func TestCgroup(t *testing.T) {
 		}
 	}
 	kill(t, first, syscall.SIGKILL)
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.PID != first })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.PID != first })
 	if alive(children[0]) && !zombie(children[0]) {
 		t.Error("the grandchild is still running")
 	}
@@ -111,7 +112,7 @@ func TestOutOfMemory(t *testing.T) {
 	if _, err := authorize(t.Context(), p, "alice"); err == nil {
 		t.Fatal("the call succeeded, want the plugin killed")
 	}
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == 1 })
 	const want = "signal: killed, since its cgroup ran out of memory"
 	if got := p.Status().LastError; !strings.Contains(got, want) {
 		t.Errorf("got last error %q", got)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -155,7 +156,7 @@ func TestStartCallStop(t *testing.T) {
 		t.Fatalf("authorize: got revision %q, %v, want none", revision, err)
 	}
 	s := p.Status()
-	if s.State != Ready || s.Version != "1.2.3" || s.Contract != "mezzo.authorizer.v1.AuthorizerService" || s.PID == 0 || s.Memory == 0 || len(s.SHA256) != 64 || s.Restarts != 0 {
+	if s.State != report.Ready || s.Version != "1.2.3" || s.Contract != "mezzo.authorizer.v1.AuthorizerService" || s.PID == 0 || s.Memory == 0 || len(s.SHA256) != 64 || s.Restarts != 0 {
 		t.Errorf("got status %+v", s)
 	}
 	if len(s.RPCs) != 1 || s.RPCs[0].Method != "Authorize" || s.RPCs[0].Count != 1 || s.RPCs[0].P99 == 0 {

@@ -3,26 +3,12 @@ package plugin
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // This file decides when a plugin is started, when it's restarted, and when to raise an alarm. It's a pure state machine, without a clock,
 // processes or goroutines, and imports only the standard library.
-
-// State is the state of a plugin.
-type State string
-
-const (
-	// Starting means that a process is being started and configured.
-	Starting State = "starting"
-	// Ready means that the process answers calls.
-	Ready State = "ready"
-	// BackingOff means that the process ended or didn't start, and will be started again after a pause.
-	BackingOff State = "backing_off"
-	// Failed means that the process has ended many times in a row. The host still restarts it from time to time.
-	Failed State = "failed"
-	// Stopping means that the plugin is being stopped permanently.
-	Stopping State = "stopping"
-)
 
 // The back-off doubles from leastBackoff to mostBackoff. It's shortened at random by up to a quarter, so that the agents of a cluster
 // don't restart their plugins in step.
@@ -69,7 +55,9 @@ type lifecycle struct {
 }
 
 // newLifecycle returns a lifecycle in state Starting. The caller must start the first process.
-func newLifecycle(random *rand.Rand) *lifecycle { return &lifecycle{state: Starting, random: random} }
+func newLifecycle(random *rand.Rand) *lifecycle {
+	return &lifecycle{state: report.Starting, random: random}
+}
 
 // State returns the current state.
 func (m *lifecycle) State() State { return m.state }
@@ -79,26 +67,26 @@ func (m *lifecycle) Restarts() int { return m.restarts }
 
 // Step handles an event and returns what to do. It ignores an event that makes no sense in the current state.
 func (m *lifecycle) Step(now time.Time, event lifeEvent) lifeAction {
-	if m.state == Stopping {
+	if m.state == report.Stopping {
 		return lifeAction{}
 	}
 	switch event {
 	case eventStop:
-		m.state = Stopping
+		m.state = report.Stopping
 		return lifeAction{Kill: true}
 	case eventStarted:
-		if m.state == Starting {
-			m.state, m.readyAt = Ready, now
+		if m.state == report.Starting {
+			m.state, m.readyAt = report.Ready, now
 		}
 		return lifeAction{}
 	case eventReplaced:
-		m.state, m.readyAt, m.ends = Ready, now, 0
+		m.state, m.readyAt, m.ends = report.Ready, now, 0
 		return lifeAction{}
 	case eventEnded:
 		return m.ended(now)
 	case eventWaited:
-		if m.state == BackingOff || m.state == Failed {
-			m.state = Starting
+		if m.state == report.BackingOff || m.state == report.Failed {
+			m.state = report.Starting
 			m.restarts++
 			return lifeAction{Start: true}
 		}
@@ -108,11 +96,11 @@ func (m *lifecycle) Step(now time.Time, event lifeEvent) lifeAction {
 
 func (m *lifecycle) ended(now time.Time) lifeAction {
 	switch m.state {
-	case Ready:
+	case report.Ready:
 		if now.Sub(m.readyAt) >= settledAfter {
 			m.ends = 0
 		}
-	case Starting:
+	case report.Starting:
 	default:
 		return lifeAction{}
 	}
@@ -122,9 +110,9 @@ func (m *lifecycle) ended(now time.Time) lifeAction {
 	}
 	m.ends++
 	action := lifeAction{Kill: true, Wait: full - time.Duration(m.random.Int64N(int64(full/4)))}
-	m.state = BackingOff
+	m.state = report.BackingOff
 	if full == mostBackoff {
-		m.state = Failed
+		m.state = report.Failed
 		// Raise the alarm once, not after each further attempt.
 		action.Alarm = m.ends == firstFailed
 	}

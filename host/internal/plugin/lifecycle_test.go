@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 func seededLifecycle() *lifecycle { return newLifecycle(rand.New(rand.NewPCG(1, 2))) }
@@ -13,7 +15,7 @@ func seededLifecycle() *lifecycle { return newLifecycle(rand.New(rand.NewPCG(1, 
 func TestLife(t *testing.T) {
 	t.Parallel()
 	m, now := seededLifecycle(), time.Unix(0, 0)
-	if m.Step(now, eventStarted); m.State() != Ready {
+	if m.Step(now, eventStarted); m.State() != report.Ready {
 		t.Fatal(m.State())
 	}
 	full := leastBackoff
@@ -23,9 +25,9 @@ func TestLife(t *testing.T) {
 		if !action.Kill || action.Start || action.Wait > full || action.Wait < full*3/4 {
 			t.Fatalf("failure %d: got %+v, want a wait of up to a quarter less than %v", i, action, full)
 		}
-		wantState := BackingOff
+		wantState := report.BackingOff
 		if full == mostBackoff {
-			wantState = Failed
+			wantState = report.Failed
 		}
 		if m.State() != wantState {
 			t.Fatalf("failure %d: got state %s, want %s", i, m.State(), wantState)
@@ -33,7 +35,7 @@ func TestLife(t *testing.T) {
 		if action.Alarm {
 			alarms++
 		}
-		if action := m.Step(now, eventWaited); !action.Start || m.State() != Starting || m.Restarts() != i+1 {
+		if action := m.Step(now, eventWaited); !action.Start || m.State() != report.Starting || m.Restarts() != i+1 {
 			t.Fatalf("failure %d: got %+v in state %s after the wait, want a start", i, action, m.State())
 		}
 		full = min(full*2, mostBackoff)
@@ -47,7 +49,7 @@ func TestLife(t *testing.T) {
 		t.Errorf("failure after a long time: got %+v, want the shortest wait", action)
 	}
 	m.Step(now, eventWaited)
-	if action := m.Step(now, eventStop); !action.Kill || m.State() != Stopping {
+	if action := m.Step(now, eventStop); !action.Kill || m.State() != report.Stopping {
 		t.Errorf("Stop: got %+v, state %s", action, m.State())
 	}
 	if action := m.Step(now, eventEnded); action != (lifeAction{}) {
@@ -64,11 +66,11 @@ func TestAnyOrderOfEvents(t *testing.T) {
 			now = now.Add(time.Duration(rapid.Int64Range(0, int64(2*settledAfter)).Draw(t, "gap")))
 			before := m.State()
 			action := m.Step(now, e)
-			if action.Start && before != BackingOff && before != Failed {
+			if action.Start && before != report.BackingOff && before != report.Failed {
 				t.Fatalf("got a start in state %s", before)
 			}
 			waiting = action.Wait > 0 || (waiting && !action.Start && e != eventReplaced)
-			if s := m.State(); (s == BackingOff || s == Failed) && !waiting {
+			if s := m.State(); (s == report.BackingOff || s == report.Failed) && !waiting {
 				t.Fatalf("state %s without a wait: the plugin would never be restarted", s)
 			}
 			if action.Wait > mostBackoff {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 func TestOutput(t *testing.T) {
@@ -65,7 +67,7 @@ func TestHealthHidesMessagesWithSeveralLines(t *testing.T) {
 	t.Parallel()
 	o := newOutput(slog.New(slog.DiscardHandler))
 	_, _ = o.stderr().Write([]byte(`{"@level":"error","@message":"bind failed:\npassword=secret"}` + "\n"))
-	if got := oneLine(o.lastLines()); strings.Contains(got, "secret") {
+	if got := report.OneLine(o.lastLines()); strings.Contains(got, "secret") {
 		t.Errorf("got %q", got)
 	}
 }

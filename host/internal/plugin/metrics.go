@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // metrics counts the calls to one plugin, across all its processes.
@@ -75,25 +77,13 @@ func (m *metrics) bug() {
 	m.mu.Unlock()
 }
 
-// RPC has the measurements of one method of a plugin.
-type RPC struct {
-	Method string `json:"method"`
-	Count  uint64 `json:"count"`
-	Errors uint64 `json:"errors"`
-	// Total is the time spent in all calls. The quantiles are upper bounds, at most a fifth too high.
-	Total time.Duration `json:"total"`
-	P50   time.Duration `json:"p50"`
-	P90   time.Duration `json:"p90"`
-	P99   time.Duration `json:"p99"`
-}
-
 // rpcs returns the measurements of each method, sorted by name, and the number of bugs.
-func (m *metrics) rpcs() ([]RPC, uint64) {
+func (m *metrics) rpcs() ([]report.RPC, uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]RPC, 0, len(m.methods))
+	out := make([]report.RPC, 0, len(m.methods))
 	for name, of := range m.methods {
-		out = append(out, RPC{
+		out = append(out, report.RPC{
 			Method: name, Count: of.count, Errors: of.errors, Total: of.total,
 			P50: of.quantile(0.5), P90: of.quantile(0.9), P99: of.quantile(0.99),
 		})

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // Plugin is one plugin of a host, across all its processes. Its methods are safe for concurrent use.
@@ -171,7 +173,7 @@ func (p *Plugin) ended(err error) lifeAction {
 	}
 	state := p.machine.State()
 	p.mu.Unlock()
-	if state == Stopping {
+	if state == report.Stopping {
 		return action
 	}
 	p.logger.Warn("plugin is down", "state", string(state), "error", err.Error(), "retry_in", action.Wait.Round(time.Millisecond).String())

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
 )
 
@@ -57,7 +58,7 @@ func TestReload(t *testing.T) {
 	}
 	stop.Store(true)
 	callers.Wait()
-	if status := p.Status(); status.PID == old || status.State != Ready || status.Restarts != 0 {
+	if status := p.Status(); status.PID == old || status.State != report.Ready || status.Restarts != 0 {
 		t.Errorf("got status %+v, want a new process that is ready, and no restarts", status)
 	}
 	if recovered.Load() != 1 || alive(old) {
@@ -176,7 +177,7 @@ func TestReloadOfDownPlugin(t *testing.T) {
 	if err := f.Reload(t.Context(), spec(t, "authorizer", "good")); err != nil {
 		t.Fatal(err)
 	}
-	if got := f.List()[0]; got.State != Ready {
+	if got := f.List()[0]; got.State != report.Ready {
 		t.Errorf("got status %+v, want ready", got)
 	}
 	kill(t, f.List()[0].PID, syscall.SIGKILL)

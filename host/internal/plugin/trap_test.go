@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // A killed plugin is restarted, and its checksum is verified each time. go-plugin's own checksum feature would reject
@@ -34,7 +35,7 @@ func TestKilledIsRestarted(t *testing.T) {
 	p := f.start(s)
 	for round := 1; round <= 3; round++ {
 		kill(t, p.Status().PID, syscall.SIGKILL)
-		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == round })
+		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == round })
 		if _, err := authorize(t.Context(), p, "alice"); err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +54,7 @@ func TestKilledIsRestarted(t *testing.T) {
 	eventually(t, "the new program is rejected", func() bool {
 		return strings.Contains(p.Status().Refused, "the checksum does not match")
 	})
-	if now := p.Status(); now.State != Ready || now.SHA256 != s.SHA256 || now.Restarts != 4 {
+	if now := p.Status(); now.State != report.Ready || now.SHA256 != s.SHA256 || now.Restarts != 4 {
 		t.Errorf("got status %+v, want the last good program", now)
 	}
 }
@@ -67,7 +68,7 @@ func TestRuntimeFolderRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	kill(t, p.Status().PID, syscall.SIGKILL)
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == 1 })
 	if _, err := authorize(t.Context(), p, "alice"); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +92,7 @@ func TestDiesDuringCall(t *testing.T) {
 	if _, err := authorize(t.Context(), p, "alice"); err == nil {
 		t.Fatal("the call succeeded, want an error")
 	}
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == 1 })
 	if got := f.logs.String(); !strings.Contains(got, "exit status 7") || !strings.Contains(got, "as asked for") {
 		t.Errorf("the log doesn't say how the process ended:\n%s", got)
 	}
@@ -198,7 +199,7 @@ func TestStoppedPlugin(t *testing.T) {
 	p := f.start(spec(t, "authorizer", "good"))
 	first := p.Status().PID
 	kill(t, first, syscall.SIGSTOP)
-	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
+	eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == 1 })
 	if alive(first) {
 		t.Error("the stopped process still exists")
 	}
@@ -245,7 +246,7 @@ func TestHangingCallEndsInTime(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "DeadlineExceeded") {
 		t.Errorf("got %v", err)
 	}
-	if s := p.Status(); s.State != Ready || s.RPCs[0].Errors != 1 {
+	if s := p.Status(); s.State != report.Ready || s.RPCs[0].Errors != 1 {
 		t.Errorf("got status %+v, want ready with one error", s)
 	}
 }
@@ -331,7 +332,7 @@ func TestNoDescriptorsLeak(t *testing.T) {
 		f := newFixture(t)
 		p := f.start(spec(t, "authorizer", "good"))
 		kill(t, p.Status().PID, syscall.SIGKILL)
-		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == Ready && s.Restarts == 1 })
+		eventually(t, "the plugin is restarted", func() bool { s := p.Status(); return s.State == report.Ready && s.Restarts == 1 })
 		f.Stop()
 	}
 	round()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
 )
 
@@ -25,29 +26,12 @@ const (
 	Undo Reason = "undo"
 )
 
-// Choice is a version that a plugin was told to run.
-type Choice struct {
-	Version string `json:"version"`
-	// Time is when the version was chosen. It's zero if the version comes from the configuration.
-	Time time.Time `json:"time,omitzero"`
-	// RolledBackFrom is the version that was running before, if a rollback chose this version.
-	RolledBackFrom string `json:"rolled_back_from,omitempty"`
-}
-
-// Release describes the running version of a plugin that has a source.
-type Release struct {
-	Choice
-	// Configured is the version in the configuration. Previous is the one that a rollback returns to, if any.
-	Configured string `json:"configured"`
-	Previous   string `json:"previous,omitempty"`
-}
-
 // history is what a host stores about a plugin's rollouts.
 type history struct {
 	// Configured is the version in the configuration. If that changes, the history no longer applies.
 	Configured string `json:"configured"`
 	// Choices holds the last three versions, newest first. The third is needed to restore the previous version after an Undo.
-	Choices []Choice `json:"choices"`
+	Choices []report.Choice `json:"choices"`
 }
 
 const maxChoices = 3
@@ -57,19 +41,19 @@ func (h history) then(version string, why Reason, now time.Time) history {
 	if why == Undo && len(h.Choices) > 1 && h.Choices[1].Version == version {
 		return history{h.Configured, h.Choices[1:]}
 	}
-	next := Choice{Version: version, Time: now}
+	next := report.Choice{Version: version, Time: now}
 	if why == Rollback {
 		next.RolledBackFrom = h.Choices[0].Version
 	}
-	return history{h.Configured, slices.Concat([]Choice{next}, h.Choices[:min(len(h.Choices), maxChoices-1)])}
+	return history{h.Configured, slices.Concat([]report.Choice{next}, h.Choices[:min(len(h.Choices), maxChoices-1)])}
 }
 
 // release describes the current version. It returns nil for a local program, which has no versions.
-func (h history) release() *Release {
+func (h history) release() *report.Release {
 	if len(h.Choices) == 0 {
 		return nil
 	}
-	r := &Release{Choice: h.Choices[0], Configured: h.Configured}
+	r := &report.Release{Choice: h.Choices[0], Configured: h.Configured}
 	if len(h.Choices) > 1 {
 		r.Previous = h.Choices[1].Version
 	}
@@ -93,7 +77,7 @@ func (o Options) rolledOut(s Spec) (Spec, error) {
 		return s, fmt.Errorf("%s: %w; to run the configured version, remove %s", s, err, filepath.Join(o.DataDir, historyDir, s.processName()))
 	}
 	if h.Configured != s.Version || len(h.Choices) == 0 {
-		h = history{s.Version, []Choice{{Version: s.Version}}}
+		h = history{s.Version, []report.Choice{{Version: s.Version}}}
 	}
 	if s.history, s.Version = h, h.Choices[0].Version; s.Version != h.Configured {
 		o.Logger.Info("plugin has a version from a rollout; change version in its block to override it",

@@ -55,8 +55,8 @@ func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(contex
 		stopDaemons()
 	})
 	all.Go(func() {
-		if c.await(ctx, "mezzod", "wait", master) {
-			jobs := c.await(scheduling, "mezzo", "job", "status", master)
+		if c.await(ctx, "wait", master) {
+			jobs := c.await(scheduling, "job", "status", master)
 			if ctx.Err() == nil {
 				c.welcome(masters, jobs)
 			}
@@ -77,9 +77,9 @@ func (c *Cluster) command(ctx context.Context, program string, args ...string) *
 	return cmd
 }
 
-// await runs a command until it succeeds. It returns false if ctx ends first.
-func (c *Cluster) await(ctx context.Context, program string, args ...string) bool {
-	for c.command(ctx, program, args...).Run() != nil {
+// await runs a command of mezzo until it succeeds. It returns false if ctx ends first.
+func (c *Cluster) await(ctx context.Context, args ...string) bool {
+	for c.command(ctx, "mezzo", args...).Run() != nil {
 		if backoff.Sleep(ctx, poll) != nil {
 			return false
 		}

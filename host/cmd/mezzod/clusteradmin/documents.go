@@ -1,5 +1,5 @@
-// Package clusteradmin has code that the administrators' commands share. It connects to the shared documents, with or
-// without --recover, and reads which revisions of those documents each daemon uses. Only mezzod's commands import it.
+// Package clusteradmin connects the administrators' commands to the shared documents, with or without --recover. Only mezzod's
+// commands import it.
 package clusteradmin
 
 import (
@@ -22,8 +22,7 @@ import (
 // DocumentClient adds the --recover flag to a command, and returns a function that connects to the cluster. The command
 // must call that function at run time, and close the client's Masters field when it's done.
 func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, error) {
-	path := cmd.Flags().String("recover", "",
-		"skip logins and policies, as root on a master's machine; `FILE` is that master's configuration")
+	path := cli.AddRecoverFlag(cmd)
 	return func() (replica.Client, error) {
 		if *path != "" {
 			conf, err := LoadMaster(*path)

@@ -197,7 +197,7 @@ func openToAll(dir string) bool {
 }
 
 func (m *Machine) checkPrograms(r *record) error {
-	needed := []string{"mezzod", "mezzo-init", "mezzo-fetch", "authorizer-" + authorizer}
+	needed := []string{"mezzo", "mezzod", "mezzo-init", "mezzo-fetch", "authorizer-" + authorizer}
 	if r.Kind == MasterKind {
 		needed = append(needed, "mezzo-jobs", "allocator-drf")
 	}

@@ -72,7 +72,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 		return err
 	}
 	defer input.Close()
-	cmd := exec.CommandContext(ctx, config.Program(m.programs, "mezzod"), "login", r.at(masterPort),
+	cmd := exec.CommandContext(ctx, config.Program(m.programs, "mezzo"), "login", r.at(masterPort),
 		"--fingerprint", r.Fingerprint, "--principal", Admin, "--secret-file", "/dev/stdin")
 	if name != r.Address {
 		cmd.Args = append(cmd.Args, "--name", name)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -33,12 +33,12 @@ func (x *push) awaitMachines(ctx context.Context) error {
 	case err != nil:
 		x.warn("It's unknown which machines use the policies: " + err.Error())
 		return cli.ExitError(exitIncomplete)
-	case using[clusteradmin.MasterKind] == 0 && len(x.result.Behind) == 0:
+	case using[fleet.MasterKind] == 0 && len(x.result.Behind) == 0:
 		x.warn("The policies don't let you see which machines use them.")
 		return nil
 	}
 	x.sayf("It's in force on %s and %s.",
-		cli.Count(using[clusteradmin.MasterKind], "master"), cli.Count(using[clusteradmin.AgentKind], "agent"))
+		cli.Count(using[fleet.MasterKind], "master"), cli.Count(using[fleet.AgentKind], "agent"))
 	if len(x.result.Behind) == 0 {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (x *push) awaitLeader(ctx context.Context) error {
 
 // surveyMachines counts the daemons of each kind that use the revision, and lists the others in result.Behind.
 func (x *push) surveyMachines(ctx context.Context) (using map[string]int, _ error) {
-	daemons, err := clusteradmin.ReadMachines(ctx, x.cluster.client())
+	daemons, err := fleet.ReadMachines(ctx, x.cluster.client())
 	using, x.result.Behind = map[string]int{}, nil
 	for _, d := range daemons {
 		switch {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -82,8 +82,8 @@ func (p *policies) checked(w io.Writer, findings []contract.Finding, strict bool
 }
 
 // diagnostic returns a finding with its source line. sources caches the lines of each file.
-func diagnostic(f contract.Finding, sources map[string][]string) config.Diagnostic {
-	d := config.Diagnostic{
+func diagnostic(f contract.Finding, sources map[string][]string) hclfile.Diagnostic {
+	d := hclfile.Diagnostic{
 		File: short(f.Location.File), Line: f.Location.Line, Column: max(1, f.Location.Column), Width: 1,
 		Summary: string(f.Severity), Detail: fmt.Sprintf("%s [%s]", short(f.Message), f.Code),
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
@@ -63,7 +63,7 @@ type pushedJSON struct {
 	Warnings []string                 `json:"warnings,omitempty"`
 	Diff     *policydiff.Report       `json:"diff,omitempty"`
 	// Behind lists the connected daemons that don't use the revision yet.
-	Behind []clusteradmin.DaemonStatus `json:"behind,omitempty"`
+	Behind []fleet.DaemonStatus `json:"behind,omitempty"`
 }
 
 func newPush(p *policies, cmd *cobra.Command) *push {

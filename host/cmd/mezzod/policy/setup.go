@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -128,7 +129,7 @@ func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 
 // ClusterAuthorizer returns the name of the leading master's authorizer, and which shared documents it uses. The name
 // is empty without an authorizer.
-func ClusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses plugin.Policies, _ error) {
+func ClusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses report.Policies, _ error) {
 	var plugins []plugin.Status
 	if err := c.GetJSON(ctx, nil, "/plugins", &plugins); err != nil {
 		return "", uses, fmt.Errorf("ask the master about its authorizer: %w", err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
@@ -41,7 +42,7 @@ func NewFitness(workDir, runtimeDir string, plugins *plugin.Host) *Fitness {
 func downPlugin(plugins *plugin.Host) string {
 	for _, needed := range []string{kind.Isolator, kind.Authorizer} {
 		for _, p := range plugins.Of(needed) {
-			if s := p.Status(); s.State != plugin.Ready {
+			if s := p.Status(); s.State != report.Ready {
 				return fmt.Sprintf("%s %q", s.Kind, s.Name)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -40,7 +41,7 @@ func (p *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	all, revision := p.Host.List(), p.Control.Revision()
 	for i := range all {
 		if all[i].Kind == "authorizer" && revision.ID != "" {
-			all[i].Policies = &plugin.Policies{
+			all[i].Policies = &report.Policies{
 				Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams, Jobs: string(revision.Jobs), Loaded: revision.Loaded,
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 )
 
 // pluginCollector collects the plugins' metrics for Prometheus.
@@ -38,7 +39,7 @@ func (c *pluginCollector) Describe(chan<- *prometheus.Desc) {}
 func (c *pluginCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, p := range c.host.List() {
 		up := 0.0
-		if p.State == plugin.Ready {
+		if p.State == report.Ready {
 			up = 1
 		}
 		gauge := func(d *prometheus.Desc, v float64, labels ...string) {

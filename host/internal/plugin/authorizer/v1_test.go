@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -140,7 +141,7 @@ func TestRevisions(t *testing.T) {
 		t.Fatal(err)
 	}
 	next("r1")
-	for s := p.Status(); s.State != plugin.Ready || s.PID == pid; s = p.Status() {
+	for s := p.Status(); s.State != report.Ready || s.PID == pid; s = p.Status() {
 		time.Sleep(5 * time.Millisecond)
 	}
 	s.Config = config(`{"marker":"r2"}`)

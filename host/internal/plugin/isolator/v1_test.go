@@ -18,6 +18,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -80,7 +81,7 @@ func (f *fixture) restart() {
 	}
 	f.eventually("the plugin is restarted", func() bool {
 		s := f.plugin.Status()
-		return s.State == plugin.Ready && s.PID != before.PID
+		return s.State == report.Ready && s.PID != before.PID
 	})
 }
 

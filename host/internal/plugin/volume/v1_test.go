@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/internal/testbinary"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	contract "github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
@@ -70,7 +71,7 @@ func TestUnusedVolumesAreUnmounted(t *testing.T) {
 	}
 	restarted := func() bool {
 		s := d.plugin.Status() // only once, or the state could be that of the old process
-		return s.State == plugin.Ready && s.PID != before.PID
+		return s.State == report.Ready && s.PID != before.PID
 	}
 	for deadline := time.Now().Add(30 * time.Second); !restarted(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -34,7 +34,7 @@ A change applies to the whole cluster at once. To give a user rights, name them 
 	}
 	u := userCommands{o, connect}
 	cmd.AddCommand(u.newAdd(), u.newAddFramework(), u.newImport(), u.newPasswd(), u.newGroups(), u.newRemove(), u.newList())
-	return cmd
+	return cli.ForAdministrators(cmd)
 }
 
 // running sets cmd.RunE to a function that connects to the cluster and then calls the callback. It returns cmd.

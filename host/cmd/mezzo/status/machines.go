@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -26,7 +26,7 @@ const guessTimeout = 4 * time.Second
 
 // readSchedulers returns the job schedulers that the user may see, along with problems and warnings about their health. If neither
 // the user nor the cluster lists any schedulers, it guesses their addresses, and doesn't report a problem if none answers.
-func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradmin.DaemonStatus, problems, warnings []string) {
+func readSchedulers(ctx context.Context, c *client.Client) (daemons []fleet.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := namedSchedulers()
 	named := len(apis) > 0
@@ -55,7 +55,7 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradm
 		if _, address, isURL := strings.Cut(name, "://"); isURL {
 			name = address
 		}
-		setup := clusteradmin.DaemonSetup{
+		setup := fleet.DaemonSetup{
 			Version: m.Version, Reported: m.Version != "", Revisions: replica.Revisions{Teams: m.Teams}, TeamBlocks: m.TeamBlocks,
 		}
 		if m.SharedTeams && m.Teams == "" {
@@ -72,11 +72,11 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradm
 		if m.MissingUploads > 0 {
 			warnings = append(warnings, fmt.Sprintf("the job scheduler %s can't copy %d of the jobs' uploads; see its log", name, m.MissingUploads))
 		}
-		daemons = append(daemons, clusteradmin.DaemonStatus{
-			Kind: clusteradmin.SchedulerKind, Name: name, Leader: m.Role == group.Leader, DaemonSetup: setup,
+		daemons = append(daemons, fleet.DaemonStatus{
+			Kind: fleet.SchedulerKind, Name: name, Leader: m.Role == group.Leader, DaemonSetup: setup,
 		})
 	}
-	if len(found) > 0 && !slices.ContainsFunc(daemons, func(d clusteradmin.DaemonStatus) bool { return d.Leader }) {
+	if len(found) > 0 && !slices.ContainsFunc(daemons, func(d fleet.DaemonStatus) bool { return d.Leader }) {
 		problems = append(problems, "the job schedulers have no leader, so no job can start or change (see `mezzo job scheduler members`)")
 	}
 	return daemons, problems, warnings
@@ -92,10 +92,10 @@ const noTeamsYet = "none"
 const maxAgentRows = 10
 
 // daemonTable returns a table with a row for each master and job scheduler. Agents that are set up alike share a row.
-func daemonTable(daemons []clusteradmin.DaemonStatus) string {
+func daemonTable(daemons []fleet.DaemonStatus) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	row := func(kind string, s clusteradmin.DaemonSetup, names string) {
+	row := func(kind string, s fleet.DaemonSetup, names string) {
 		cells := slices.Concat([]string{kind}, setupCells(s), []string{names})
 		for i := range cells {
 			cells[i] = strings.ReplaceAll(cli.Escape(cells[i]), "\t", " ")
@@ -103,19 +103,19 @@ func daemonTable(daemons []clusteradmin.DaemonStatus) string {
 		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	_, _ = fmt.Fprintln(w, "DAEMON\tVERSION\tPOLICIES\tTEAMS\tLOGINS\tMACHINES")
-	alike := map[clusteradmin.DaemonSetup][]string{}
+	alike := map[fleet.DaemonSetup][]string{}
 	for _, d := range daemons {
-		if d.Kind == clusteradmin.AgentKind {
+		if d.Kind == fleet.AgentKind {
 			alike[d.DaemonSetup] = append(alike[d.DaemonSetup], d.Name)
 		} else {
 			row(d.Kind, d.DaemonSetup, d.Name)
 		}
 	}
-	setups := slices.SortedFunc(maps.Keys(alike), func(a, b clusteradmin.DaemonSetup) int {
+	setups := slices.SortedFunc(maps.Keys(alike), func(a, b fleet.DaemonSetup) int {
 		return cmp.Or(len(alike[b])-len(alike[a]), slices.Compare(alike[a], alike[b]))
 	})
 	for _, s := range setups[:min(len(setups), maxAgentRows)] {
-		row(clusteradmin.AgentKind, s, cli.FirstOf(alike[s], 3))
+		row(fleet.AgentKind, s, cli.FirstOf(alike[s], 3))
 	}
 	_ = w.Flush() // a Builder doesn't fail
 	if more := len(setups) - maxAgentRows; more > 0 {
@@ -125,7 +125,7 @@ func daemonTable(daemons []clusteradmin.DaemonStatus) string {
 }
 
 // setupCells returns the version, and the abbreviated revisions of the policies, teams and logins.
-func setupCells(s clusteradmin.DaemonSetup) []string {
+func setupCells(s fleet.DaemonSetup) []string {
 	version := fmt.Sprintf("%.40s", cmp.Or(s.Version, "?"))
 	if !s.Reported {
 		return []string{version, "?", "?", "?"}

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
@@ -125,7 +125,8 @@ func (f *formatter) file(path string) error {
 
 // format returns the formatted source. It keeps a byte order mark, which hclwrite would drop.
 func format(name string, source []byte) ([]byte, error) {
-	if err := config.CheckSyntax(name, source); err != nil {
+	_, problems := hclfile.Parse(name, source)
+	if err := hclfile.NewError(problems, map[string][]byte{name: hclfile.Text(source)}); err != nil {
 		return nil, err
 	}
 	text := textfile.Decode(source)

@@ -1,6 +1,4 @@
 // Package account has the commands that manage a cluster's users and the caller's saved logins.
-//
-// Only mezzod imports it.
 package account
 
 import (

@@ -1,4 +1,4 @@
-package clusteradmin
+package fleet
 
 import (
 	"cmp"
@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -43,6 +41,23 @@ type DaemonSetup struct {
 	TeamBlocks string `json:"team_blocks,omitempty"`
 }
 
+// Master is what commands read of an element of /masters.
+type Master struct {
+	HTTP, Raft, Version, Role string
+	Problems                  []string
+	Revisions                 *replica.Revisions
+}
+
+// IsLeader reports whether the master leads.
+func (m Master) IsLeader() bool { return m.Role == "leader" }
+
+// agentRevisions is an element of /agent-revisions.
+type agentRevisions struct {
+	ID, Hostname, Version string
+	Port                  int32
+	Revisions             *replica.Revisions
+}
+
 func setupOf(version string, r *replica.Revisions) DaemonSetup {
 	if r == nil {
 		return DaemonSetup{Version: version}
@@ -53,9 +68,9 @@ func setupOf(version string, r *replica.Revisions) DaemonSetup {
 // ReadMachines returns the masters and the connected agents. It omits any that the user may not see.
 func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error) {
 	daemons := []DaemonStatus{}
-	var masters []raftstore.Member
-	var agents []members.AgentRevisions
-	for path, into := range map[string]any{"/masters": &masters, members.RevisionsPath: &agents} {
+	var masters []Master
+	var agents []agentRevisions
+	for path, into := range map[string]any{"/masters": &masters, "/agent-revisions": &agents} {
 		err := c.GetJSON(ctx, nil, path, into)
 		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 lacks RevisionsPath
 			return nil, err
@@ -63,14 +78,14 @@ func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error)
 	}
 	for _, m := range masters {
 		daemons = append(daemons, DaemonStatus{
-			Kind: MasterKind, Name: cmp.Or(m.HTTP, m.Raft), Leader: m.Role == raftstore.Leader, DaemonSetup: setupOf(m.Version, m.Revisions),
+			Kind: MasterKind, Name: cmp.Or(m.HTTP, m.Raft), Leader: m.IsLeader(), DaemonSetup: setupOf(m.Version, m.Revisions),
 		})
 	}
 	onHost := map[string]int{}
 	for _, a := range agents {
 		onHost[a.Hostname]++
 	}
-	slices.SortFunc(agents, func(a, b members.AgentRevisions) int {
+	slices.SortFunc(agents, func(a, b agentRevisions) int {
 		return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Port, b.Port))
 	})
 	for _, a := range agents {

@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -55,20 +56,20 @@ func (s *clusterStatus) describeInactive(troubles ...agentTrouble) (lines []stri
 }
 
 // noteSilent records the agents that failed to list their plugins. It reports a problem if a connected agent doesn't answer.
-func (s *clusterStatus) noteSilent(agents []*daemonPlugins) {
+func (s *clusterStatus) noteSilent(agents []*fleet.Plugins) {
 	inactive := map[string]string{}
 	for _, a := range s.InactiveAgents {
 		inactive[a.ID] = a.State
 	}
 	var frozen []string
 	for _, a := range agents {
-		if a.err == nil || leader.IsStatus(a.err, http.StatusForbidden) {
+		if a.Err == nil || leader.IsStatus(a.Err, http.StatusForbidden) {
 			continue
 		}
 		s.SilentAgents = append(s.SilentAgents, a.Name)
 		switch {
 		case inactive[a.ID] == "disconnected" || inactive[a.ID] == "recovering": // already reported
-		case errors.Is(a.err, errNoAnswer) || leader.IsStatus(a.err, http.StatusBadGateway):
+		case errors.Is(a.Err, fleet.ErrNoAnswer) || leader.IsStatus(a.Err, http.StatusBadGateway):
 			frozen = append(frozen, a.Name)
 		default:
 			s.unknownAgents = append(s.unknownAgents, a.Name)

@@ -94,12 +94,3 @@ func TestShippedFilesAreFormatted(t *testing.T) {
 		t.Errorf("run mezzo fmt on these files: %v\n%s", err, out)
 	}
 }
-
-func TestCommandsWithConfigurationsTakeVariables(t *testing.T) {
-	t.Parallel()
-	for _, path := range append([]string{"policy check", "policy explain", "plugin verify"}, configured...) {
-		if c, rest, err := newRoot().Find(strings.Fields(path)); err != nil || len(rest) > 0 || c.Flag("var") == nil || c.Flag("var-file") == nil {
-			t.Errorf("mezzo %s has no --var: %v", path, err)
-		}
-	}
-}

@@ -1,4 +1,4 @@
-package config
+package hclfile
 
 import (
 	"cmp"
@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
-
-	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Diagnostic is one error and its position.
@@ -88,20 +86,15 @@ func indent(line string, column int) string {
 	return b.String()
 }
 
-// newError returns the errors among the diagnostics, or nil if there are none.
-func newError(diags hcl.Diagnostics, sources map[string][]byte) error {
-	return newMaskedError(diags, sources, nil)
-}
-
-// newMaskedError is like newError, but leaves out source lines in a sensitive range.
-func newMaskedError(diags hcl.Diagnostics, sources map[string][]byte, sensitive []hcl.Range) error {
+// NewError returns the errors among the diagnostics, or nil if there are none. It leaves out source lines in a sensitive range.
+func NewError(diags hcl.Diagnostics, sources map[string][]byte, sensitive ...hcl.Range) error {
 	e := &Error{}
 	for _, d := range diags {
 		if d.Severity != hcl.DiagError {
 			continue
 		}
 		out := Diagnostic{Width: 1}
-		out.Summary, out.Detail = hclfile.Explain(d)
+		out.Summary, out.Detail = Explain(d)
 		if d.Subject != nil {
 			place(&out, *d.Subject, sources)
 			for _, r := range sensitive {
@@ -141,8 +134,4 @@ func place(d *Diagnostic, at hcl.Range, sources map[string][]byte) {
 		d.Width = max(1, len([]rune(d.Source))-d.Column+1)
 	}
 	d.Width = min(d.Width, maxExcerpt)
-}
-
-func mistake(at hcl.Range, summary, format string, args ...any) *hcl.Diagnostic {
-	return &hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &at}
 }

@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"fmt"
@@ -6,63 +6,63 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // comparison describes a value, such as the policy revision, that should be the same on a reference daemon and all daemons of a kind.
 type comparison struct {
 	kind     string
-	revision func(clusteradmin.DaemonSetup) string
+	revision func(fleet.DaemonSetup) string
 	// optional is set if an empty revision is fine, and doesn't count as a difference.
 	optional bool
 	// message is printed after the daemons' names.
 	message string
 }
 
-func policiesOf(s clusteradmin.DaemonSetup) string { return s.Policies }
-func teamsOf(s clusteradmin.DaemonSetup) string    { return s.Teams }
-func loginsOf(s clusteradmin.DaemonSetup) string   { return s.Logins }
+func policiesOf(s fleet.DaemonSetup) string { return s.Policies }
+func teamsOf(s fleet.DaemonSetup) string    { return s.Teams }
+func loginsOf(s fleet.DaemonSetup) string   { return s.Logins }
 
 // drift describes the differences between daemons that should be alike. A difference is a problem if the same request
 // could get different answers from those daemons. It's a warning if an operator may have intended it.
-func drift(daemons []clusteradmin.DaemonStatus) (problems, warnings []string) {
+func drift(daemons []fleet.DaemonStatus) (problems, warnings []string) {
 	const (
 		otherPolicies = "the policies differ from the leading master's; copy them again, or share them with `mezzo policy push`"
 		otherTeams    = "the shared teams differ from the leading master's; see the daemon's log"
 	)
-	leadingMaster, leadingScheduler := leaderOf(daemons, clusteradmin.MasterKind), leaderOf(daemons, clusteradmin.SchedulerKind)
+	leadingMaster, leadingScheduler := leaderOf(daemons, fleet.MasterKind), leaderOf(daemons, fleet.SchedulerKind)
 	problems = compareAll(daemons, leadingMaster,
-		comparison{clusteradmin.MasterKind, policiesOf, false, otherPolicies},
-		comparison{clusteradmin.AgentKind, policiesOf, true, otherPolicies},
-		comparison{clusteradmin.MasterKind, teamsOf, false, otherTeams},
-		comparison{clusteradmin.AgentKind, teamsOf, true, otherTeams},
-		comparison{clusteradmin.SchedulerKind, teamsOf, true, otherTeams},
+		comparison{fleet.MasterKind, policiesOf, false, otherPolicies},
+		comparison{fleet.AgentKind, policiesOf, true, otherPolicies},
+		comparison{fleet.MasterKind, teamsOf, false, otherTeams},
+		comparison{fleet.AgentKind, teamsOf, true, otherTeams},
+		comparison{fleet.SchedulerKind, teamsOf, true, otherTeams},
 		comparison{
-			clusteradmin.MasterKind, func(s clusteradmin.DaemonSetup) string { return s.Logins + s.Secrets }, false,
+			fleet.MasterKind, func(s fleet.DaemonSetup) string { return s.Logins + s.Secrets }, false,
 			"the logins differ from the leading master's, so a failover changes who can sign in; make the authentication blocks and their files the same",
 		})
 	problems = append(problems, compareAll(daemons, leadingScheduler, comparison{
-		clusteradmin.SchedulerKind, func(s clusteradmin.DaemonSetup) string { return s.TeamBlocks }, false,
+		fleet.SchedulerKind, func(s fleet.DaemonSetup) string { return s.TeamBlocks }, false,
 		"the team blocks, admins or monitors differ from the leading job scheduler's; copy them again, and restart the scheduler",
 	})...)
 	warnings = compareAll(daemons, leadingMaster, comparison{
-		clusteradmin.AgentKind, loginsOf, true,
+		fleet.AgentKind, loginsOf, true,
 		"the users or their groups differ from the leading master's; that's fine if the agent has its own on purpose",
 	})
 	return problems, append(warnings, versionDrift(daemons)...)
 }
 
 // leaderOf returns the setup of the leader among the daemons of a kind. If there is no leader, the result's Reported is false.
-func leaderOf(daemons []clusteradmin.DaemonStatus, kind string) clusteradmin.DaemonSetup {
-	if i := slices.IndexFunc(daemons, func(d clusteradmin.DaemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
+func leaderOf(daemons []fleet.DaemonStatus, kind string) fleet.DaemonSetup {
+	if i := slices.IndexFunc(daemons, func(d fleet.DaemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
 		return daemons[i].DaemonSetup
 	}
-	return clusteradmin.DaemonSetup{}
+	return fleet.DaemonSetup{}
 }
 
 // compareAll compares the daemons with the reference. For each comparison that fails, it returns one line about the daemons that differ.
-func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.DaemonSetup, comparisons ...comparison) (lines []string) {
+func compareAll(daemons []fleet.DaemonStatus, reference fleet.DaemonSetup, comparisons ...comparison) (lines []string) {
 	for _, c := range comparisons {
 		var names []string
 		for _, d := range daemons {
@@ -81,12 +81,12 @@ func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.Daem
 	return lines
 }
 
-func (c comparison) known(s clusteradmin.DaemonSetup) bool {
+func (c comparison) known(s fleet.DaemonSetup) bool {
 	return s.Reported && c.revision(s) != replica.Unknown && (c.revision(s) != "" || !c.optional)
 }
 
 // versionDrift returns a warning if the daemons run different versions, as they do during an upgrade.
-func versionDrift(daemons []clusteradmin.DaemonStatus) []string {
+func versionDrift(daemons []fleet.DaemonStatus) []string {
 	versions := map[string]bool{}
 	for _, d := range daemons {
 		if d.Version != "" {

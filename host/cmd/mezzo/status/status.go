@@ -1,4 +1,5 @@
-package main
+// Package status is the command `mezzo status`.
+package status
 
 import (
 	"cmp"
@@ -16,9 +17,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -45,13 +45,14 @@ type clusterStatus struct {
 	// Warnings don't make the cluster unhealthy.
 	Warnings []string `json:"warnings"`
 	// Daemons are the masters, job schedulers and connected agents that the user may see.
-	Daemons []clusteradmin.DaemonStatus `json:"daemons"`
+	Daemons []fleet.DaemonStatus `json:"daemons"`
 
 	// unknownAgents are the silent agents that no problem names.
 	unknownAgents []string
 }
 
-func newStatus(o *cli.Options) *cobra.Command {
+// NewCommand returns the command `mezzo status`.
+func NewCommand(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Summarize the cluster and its problems", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long: `Shows what is wrong, how many agents, frameworks and tasks there are, and how much of the resources is allocated.
@@ -84,11 +85,11 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	if err := s.readCounts(ctx, c); err != nil {
 		return err
 	}
-	var agents []*daemonPlugins
+	var agents []*fleet.Plugins
 	var masters, revisions, services clusterStatus
 	var reading errgroup.Group
 	reading.Go(func() (err error) {
-		agents, err = survey(ctx, c, statusPatience)
+		agents, err = fleet.Survey(ctx, c, statusPatience)
 		if leader.IsStatus(err, http.StatusForbidden) {
 			return nil
 		}
@@ -135,10 +136,10 @@ const settleTime = 3 * time.Second
 // readRevisions adds the daemons and their differences. If they differ, it asks again, because a change may be on its way.
 func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) error {
 	for began := time.Now(); ; {
-		var machines []clusteradmin.DaemonStatus
+		var machines []fleet.DaemonStatus
 		var reading errgroup.Group
 		reading.Go(func() (err error) {
-			machines, err = clusteradmin.ReadMachines(ctx, c)
+			machines, err = fleet.ReadMachines(ctx, c)
 			return err
 		})
 		schedulers, down, silent := readSchedulers(ctx, c)
@@ -177,7 +178,7 @@ func (s *clusterStatus) readRefusals(ctx context.Context, c *client.Client) (err
 }
 
 // notePlugins adds the problems of the agents' plugins. Each plugin gets one line, however many agents have it.
-func (s *clusterStatus) notePlugins(agents []*daemonPlugins) {
+func (s *clusterStatus) notePlugins(agents []*fleet.Plugins) {
 	firstTrouble := map[string]string{}
 	for _, a := range agents {
 		for _, p := range a.Plugins {
@@ -200,8 +201,8 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	var version struct {
 		Mezzo string `json:"mezzo_version"`
 	}
-	var plugins []plugin.Status
-	var masters []raftstore.Member
+	var plugins []report.Status
+	var masters []fleet.Master
 	for path, into := range map[string]any{"/version": &version, "/plugins": &plugins, "/masters": &masters} {
 		if err := c.GetJSON(ctx, nil, path, into); err != nil && !leader.IsStatus(err, http.StatusForbidden) {
 			return err
@@ -212,13 +213,13 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	for _, m := range masters {
 		problems := strings.Join(m.Problems, "; ")
 		s.problem(problems != "", "master "+m.HTTP+": "+problems)
-		if m.Role == raftstore.Leader {
+		if m.IsLeader() {
 			reported = problems
 		}
 	}
 	for _, p := range plugins {
 		name, why := fmt.Sprintf("%s %q", p.Kind, p.Name), cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
-		s.problem((p.State != plugin.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
+		s.problem((p.State != report.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
 		if why := ungoverned(p, s.Version); why != "" {
 			s.Warnings = append(s.Warnings, "the policies don't govern jobs: "+why)
 		}
@@ -227,9 +228,9 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 }
 
 // ungoverned says why an authorizer doesn't govern jobs, and what decides instead. It returns "" if it does, and for other plugins.
-func ungoverned(p plugin.Status, masterVersion string) string {
+func ungoverned(p report.Status, masterVersion string) string {
 	switch {
-	case p.Kind != "authorizer" || p.State != plugin.Ready:
+	case p.Kind != "authorizer" || p.State != report.Ready:
 		return ""
 	case p.Policies == nil:
 		return "the master, of version " + masterVersion + ", can't ask them, so the job scheduler refuses requests; upgrade the masters"
